@@ -1,14 +1,22 @@
 """Which maps the kernel's uevents show without a path."""
 
+import asyncio
+
 import pytest
 
 from pathfleet.agent._pathless import PathlessMaps
+from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.storage.tasks import PathCounts
+from pathfleet.errors import Malformed, NotRunning, Refused
 from pathfleet.system.sysfs import MapDevice
 from pathfleet.system.uevents import LOST, Uevent
+from tests.truth import timelapse
 
 DEVICES = {"one": "dm-1", "two": "dm-2"}
 LAST_FAILS = Uevent("change", "dm-1", "PATH_FAILED", valid_paths=0)
 RESUMED = Uevent("change", "dm-1")
+HUNG = Snapshot(Daemon.NOT_RESPONDING, kernel_devices=DEVICES)
 
 
 @pytest.mark.parametrize(("event", "wwids"), [
@@ -59,3 +67,30 @@ def test_a_reload_with_a_new_disk_ends_it(events, disks, wwids):
         maps.begin_reading()
         maps.see_disks([MapDevice("dm-1", "one", slaves)])
     assert maps.among(DEVICES) == wwids
+
+
+@pytest.mark.parametrize(("snapshot", "reply", "meanwhile", "requests", "wwids"), [
+    pytest.param(HUNG, {"dm-1": 2, "dm-2": 0}, [], 4, {"two"}, id="a reload and a missed uevent"),
+    pytest.param(HUNG, {"dm-1": 1}, [LAST_FAILS], 4, {"one"}, id="a newer uevent"),
+    pytest.param(HUNG, {}, [], 4, {"one"}, id="unreadable status"),
+    pytest.param(HUNG, NotRunning("absent"), [], 2, {"one"}, id="no executor"),
+    pytest.param(HUNG, Malformed("unknown task"), [], 2, {"one"}, id="older executor"),
+    pytest.param(HUNG, Refused("off"), [], 1, {"one"}, id="no storage tasks"),
+    pytest.param(Snapshot(Daemon.RUNNING), {}, [], 0, {"one"}, id="multipathd works"),
+    pytest.param(Snapshot(Daemon.NOT_INSTALLED), {}, [], 0, {"one"}, id="no maps"),
+])  # fmt: skip
+def test_the_executor_corrects_the_uevents(snapshot, reply, meanwhile, requests, wwids):
+    maps, asked = PathlessMaps(None, "boot"), []
+
+    async def ask(task):
+        asked.append(task)
+        for event in meanwhile:
+            maps.hear(event)
+        if isinstance(reply, Exception):
+            raise reply
+        return PathCounts(reply)
+
+    maps.hear(LAST_FAILS)
+    with pytest.raises(TimeoutError):
+        timelapse.run(asyncio.wait_for(maps.follow_kernel(lambda: snapshot, ask), 45))
+    assert (len(asked), maps.among(DEVICES)) == (requests, wwids)

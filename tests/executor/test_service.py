@@ -113,6 +113,27 @@ async def test_an_unused_partition_does_not_make_its_map_open(host: Host, counts
     assert await host.executor.do(tasks.OpenMaps()) == tasks.Opened((WWID,) * is_open)
 
 
+@pytest.mark.parametrize(
+    ("groups", "valid"),
+    [
+        ("1 1 A 0 2 0 8:16 A 0 8:32 F 1", {"dm-9": 1}),
+        ("1 1 E 0 2 0 8:16 F 1 8:32 F 1", {"dm-9": 0}),
+        ("0 0", {"dm-9": 0}),
+        ("1 1 E 0 2 0 8:16 F 1", {}),
+    ],
+)
+async def test_paths_are_counted_only_in_a_readable_status(host: Host, groups: str, valid: dict[str, int]) -> None:
+    host.node.dm("dm-9", "mpath-other", r"my\x20data")
+    host.tools.ends["dmsetup"] = Ended(0, f"my data: 0 8 multipath 2 0 0 0 {groups} \n", "")
+    assert await host.executor.do(tasks.CountPaths()) == tasks.PathCounts(valid)
+
+
+async def test_no_second_dmsetup_waits_for_a_thin_pool(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pathfleet.system.program.is_blocked", lambda name: name == "dmsetup")
+    with pytest.raises(CannotTell, match="an earlier dmsetup"):
+        await host.executor.do(tasks.CountPaths())
+
+
 async def test_an_open_map_has_a_user_even_if_none_is_visible(host: Host) -> None:
     host.tools.ends["dmsetup"] = Ended(0, "1\n", "")
     use = await host.executor.do(tasks.Holders(WWID))

@@ -62,3 +62,24 @@ def test_a_read_only_map_pages_with_its_guest(receivers, monkeypatch, part, faul
         assert sum("VM 102" in page.text for page in receivers.pages()) == 1
 
     rehearse(SAN, work)
+
+
+def test_a_last_path_that_fails_while_the_agent_is_stopped_pages_until_a_reload(receivers):
+    async def work(admin):
+        await add_pager(admin)
+        kernel = admin.demo.san.node("pve2").kernel
+        (map_,) = kernel.maps.values()
+        await admin.breaks("pve2", "hung", wait=20)
+        await admin.breaks("pve2", "agent", wait=5)
+        for path in map_.paths:
+            kernel.fail(map_, path)
+        await admin.repairs("pve2", "agent", wait=60)
+        (page,) = receivers.pages()
+        assert page.topic.startswith("pve2 probably cannot use LUN db: VM 102")
+        for path in map_.paths:
+            path.active = True
+        kernel.load(map_, map_.groups)
+        await asyncio.sleep(30)
+        assert not await admin.problems("last-report-failed")
+
+    rehearse(SAN, work)

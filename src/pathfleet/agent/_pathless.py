@@ -1,24 +1,33 @@
 """The maps whose last path the kernel has failed since multipathd last responded.
 
 Only root can read the states of paths, but each uevent about one has the number of paths left (dm-mpath.c,
-`fail_path`). The counters of a map are no evidence: before Linux 6.10, queued requests do not count as open.
+`fail_path`). The executor corrects that, because uevents can be missed, and a reload makes paths valid without one.
+The counters of a map are no evidence: before Linux 6.10, queued requests do not count as open.
 """
 
 from __future__ import annotations
 
+import asyncio
 import logging
-from collections.abc import Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from pathlib import Path
 
 from msgspec import Struct
 
-from pathfleet.errors import SettingsError
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.storage.tasks import CountPaths, PathCounts
+from pathfleet.errors import PathfleetError, Refused, SettingsError
 from pathfleet.system.state_file import StateFile, written
 from pathfleet.system.sysfs import MapDevice
 from pathfleet.system.uevents import Uevent
 
 log = logging.getLogger(__name__)
+
+_COUNT_SECONDS = 10.0
+#: Further pauses after the executor has failed or refused the task, which it logs each time.
+_FAILED_SECONDS = 20.0
+_REFUSED_SECONDS = 3600.0
 
 
 class _Content(Struct, frozen=True):
@@ -41,20 +50,50 @@ class PathlessMaps:
         #: The disks of each map at the first reading after its failure, and the maps that have changed since then.
         self._disks: dict[str, frozenset[str]] = {}
         self._changed: set[str] = set()
+        self._heard_during_count: set[str] = set()
 
     def hear(self, event: Uevent) -> None:
         """Add a uevent. A plain change of a map proves no repair, because `udevadm trigger` also raises one."""
         if not event.from_kernel or event.device is None:
             return
+        if event.of_map:
+            self._heard_during_count.add(event.device)
         if event.valid_paths == 0:
-            self._devices.add(event.device)
-            self._failed_during_reading.add(event.device)
-            self._disks.pop(event.device, None)
-            self._changed.discard(event.device)
+            self._add(event.device)
         elif event.valid_paths or event.action == "remove":
             self._devices.discard(event.device)
         elif event.device in self._disks:
             self._changed.add(event.device)
+
+    def _add(self, device: str) -> None:
+        self._devices.add(device)
+        self._failed_during_reading.add(device)
+        self._disks.pop(device, None)
+        self._changed.discard(device)
+
+    async def follow_kernel(
+        self, snapshot: Callable[[], Snapshot | None], ask: Callable[[CountPaths], Awaitable[PathCounts]]
+    ) -> None:
+        """Have the executor count the paths while there are maps that multipathd cannot show, until cancelled."""
+        while True:
+            await asyncio.sleep(_COUNT_SECONDS)
+            self._heard_during_count.clear()
+            if not _has_hidden_maps(snapshot()):
+                continue
+            try:
+                self._correct(await ask(CountPaths()))
+            except PathfleetError as error:
+                log.debug("paths-not-counted error=%s", error)
+                await asyncio.sleep(_REFUSED_SECONDS if isinstance(error, Refused) else _FAILED_SECONDS)
+
+    def _correct(self, counts: PathCounts) -> None:
+        for device, valid_paths in counts.valid.items():
+            if device in self._heard_during_count:  # the uevent may be newer
+                continue
+            if valid_paths:
+                self._devices.discard(device)
+            else:
+                self._add(device)
 
     def see_disks(self, maps: Iterable[MapDevice]) -> None:
         """Forget the maps that a reload gave a new disk. Its path is valid without a uevent (`multipath_ctr`).
@@ -97,3 +136,7 @@ class PathlessMaps:
             log.warning("pathless-maps-unknown error=%s", error)
             return frozenset()
         return frozenset(stored.devices) if stored and stored.boot == self._boot else frozenset()
+
+
+def _has_hidden_maps(snapshot: Snapshot | None) -> bool:
+    return snapshot is not None and bool(snapshot.kernel_devices)

@@ -94,7 +94,7 @@ class Collector:
         directory = baseline.directory if baseline else None
         self._nvme = NvmeSource(Namespaces(self._sysfs), self._known.for_namespaces(), directory)
         self.failures = Failures(directory, self.boot[0])
-        self._pathless = PathlessMaps(directory, self.boot[0])
+        self.pathless = PathlessMaps(directory, self.boot[0])
         self._impaired = ImpairedFile(directory, self.boot[0]) if directory else None
         if traffic and self._impaired:
             traffic.resume(self._impaired.read())
@@ -194,7 +194,7 @@ class Collector:
             return {}
         suspended = await asyncio.to_thread(self._kernel.flagged, devices, "dm/suspended")
         return {
-            "pathless": self._pathless.among(devices),
+            "pathless": self.pathless.among(devices),
             "suspended": self._stalls.lasting_suspensions(suspended, asyncio.get_running_loop().time()),
             "protected": await asyncio.to_thread(self._kernel.flagged, devices, "ro"),
         }
@@ -265,12 +265,12 @@ class Collector:
 
     async def _kernel_devices(self) -> dict[str, str]:
         maps = await self._kernel.map_devices()
-        self._pathless.see_disks(maps.values())
+        self.pathless.see_disks(maps.values())
         return {wwid: device.dm for wwid, device in maps.items()}
 
     async def _collect(self, on_demand: OnDemand | None) -> Snapshot:
         self._known.begin_reading()
-        self._pathless.begin_reading()
+        self.pathless.begin_reading()
         try:
             maps = await self._multipathd.maps()
         except NotRunning as error:
@@ -293,7 +293,7 @@ class Collector:
                 gone=self._known.all(),
                 kernel_devices=devices,
             )
-        self._pathless.end_reading()
+        self.pathless.end_reading()
         of_kernel, forgotten = await self._kernel.look(maps, self._known.present)
         facts = msgspec.structs.replace(
             of_kernel,
@@ -330,7 +330,7 @@ class Collector:
     def hear(self, event: Uevent) -> None:
         """Add a uevent. The kernel is read again after one about a map, unless only the state of a path changed."""
         self._known.hear(event)
-        self._pathless.hear(event)
+        self.pathless.hear(event)
         if event.dm_action is None:
             self._without_map.expect_change()
         if event.of_map and event.dm_action is None:
@@ -370,7 +370,7 @@ class Collector:
             if await self._kept("baseline", written(partial(self._baseline.raise_to, seen))):
                 self._counted = luns.verdicts
         await self._kept("maps", self._known.keep())
-        await self._kept("pathless", self._pathless.keep())
+        await self._kept("pathless", self.pathless.keep())
         await self._kept("namespaces", self._nvme.keep())
         await self._forget_released()
         if self._connections:

@@ -14,11 +14,23 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core import words
+from pathfleet.core.paths import dmstatus
 from pathfleet.core.paths.health import Facts, Verdict, judge, usable
 from pathfleet.core.paths.maps import Map
 from pathfleet.core.paths.nvme import Namespace
 from pathfleet.core.storage import volumes
-from pathfleet.core.storage.tasks import REJECTS, Discovered, Holder, MapUse, Opened, Paths, PathSeen, SeenLun, Sizes
+from pathfleet.core.storage.tasks import (
+    REJECTS,
+    Discovered,
+    Holder,
+    MapUse,
+    Opened,
+    PathCounts,
+    Paths,
+    PathSeen,
+    SeenLun,
+    Sizes,
+)
 from pathfleet.errors import Busy, CannotTell, NotFound, NotRunning, PathfleetError, Refused
 from pathfleet.system import program
 from pathfleet.system._stalls import stalled_luns
@@ -212,6 +224,27 @@ class MapWork:
                 pool = await asyncio.to_thread(self._lun.pool_on, each)
                 return (*users, pool or Holder("opened", f"{count} times, by hidden users", each))
         return users
+
+    async def count_paths(self) -> PathCounts:
+        """Return the valid paths of the maps whose status is readable. Raises CannotTell.
+
+        The status of a map waits for no I/O (`multipath_status`). But dmsetup asks every device, and a thin pool can
+        wait for its metadata on a lost LUN.
+        """
+        if program.is_blocked("dmsetup"):
+            raise CannotTell("cannot count the paths of maps; an earlier dmsetup still waits for a device")
+        status = await run_tool(
+            self._run, "dmsetup", "status", "--target", "multipath", "--noflush", seconds=_LOOK_SECONDS
+        )
+        if status.code != 0:
+            raise CannotTell(f"cannot count the paths of maps; dmsetup printed {status.said}")
+        paths_by_name = dmstatus.parse(status.out)
+        valid = {}
+        for map_ in (await asyncio.to_thread(self._lun.mapped)).values():
+            paths = paths_by_name.get(dmstatus.unmangled(map_.name or ""))
+            if paths is not None:
+                valid[map_.dm] = sum(path.active for path in paths)
+        return PathCounts(valid)
 
     async def opened(self) -> Opened:
         """Return the maps that are open, by the kernel's counts. Raises CannotTell."""

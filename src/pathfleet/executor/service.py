@@ -122,8 +122,8 @@ class Executor:
             return await self._proxmox(task)
         if isinstance(task, tasks.KeepRetired):
             return await self._keep_retired(task)
-        if isinstance(task, tasks.OpenMaps):
-            return await self._maps.opened()
+        if isinstance(task, tasks.OpenMaps | tasks.CountPaths):
+            return await (self._maps.opened() if isinstance(task, tasks.OpenMaps) else self._maps.count_paths())
         match task:
             case tasks.Examine() | tasks.ExamineWithoutLvm():
                 return await (self._examine if isinstance(task, tasks.Examine) else self._examine_without_lvm)()

@@ -141,10 +141,20 @@ class Tools:
     ) -> Ended:
         if program == "dmsetup" and "minor,open" in arguments:
             return Ended(0, "".join(f"{each.minor}:{each.open:d}\n" for each in [*self._kernel.maps.values()]), "")
+        if program == "dmsetup" and "status" in arguments:
+            return Ended(0, self._map_status(), "")
         if program != "lvm":
             return _OTHERS[program]
         command, *rest = arguments
         return self._commands[command](*_parsed(rest))
+
+    def _map_status(self) -> str:
+        """Return the output of `dmsetup status`, with each path in a group of its own."""
+        lines = []
+        for name, paths in self._kernel.kernel_paths().items():
+            groups = "".join(f"E 0 1 0 {path.dev_t} {'A' if path.active else 'F'} 0 " for path in paths)
+            lines.append(f"{name}: 0 8 multipath 2 0 0 0 {len(paths)} {bool(paths):d} {groups}\n")
+        return "".join(lines)
 
     def probed(self) -> dict[str, str]:
         """Return by WWID the physical volumes that udev knows: those that this host has created."""

@@ -96,7 +96,8 @@ def test_a_lun_number_that_is_reused_while_the_paths_are_down(node: Node, route:
     route.ends()
 
 
-def test_the_fabrics_fail_in_turn_while_multipathd_hangs(node: Node, route: Route) -> None:
+@pytest.mark.parametrize("stops_agent", [False, True], ids=["agent runs", "agent stopped"])
+def test_the_fabrics_fail_in_turn_while_multipathd_hangs(node: Node, route: Route, stops_agent: bool) -> None:
     def errors(event: str) -> list[Any]:
         messages = (message for message in route.messages() if message["event"] == event)
         return [message for message in messages if any(alert["kind"] == code for alert in message["alerts"])]
@@ -114,10 +115,13 @@ def test_the_fabrics_fail_in_turn_while_multipathd_hangs(node: Node, route: Rout
     try:
         for failed, portal in enumerate((A, B), start=1):
             assert code not in [problem["code"] for problem in node.until("status")["problems"]]
+            if stops_agent and portal == B:  # it misses the uevent about the last path
+                node.run("systemctl stop pathfleet-agent")
             node.drop(portal)
             until_failed(failed)
             node.run("ip -n array route flush type blackhole")
             node.run("while grep -qv LOGGED_IN /sys/class/iscsi_session/*/state; do sleep 0.5; done")
+        node.run("systemctl start pathfleet-agent")
         (page,) = block_until(lambda: errors("begin"), seconds=SECONDS, every=2)
         assert [alert["luns"] for alert in page["alerts"] if alert["kind"] == code] == [[LUN]]  # the others are idle
         assert node.text("status --one-line")[0] == 2
@@ -128,7 +132,7 @@ def test_the_fabrics_fail_in_turn_while_multipathd_hangs(node: Node, route: Rout
         block_until(lambda: errors("end"), seconds=SECONDS, every=2)
         assert node.run("systemctl is-active reader") == "active"  # no read has failed
     finally:
-        node.run(f"kill -CONT {pid}; systemctl stop --no-block reader; systemctl start multipathd")
+        node.run(f"kill -CONT {pid}; systemctl stop --no-block reader; systemctl start multipathd pathfleet-agent")
 
 
 def check_reports_in_time(node: Node) -> None:

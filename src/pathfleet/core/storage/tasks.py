@@ -167,6 +167,12 @@ class Opened(Struct, frozen=True, rename="kebab"):
     wwids: tuple[str, ...] = ()
 
 
+class PathCounts(Struct, frozen=True, rename="kebab"):
+    """By the `dm-N` of each map, the number of paths that the kernel has not failed."""
+
+    valid: dict[str, int] = {}
+
+
 class Done(Struct, frozen=True, rename="kebab"):
     """The result of a task that returns nothing else."""
 
@@ -347,6 +353,12 @@ class OpenMaps(Task[Opened], frozen=True, tag="open-maps"):
     deadline_seconds = 15.0
 
 
+class CountPaths(Task[PathCounts], frozen=True, tag="count-paths"):
+    """Count the valid paths of each map in the kernel, without multipathd. It opens no map."""
+
+    deadline_seconds = 15.0
+
+
 class ReadSetup(Task[Setup], frozen=True, tag="setup"):
     """Read the node's files and maps that a change of the configuration affects."""
 
@@ -376,7 +388,16 @@ AnyLunTask = (
     | NoticeGroup
 )
 AnyTask = (
-    AnyGroupTask | AnyLunTask | KeepRetired | Discover | Examine | ExamineWithoutLvm | OpenMaps | ReadSetup | ReadFiles
+    AnyGroupTask
+    | AnyLunTask
+    | KeepRetired
+    | Discover
+    | Examine
+    | ExamineWithoutLvm
+    | OpenMaps
+    | CountPaths
+    | ReadSetup
+    | ReadFiles
 )
 
 #: Tasks that change nothing, and do not wait for others.
@@ -389,6 +410,7 @@ READING = (
     Examine,
     ExamineWithoutLvm,
     OpenMaps,
+    CountPaths,
     ReadSetup,
     ReadFiles,
 )
