@@ -12,7 +12,6 @@ import shlex
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 
 import pytest
@@ -21,7 +20,6 @@ from msgspec.structs import replace
 from pathfleet.cli import render
 from pathfleet.core.report import node as node_report
 from pathfleet.lab import san_file
-from pathfleet.lab.traffic import LabCounters
 from pathfleet.store import sqlite
 from tests.capture import hosts
 from tests.cli.commands import Ran, run_beside
@@ -302,8 +300,6 @@ def follow(name, walk, prepared, directory, patch):
         page.types = lab.follows
         skip_pauses(patch)
         ignore_load(patch)
-        # with the real clock, a fast machine would simulate too little I/O to find a slow port
-        patch.setattr(LabCounters.__init__, "__defaults__", (time.monotonic,))
         async with mailbox(patch) as lab.mails, lab.demo.running():
             page.real["mail.example.com"] = lab.mails.address
             await asyncio.sleep(15)

@@ -72,9 +72,7 @@ class Host:
         self.store = module("fakes").MemoryStore(node.name, memory)
         self.live = module("cluster.live").Live(self.store)
         self.alerts = module("cluster.alerts").Alerts(self.store, self.live, self._delivered)
-        with pytest.MonkeyPatch.context() as patch:  # `timelapse` does not reach the clock of the lab's I/O
-            patch.setattr(module("lab.traffic").LabCounters.__init__, "__defaults__", (time.monotonic,))
-            self.collector = module("lab.demo").collector_of(self._node, directory)
+        self.collector = module("lab.demo").collector_of(self._node, directory)
         self.collector.hear(module("system.uevents").LOST)
         notifier = module("system.notify").Notifier(None)
         self.agent = module("agent.loop").Agent(self.store, self.collector, uevents=node.uevents, notifier=notifier)

@@ -127,11 +127,10 @@ class Fleet(Demo):
         await member.agent.serve()
 
     def _connect_to_lab(self, module):
-        """Give the modules of a release the routes, the stores and the clock of this fleet."""
+        """Give the modules of a release the routes and the stores of this fleet."""
         delivery = module("system.deliver")
         self._patch.setattr(delivery, "_run", partial(self._deliver, delivery.Result))
         self._patch.setattr(module("member"), "open_store", lambda _, node, **__: self.stores[node])
-        self._patch.setattr(module("lab.traffic").LabCounters.__init__, "__defaults__", (time.monotonic,))
 
     def kill(self, host):
         """End an agent at once. Its locks stay until they expire."""
