@@ -4,10 +4,11 @@ import csv
 import pathlib
 from itertools import groupby
 
+import msgspec
 import pytest
 
 from pathfleet.agent.path_samples import PathSamples
-from pathfleet.agent.standstill import Standstill
+from pathfleet.agent.standstill import StallEvidence, Standstill
 from pathfleet.core.paths import nvme
 from pathfleet.core.paths.health import Facts, judge
 from pathfleet.core.paths.maps import Map, Path, PathGroup
@@ -22,7 +23,7 @@ MAPS = [
 ]
 
 
-def followed(series, pause=5, maps=MAPS):
+def followed(series, pause=5, maps=MAPS, restart_at=None):
     """Yield the time and the verdicts of each sample. `series` has the files of each disk, and new `maps`, by time."""
     disks = {}
 
@@ -32,6 +33,10 @@ def followed(series, pause=5, maps=MAPS):
     paths, still = PathSamples(lambda disk: file(disk, "stat")), Standstill(file)
     for now in series:
         disks = series[now]
+        if now == restart_at:
+            stored = msgspec.json.encode(still.evidence(), order="sorted")
+            paths, still = PathSamples(lambda disk: file(disk, "stat")), Standstill(file)
+            still.resume(msgspec.json.decode(stored, type=StallEvidence))
         paths.arrange(disks.get("maps", maps), PORTS)
         paths.read(now)
         still.follow(paths, {A1: pause}, now, disks.get("unmapped", {}))
@@ -286,3 +291,32 @@ def test_the_map_shows_the_stall_of_paths_without_statistics(inflight, after):
 def test_the_time_until_a_disk_without_a_map_stalls(files, after):
     series = {now: {"sdx": files(now), "unmapped": {"sdx": A2}} for now in range(0, 150, 10)}
     assert first_and_last(series) == (after and (after, 140, {A2}))
+
+
+@pytest.mark.parametrize("files", [
+    pytest.param(lambda _: frozen(0, sdc="1 0"), id="a silent port"),
+    pytest.param(lambda now: frozen(now, sdc="1 0", sdg="0 1"), id="a stuck LUN"),
+    pytest.param(lambda now: {"sdc": disk("0 1", iotmo_cnt=int(now > 20))}, id="a write that has timed out"),
+    pytest.param(timeouts_in_turn, id="a namespace"),
+    pytest.param(lambda _: {"sdx": disk(), "unmapped": {"sdx": A2}}, id="no map"),
+])  # fmt: skip
+@pytest.mark.parametrize("restart_at", [50, 60])
+def test_a_restart_during_a_stall_changes_no_verdict(files, restart_at):
+    def verdicts(**options):
+        samples = followed({now: files(now) for now in range(0, 130, 10)}, **options)
+        return [(still.stalled, still.silent, still.stuck, still.unanswered) for _, still in samples]
+
+    assert verdicts(restart_at=restart_at) == verdicts()
+
+
+def test_new_requests_after_a_restart_do_not_continue_a_stall_that_has_ended():
+    series = {now: frozen(0, sdc="1 0") for now in range(0, 50, 10)}
+    series[140] = frozen(140) | {"sdc": disk(done=9, flushes=1), "dm-1": disk(done=None, flushes=1)}
+    *_, (_, still) = followed(series, restart_at=140)
+    assert (still.stalled, still.silent, still.evidence()) == ({}, set(), None)
+
+
+def test_a_request_that_changes_its_path_during_a_restart_stays_a_stall_on_the_new_path():
+    series = {now: {("sdc", "sdg")[now > 50]: disk(), "dm-1": disk(done=None)} for now in range(0, 100, 10)}
+    stalls = [still.stalled for now, still in followed(series, restart_at=60) if now >= 60]
+    assert all(stalled[A2] == {"one"} for stalled in stalls)

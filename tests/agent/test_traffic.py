@@ -25,12 +25,13 @@ from tests.lab.bench import SMALL, Bench
 
 
 class Host:
-    def __init__(self, bench, node, directory=None):
+    def __init__(self, bench, node, directory=None, counters=None):
         def now():
             return bench.san.clock.now
 
         self.bench, self.name, self.hangs = bench, node.name, False
-        self.traffic = Traffic(LabCounters(node, now), clock=now, wall_clock=now)
+        self.counters = counters or LabCounters(node, now)
+        self.traffic = Traffic(self.counters, clock=now, wall_clock=now)
         connections = Connections(LabConnections(node.kernel), clock=now)
         self.collector = Collector(
             self,
@@ -129,6 +130,29 @@ async def test_a_restart_of_the_agent_repairs_no_port_and_revives_no_fault(tmp_p
     assert await cluster.after(seconds_to_end) == ()
     await restart()
     assert await cluster.after(0) == ()
+
+
+@pytest.mark.parametrize("multipathd_hangs", [False, True])
+@pytest.mark.parametrize("has_ended", [False, True])
+async def test_the_first_report_after_a_restart_has_a_stall_unless_it_has_ended(tmp_path, has_ended, multipathd_hangs):
+    cluster = Cluster(san_file.ready()["demo"])
+    node = cluster.san.nodes["pve2"]
+    (tmp_path / node.name).mkdir()
+    stopped = Host(cluster, node, tmp_path)
+    cluster.hosts = [stopped]
+    cluster.inflict("drop", "pve2-hba0", seconds=0)
+    await cluster.after(40)
+    last = await stopped.collector.collect()
+    await stopped.collector.keep(last)
+    if has_ended:
+        cluster.relieve("drop", "pve2-hba0", seconds=0)
+    cluster.passes(10)
+    restarted = Host(cluster, node, tmp_path, stopped.counters)
+    restarted.hangs = multipathd_hangs
+    first = await restarted.collector.collect()
+    for field in ("stalled", "waiting", "silent"):
+        assert last.connections[field]
+        assert first.connections.get(field) == (None if has_ended else last.connections[field])
 
 
 async def test_verdicts_do_not_outlast_a_reboot_or_a_damaged_file(tmp_path):

@@ -1,4 +1,4 @@
-"""Keep the slow connections and lossy ports of this node across a restart of the agent, which repairs none of them."""
+"""Keep the stalls, slow connections and lossy ports of this node across a restart of the agent, which repairs none."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
+from pathfleet.agent.standstill import StallEvidence
 from pathfleet.core.fabric.measured import Measured
 from pathfleet.core.fabric.report import Pair
 from pathfleet.core.wire import Count, Time
@@ -19,12 +20,13 @@ log = logging.getLogger(__name__)
 
 
 class _Content(Struct, frozen=True):
-    """The id of a boot, and the items of the same fields of `Measured` in it."""
+    """The id of a boot, its `stalls`, and the items of the same fields of `Measured` in it."""
 
     boot: str | None
     slow: tuple[tuple[Pair, tuple[Time, Count]], ...] = ()
     lossy: tuple[tuple[str, tuple[Time, Annotated[str, Meta(max_length=256)]]], ...] = ()
     even: tuple[Pair, ...] = ()
+    stalls: StallEvidence | None = None
     version: int = 1
 
 
@@ -49,7 +51,12 @@ class ImpairedFile:
             slow=dict(self._written.slow), lossy=dict(self._written.lossy), even=frozenset(self._written.even)
         )
 
-    async def keep(self, measured: Measured) -> None:
+    @property
+    def stalls(self) -> StallEvidence | None:
+        """The evidence of stalls that was last read or written."""
+        return self._written.stalls
+
+    async def keep(self, measured: Measured, stalls: StallEvidence | None = None) -> None:
         """Write the verdicts if they have changed. Raises SettingsError, CannotTell."""
         content = _Content(
             self._boot,
@@ -57,6 +64,7 @@ class ImpairedFile:
             lossy=tuple(sorted(measured.lossy.items())),
             # fast connections clear the parts that they share with a slow one
             even=tuple(sorted(measured.even)) if measured.slow else (),
+            stalls=stalls,
         )
         if content != self._written:
             await written(partial(self._file.replace, content))

@@ -44,24 +44,28 @@ class _Episode(Struct, frozen=True):
     is_stall: bool = False
 
 
+#: The items of `NamespaceStalls.episodes`.
+EpisodeItems = tuple[tuple[tuple[str, _Direction], _Episode], ...]
+
+
 class NamespaceStalls:
     """The namespaces of a node whose reads or writes move no data. `file` returns a file of a block device."""
 
     def __init__(self, file: Callable[[str, str], bytes | None]) -> None:
         self._file = file
-        self._episodes: dict[tuple[str, _Direction], _Episode] = {}
+        self.episodes: dict[tuple[str, _Direction], _Episode] = {}
 
     def follow(
         self, luns: Mapping[str, SampledLun], waits: Mapping[str, Wait], pauses: Mapping[Pair, int | None], now: float
     ) -> None:
         """Add the namespaces that were read `now`. `waits` has the paths with open requests."""
-        before, self._episodes = self._episodes, {}
+        before, self.episodes = self.episodes, {}
         for wwid, lun in luns.items():
             busy = [(sampled, self._sent(sampled)) for sampled in lun.paths if sampled.path.dev in waits]
             for direction in _DIRECTIONS:
                 holding = [sampled for sampled, sent in busy if direction in sent]
                 if episode := _after(before.get((wwid, direction)), lun, direction, holding, pauses=pauses, now=now):
-                    self._episodes[wwid, direction] = episode
+                    self.episodes[wwid, direction] = episode
                     lun.is_busy = True
 
     def _sent(self, sampled: SampledPath) -> list[_Direction]:
@@ -71,7 +75,7 @@ class NamespaceStalls:
 
     def stalled(self) -> Iterator[tuple[str, frozenset[Pair]]]:
         """Yield the WWID of each stalled namespace, with the connections that did not complete its requests."""
-        for (wwid, _), episode in self._episodes.items():
+        for (wwid, _), episode in self.episodes.items():
             if episode.is_stall:
                 yield wwid, episode.tried
 

@@ -24,7 +24,7 @@ from pathfleet.agent.namespaces import NvmeSource
 from pathfleet.agent.on_demand import OnDemand
 from pathfleet.agent.traffic import Traffic
 from pathfleet.agent.without_map import WithoutMap
-from pathfleet.core.fabric.measured import UNMEASURED
+from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.observation import Portals
 from pathfleet.core.fabric.report import Initiator, Pair, portal_of
 from pathfleet.core.matrix.leaving import Leaving
@@ -98,6 +98,8 @@ class Collector:
         self._impaired = ImpairedFile(directory, self.boot[0]) if directory else None
         if traffic and self._impaired:
             traffic.resume(self._impaired.read())
+            if self._impaired.stalls:
+                traffic.resume_stalls(self._impaired.stalls)
         self._connections = connections
         self._looking = asyncio.Lock()
         self._troubles: dict[str, str] = {}
@@ -175,7 +177,7 @@ class Collector:
                 self._connections.notes = demand.notes
             luns = self._luns
             verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None
-            measured = self.traffic.measured if self.traffic else UNMEASURED
+            measured = await self._measured(found)
             self._connections.set_intact(frozenset() if maps.daemon is Daemon.RUNNING else self._known.intact())
             self._connections.set_unusable(unusable)
             content = self._connections.content(
@@ -187,6 +189,14 @@ class Collector:
         if self.traffic:
             self.traffic.reading = found
         return found
+
+    async def _measured(self, snapshot: Snapshot) -> Measured:
+        """Return the verdicts on I/O. After a restart during a stall, the first report needs a sample."""
+        if self.traffic is None:
+            return UNMEASURED
+        if self._whole is None and self.traffic.stall_evidence:
+            await self._sample(snapshot)
+        return self.traffic.measured
 
     async def _unusable(self, devices: Mapping[str, str]) -> dict[str, frozenset[str]]:
         """Return by field of the report the WWIDs with a fault, among the maps that multipathd cannot show."""
@@ -234,10 +244,13 @@ class Collector:
 
     async def sample(self) -> bool:
         """Sample the I/O of the last known paths. Return whether the verdicts to publish changed."""
-        if self.traffic is None or self._connections is None or self._whole is None:
+        return self._whole is not None and await self._sample(self._whole)
+
+    async def _sample(self, snapshot: Snapshot) -> bool:
+        if self.traffic is None or self._connections is None:
             return False
-        before, complete = self.traffic.measured, not self._whole.failing
-        if self._whole.daemon is Daemon.RUNNING:
+        before, complete = self.traffic.measured, not snapshot.failing
+        if snapshot.daemon is Daemon.RUNNING:
             self._needs_kernel_maps, self._kernel_maps = False, None
         elif self._kernel_maps:
             self.traffic.assume(*self._kernel_maps)
@@ -376,7 +389,7 @@ class Collector:
         if self._connections:
             await self._kept("connections", self._connections.keep())
         if self.traffic and self._impaired:
-            await self._kept("impaired", self._impaired.keep(self.traffic.measured))
+            await self._kept("impaired", self._impaired.keep(self.traffic.measured, self.traffic.stall_evidence))
 
     async def _forget_released(self) -> None:
         """Remove released LUNs from the baseline, unless they are back."""

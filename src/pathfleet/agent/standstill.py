@@ -9,7 +9,9 @@ from functools import partial
 from types import MappingProxyType
 from typing import Final
 
-from pathfleet.agent._namespace_stalls import NamespaceStalls
+from msgspec import Struct
+
+from pathfleet.agent._namespace_stalls import EpisodeItems, NamespaceStalls
 from pathfleet.agent.path_samples import PathSamples, SampledLun, SampledPath
 from pathfleet.core.fabric.report import STALL_SECONDS, Pair
 from pathfleet.core.paths.health import usable
@@ -32,6 +34,20 @@ def _moves(path: SampledPath) -> bool:
 
 def _has_usable_path(lun: SampledLun) -> bool:
     return any(usable(sampled.path) for sampled in lun.paths)
+
+
+class StallEvidence(Struct, frozen=True):
+    """The same fields of `Standstill` after a sample. Their counters and monotonic times are valid until a reboot."""
+
+    waits: dict[str, Wait]
+    commands: dict[str, Commands | None]
+    silent: frozenset[Pair]
+    answered_at: tuple[tuple[Pair, float], ...]
+    overdue: tuple[tuple[tuple[str, Pair], float], ...]
+    hangs: dict[str, Hang]
+    namespaces: EpisodeItems
+    disk_waits: tuple[tuple[tuple[str, Pair], Wait], ...]
+    unanswered_at: dict[str, float]
 
 
 class Standstill:
@@ -63,6 +79,34 @@ class Standstill:
         self.stuck: Mapping[str, frozenset[Pair]] = {}
         self.stalled: Mapping[Pair, frozenset[str]] = {}
         self.silent: frozenset[Pair] = frozenset()
+
+    def evidence(self) -> StallEvidence | None:
+        """Return the evidence of the last sample, None without a stall."""
+        if not self.stalled:
+            return None
+        return StallEvidence(
+            waits=self._waits,
+            commands=self._commands,
+            silent=frozenset(self._silent),
+            answered_at=tuple(self._answered_at.items()),
+            overdue=tuple(self._overdue.items()),
+            hangs=self._hangs,
+            namespaces=tuple(self._namespaces.episodes.items()),
+            disk_waits=tuple(self._disk_waits.items()),
+            unanswered_at=self._unanswered_at,
+        )
+
+    def resume(self, earlier: StallEvidence) -> None:
+        """Compare the next sample with one from before a restart. There is no verdict until then."""
+        self._waits = earlier.waits
+        self._commands = earlier.commands
+        self._silent = set(earlier.silent)
+        self._answered_at = dict(earlier.answered_at)
+        self._overdue = dict(earlier.overdue)
+        self._hangs = earlier.hangs
+        self._namespaces.episodes = dict(earlier.namespaces)
+        self._disk_waits = dict(earlier.disk_waits)
+        self._unanswered_at = earlier.unanswered_at
 
     def follow(
         self,
@@ -263,8 +307,9 @@ class Standstill:
                 self._moving.add(pair)
             elif not awaits_check and standstill.is_silent(earlier, found, was=pair in self._silent):
                 silent.add(pair)
-        # one sample longer, in which path checkers find the failed paths usable again
-        self.silent, self._silent = frozenset(silent | self._silent), silent
+        # one sample longer, in which path checkers find the failed paths usable again, but not after a restart
+        lingering = self.silent & self._silent
+        self.silent, self._silent = lingering | silent, silent
 
     def _has_hanging_read(self, sampled: SampledPath) -> bool:
         """Return whether a disk has moved no data since the last sample, and has more than writes open."""

@@ -10,7 +10,7 @@ from typing import Final, Protocol, runtime_checkable
 from msgspec.structs import replace
 
 from pathfleet.agent.path_samples import PathSamples, SampledLun, SampledPath
-from pathfleet.agent.standstill import Standstill
+from pathfleet.agent.standstill import StallEvidence, Standstill
 from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.observation import Unmapped
 from pathfleet.core.fabric.report import Initiator, Pair, portal_of
@@ -96,6 +96,7 @@ class Traffic:
         self.load: Mapping[Pair, Rates] = {}
         self.totals: Mapping[Pair, Stat] = {}
         self.errors: Mapping[str, Errors] = {}
+        self.stall_evidence: StallEvidence | None = None
 
     def resume(self, earlier: Measured) -> None:
         """Begin with the verdicts from before a restart. They stand until measurements end them."""
@@ -112,6 +113,12 @@ class Traffic:
             for port, (since, counter) in earlier.lossy.items()
         }
         self._found = self.measured = earlier
+
+    def resume_stalls(self, earlier: StallEvidence) -> None:
+        """Begin with the stalls from before a restart. The next sample confirms or ends them."""
+        self.stall_evidence = earlier
+        self._still.resume(earlier)
+        self._ports_at = self._clock()  # the first report waits for that sample, so it must query no adapter
 
     def assume(self, maps: Sequence[Map], ports: Mapping[str, Port]) -> None:
         """Watch these maps for stalls while the LUNs are incomplete. Call it between two samples."""
@@ -137,6 +144,7 @@ class Traffic:
         if is_new or is_due:
             self._read_timers()
         self._still.follow(paths, self._pauses, now, _connections_by_disk(disks))
+        self.stall_evidence = self._still.evidence()
         load = {pair: rates for pair, of in paths.over.items() if (rates := together([each.rates for each in of]))}
         self.load = load
         self._series = {pair: (*self._series.get(pair, ()), load.get(pair))[-POINTS:] for pair in paths.over}
