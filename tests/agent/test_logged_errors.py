@@ -187,6 +187,9 @@ def test_the_errors_of_an_outage_are_no_second_failure():
     node.paths = reading("off")
     failure = node.logs(request("I/O"))
     assert (failure.times, failure.lost_paths, failure.stopped, names(failure)) == (1, True, ("/srv",), ["/srv"])
+    problem, _ = judged(failure, node.now)
+    assert problem.remedy.startswith("Check that each LUN has a path again. Then unmount /srv on n1")
+    assert problem.remedy.endswith("queues I/O for longer.")
 
 
 def test_the_value_has_room_for_the_errors_of_many_luns():

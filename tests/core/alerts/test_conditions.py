@@ -352,6 +352,11 @@ def test_an_alert_without_guests_has_no_sentence_about_them(state, cause):
     assert worst(node(MOUNT, **state), cause).guests == ""
 
 
+def test_the_alert_of_a_last_report_names_the_mounts_of_its_lost_luns():
+    alert = worst(node(VM, OTHER_VM, MOUNT, w=0, **OFFLINE))
+    assert alert.evidence.endswith("Reason: a could not use LUN w; last in use by VM 1 on a, /data on a.")
+
+
 def test_failed_io_names_the_users_to_check_and_a_further_failure_is_news():
     first, second = (worst(node(failed_io=replace(FAILED_IO, times=times))) for times in (1, 2))
     assert (first.severity, first.check.partition(". ")[0]) == ("error", "Check VM 1 on a")

@@ -16,6 +16,7 @@ from pathfleet.core.doctor.findings import (
 )
 from pathfleet.core.doctor.mutes import OF_CAUSES, is_of_luns
 from pathfleet.core.fabric._causes.document import KILL_AND_START, NO_RETURN
+from pathfleet.core.fabric._causes.users import by_name
 from pathfleet.core.fabric._model.graph import Testimony, set_of
 from pathfleet.core.fabric._model.host import SILENCE
 from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, FabricReport
@@ -28,6 +29,7 @@ from pathfleet.core.problems.examined import suspension_blocks_user
 from pathfleet.core.problems.remedy import step
 from pathfleet.core.report.examination import EMPTY, mark, split
 from pathfleet.core.report.report import NO_MAP
+from pathfleet.core.report.users import Users
 
 #: With the default of `fast_io_fail_tmo`, I/O waits this long for a lost connection before its path fails.
 _HELD_SECONDS = 5
@@ -63,12 +65,21 @@ def last_report_failed(examined: Examined) -> Iterator[Match]:
         if not luns and not disks:
             continue
         names = [examined.label(wwid) for wwid in luns] + disks
-        match = on_node(node, f"LUNs: {listed(names)}")
+        noun = "LUNs" if len(names) > 1 else "LUN"
+        match = on_node(node, f"{node} could not use {noun} {listed(names)}{_last_users_clause(node, luns, examined)}")
         if column.broken_daemon and not examined.is_audit:  # the usual remedy does not fit, because its agent reports
             match = _without_daemon(match, column, column.broken_daemon)
         if node in examined.planned.nodes and not disks and not _harms_users(column, luns, examined):
             match = replace(match, severity="info", is_planned=True)
         yield match
+
+
+def _last_users_clause(node: str, luns: list[str], examined: Examined) -> str:
+    """Return a clause such as `; last in use by /srv on pve3`, or an empty text."""
+    last = examined.last_users.get(node, Users())
+    lost = set(luns)
+    names = by_name((node, user) for user in last.users if user.luns & lost)
+    return f"; last in use by {listed(names)}" if names else ""
 
 
 def _harms_users(column: Column, lost: Iterable[str], examined: Examined) -> bool:

@@ -46,6 +46,9 @@ _OF_FILE_SYSTEM: Final = (
 )
 #: The kernel reports "callbacks suppressed" only with a later error, so the lack of that line proves nothing.
 _MAY_BE_MORE: Final = "Other LUNs may have errors too, because the kernel logs only some."
+_QUEUE_LONGER: Final = (
+    "Where all paths were lost, a longer `no_path_retry`, or for NVMe `ctrl_loss_tmo`, queues I/O for longer."
+)
 
 #: Failures with their nodes.
 _Failures = Sequence[tuple[str, FailedIo]]
@@ -76,9 +79,9 @@ def explained(match: Match, failed: _Failures, examined: Examined) -> Match:
     sentences = [exact[0].upper() + exact[1:], *states, match.seen]
     has_requests = any(reason.event.kind not in ABOVE_LUN for reason in reasons)
     caveats = [_MAY_BE_MORE] if has_requests else []
-    steps = dict.fromkeys(
-        [*_repairs(reasons, examined, lost_paths=lost_paths), *caveats, *_checks(failed, stopped, pools, examined)]
-    )
+    repairs = _repairs(reasons, examined, lost_paths=lost_paths)
+    prevention = [_QUEUE_LONGER] if lost_paths else []
+    steps = dict.fromkeys([*repairs, *caveats, *_checks(failed, stopped, pools, examined), *prevention])
     return replace(
         match,
         title=f"{match.title}: {first_few(short, _REASONS_IN_TITLE)}",
@@ -143,9 +146,7 @@ def _repairs(reasons: Sequence[_Reason], examined: Examined, *, lost_paths: bool
             if any((other.node, other.lun) != (node, lun) for other in others):
                 yield "Do the same for the other LUNs and nodes."
     if lost_paths:
-        yield (
-            "Where all paths were lost, a longer `no_path_retry`, or for NVMe `ctrl_loss_tmo`, queues I/O for longer."
-        )
+        yield "Check that each LUN has a path again."
 
 
 def _checks(failed: _Failures, stopped: str, pools: Sequence[tuple[str, str]], examined: Examined) -> Iterator[str]:
