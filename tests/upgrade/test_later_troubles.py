@@ -94,6 +94,78 @@ def test_an_undone_trial_stays(data):
             {"to": {}, "file": "a", "default-count": 2, "has-only-chap": True, "has-other-chap": True},
             id="iscsid.conf",
         ),
+        pytest.param(
+            _impaired._Content,
+            {
+                "boot": "a",
+                "stalls": {
+                    "answered_at": [[["ha", "a1"], 40]],
+                    "commands": {
+                        "sda": ["cnVubmluZw==", 2, 0, 0, False],
+                        "sdc": ["cnVubmluZw==", 2, 0, 0, True],
+                        "sde": ["cnVubmluZw==", 2, 0, 0, False],
+                        "sdg": ["cnVubmluZw==", 2, 0, 0, False],
+                    },
+                    "disk_waits": [
+                        [
+                            ["sdx", ["ha", "a2"]],
+                            [0, 72, True, False, ["cnVubmluZw==", 0, 0, 0, True], ["cnVubmluZw==", 0, 0, 0, True]],
+                        ]
+                    ],
+                    "hangs": {
+                        "one": {
+                            "answering": [["ha", "a1"]],
+                            "is_overtaken": False,
+                            "progress": 72,
+                            "since": 0,
+                            "stalled": [["ha", "a1"]],
+                        }
+                    },
+                    "namespaces": [],
+                    "overdue": [[["one", ["ha", "a1"]], 0], [["sdx", ["ha", "a2"]], 0]],
+                    "silent": [],
+                    "unanswered_at": {"one": 50},
+                    "waits": {
+                        "dm-1": [0, 72, True, False, None, None],
+                        "sdc": [0, 72, True, False, ["cnVubmluZw==", 0, 0, 0, True], ["cnVubmluZw==", 2, 0, 0, True]],
+                    },
+                },
+                "version": 1,
+            },
+            id="a stalled map and disk",
+        ),
+        pytest.param(
+            _impaired._Content,
+            {
+                "boot": "a",
+                "stalls": {
+                    "answered_at": [],
+                    "commands": {"sdc": None, "sdg": None},
+                    "disk_waits": [],
+                    "hangs": {},
+                    "namespaces": [
+                        [
+                            ["one", "write"],
+                            {
+                                "has_failed_over": True,
+                                "holders": ["sdg"],
+                                "is_stall": True,
+                                "last_request_at": 50,
+                                "progress": 0,
+                                "since": 0,
+                                "tried": [["ha", "a1"], ["ha", "a2"]],
+                            },
+                        ]
+                    ],
+                    "overdue": [],
+                    "silent": [],
+                    "unanswered_at": {},
+                    "waits": {"sdg": [30, 0, False, True, None, None]},
+                },
+                "version": 1,
+            },
+            id="a stalled namespace",
+        ),
     ],
 )
 def test_fields_that_the_recorded_san_lacks_stay(kind, stored):
