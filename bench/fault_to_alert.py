@@ -24,7 +24,7 @@ from pathfleet.cluster.alerts import STEP_SECONDS
 from pathfleet.lab import faults
 from pathfleet.lab.devices import Map
 
-#: The promises of docs/alerts.md: if nothing else is broken, and in any case.
+#: If nothing else is broken, which is stricter than docs/alerts.md, and its guarantee for any case.
 _ALONE_SECONDS, _DEADLINE_SECONDS = 25, 60
 #: The link is down for half of it. That is longer than `fast_io_fail_tmo`, and too short for a cause to settle.
 _PERIOD_SECONDS = 14
