@@ -307,6 +307,9 @@ def test_a_restart_during_a_stall_changes_no_verdict(files, restart_at):
         return [(still.stalled, still.silent, still.stuck, still.unanswered) for _, still in samples]
 
     assert verdicts(restart_at=restart_at) == verdicts()
+    series = {now: files(now) for now in range(0, 80, 10)}
+    ages = {now: set(still.resumed.values()) for now, still in followed(series, restart_at=restart_at)}
+    assert ages == {now: {restart_at} if now >= restart_at else set() for now in series}
 
 
 def test_new_requests_after_a_restart_do_not_continue_a_stall_that_has_ended():

@@ -153,6 +153,7 @@ async def test_the_first_report_after_a_restart_has_a_stall_unless_it_has_ended(
     for field in ("stalled", "waiting", "silent"):
         assert last.connections[field]
         assert first.connections.get(field) == (None if has_ended else last.connections[field])
+    assert [place for place, _ in first.connections.get("resumed", ())] == first.connections.get("stalled", [])
 
 
 async def test_verdicts_do_not_outlast_a_reboot_or_a_damaged_file(tmp_path):

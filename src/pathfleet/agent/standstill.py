@@ -79,6 +79,9 @@ class Standstill:
         self.stuck: Mapping[str, frozenset[Pair]] = {}
         self.stalled: Mapping[Pair, frozenset[str]] = {}
         self.silent: frozenset[Pair] = frozenset()
+        #: For the connections that have been stalled since before a restart, the age of the stall at that restart.
+        self.resumed: Mapping[Pair, int] = {}
+        self._is_resuming = False
 
     def evidence(self) -> StallEvidence | None:
         """Return the evidence of the last sample, None without a stall."""
@@ -107,6 +110,7 @@ class Standstill:
         self._namespaces.episodes = dict(earlier.namespaces)
         self._disk_waits = dict(earlier.disk_waits)
         self._unanswered_at = earlier.unanswered_at
+        self._is_resuming = True
 
     def follow(
         self,
@@ -146,6 +150,22 @@ class Standstill:
         self.stalled = self._stalled(paths)
         self._unanswered_at = dict(self._last_unanswered(paths, now))
         self.unanswered = frozenset(self._unanswered_at)
+        ages = self._ages(now) if self._is_resuming else self.resumed
+        self.resumed = {pair: age for pair, age in ages.items() if pair in self.stalled}
+        self._is_resuming = False
+
+    def _ages(self, now: float) -> dict[Pair, int]:
+        """Return the seconds of the oldest stall on each connection."""
+        starts = [(since, pair) for (_, pair), since in self._overdue.items()]
+        for hang in self._hangs.values():
+            starts += [(hang.since, pair) for pair in hang.stalled]
+        for episode in self._namespaces.episodes.values():
+            if episode.is_stall:
+                starts += [(episode.since, pair) for pair in episode.tried]
+        ages: dict[Pair, int] = {}
+        for since, pair in starts:
+            ages[pair] = max(ages.get(pair, 0), int(now - since))
+        return ages
 
     def _overdue_disks(self, disks: Mapping[str, Pair], now: float) -> dict[tuple[str, Pair], float]:
         """Read the disks without a map, and return the start of each wait that has lasted too long."""

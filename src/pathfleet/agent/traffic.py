@@ -183,6 +183,7 @@ class Traffic:
             self._still.silent,
             self._still.stuck,
             self._still.unanswered,
+            self._still.resumed,
         )
 
     def _publish(self, now: float) -> None:

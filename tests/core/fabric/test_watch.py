@@ -5,6 +5,7 @@ from tests.core.fabric.failures import CONTROLLER, PORT, san, table
 
 HEALTHY = san("uuuu", "uuuu")
 STALLED = san("uuuu", "uuuu", stalled=(0,))
+RESUMED = san("uuuu", "uuuu", stalled=(0,), resumed=((0, 135),))
 ONE_PATH = san("duuu", "uuuu")
 
 
@@ -21,6 +22,10 @@ def after(*graphs, others=()):
     {
         "a stall is 30 s older than its report": ((HEALTHY, STALLED), 170),
         "a stall before the watch": ((STALLED, STALLED), None),
+        "a restarted agent knows the age": ((STALLED, RESUMED, RESUMED, STALLED), 65),
+        "it was not seen before the restart": ((HEALTHY, RESUMED, RESUMED), 65),
+        "a peer has seen its start": ((HEALTHY, STALLED, RESUMED), 170),
+        "a fresh stall after that one": ((STALLED, RESUMED, HEALTHY, STALLED), 370),
         "a stall spreads": ((HEALTHY, STALLED, san("uuuu", "uuuu", stalled=(0, 1), silent=(0, 1))), 170),
         "a port fails with its last connection": ((HEALTHY, san("xuuu", "uuuu"), san("xxuu", "uuuu")), 300),
         "a path was hidden by its port": (

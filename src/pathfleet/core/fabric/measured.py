@@ -22,6 +22,7 @@ class Measured(Struct, frozen=True):
     connections without a sample since their paths were unknown. `stalled`: the WWIDs whose I/O stands still.
     `silent`: connections that do not answer. `stuck`: by WWID, the working connections over which a LUN stands still.
     `unanswered`: the WWIDs with a request that hangs, even if that is no stall.
+    `resumed`: the age of each stall at the restart of the agent that it has outlasted.
     """
 
     slow: Mapping[Pair, tuple[int, int]] = {}
@@ -33,6 +34,7 @@ class Measured(Struct, frozen=True):
     silent: frozenset[Pair] = frozenset()
     stuck: Mapping[str, frozenset[Pair]] = {}
     unanswered: frozenset[str] = frozenset()
+    resumed: Mapping[Pair, int] = {}
 
     @property
     def stalled_luns(self) -> set[str]:
@@ -57,6 +59,7 @@ class Measured(Struct, frozen=True):
             "unanswered": marks(sorted(self.unanswered.difference(waiting))[: _WAITING - len(waiting)]),
             "silent": [place for place, pair in enumerate(pairs) if pair in self.silent],
             "stuck": [*self._stuck(pairs)],
+            "resumed": [(place, self.resumed[pair]) for place, pair in enumerate(pairs) if pair in self.resumed],
         }
         return {name: each for name, each in fields.items() if each}
 

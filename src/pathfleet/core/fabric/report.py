@@ -249,6 +249,8 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     #: While multipathd does not work, the marks of the maps that have been suspended for long, and of read-only ones.
     suspended: str = ""
     protected: str = ""
+    #: The connections whose stall has outlasted a restart of the agent, each with its age in seconds at that time.
+    resumed: tuple[tuple[_Place, Count], ...] = ()
 
 
 class ReportedConnection(Struct, frozen=True, rename="kebab"):
@@ -341,6 +343,7 @@ def decode(value: bytes) -> FabricReport:
     places = [*found.unsteady, *found.stalled, *found.silent, *(disk.over for disk in found.bare)]
     places += (place for outage in (*found.outages, *found.stalls) for place in outage.over)
     places += (place for lun in found.stuck for place in lun.over)
+    places += (place for place, _ in found.resumed)
     places += (place for omission in found.omitted for place in omission.over)
     places += (*found.even, *(each.over for each in found.impaired), *range(len(found.pauses)))
     if any(place >= len(found.nexuses) for place in places):

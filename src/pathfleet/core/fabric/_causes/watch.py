@@ -32,6 +32,8 @@ from pathfleet.core.fabric.report import STALL_SECONDS
 
 #: The start time of a failure that was there when the watch began.
 _BEFORE_WATCH: Final = 0.0
+#: Two estimates for the start of one stall can differ by the time between two samples.
+_SAME_START_SECONDS: Final = 10
 
 
 class Seen(Struct, frozen=True):
@@ -83,6 +85,10 @@ def follow(before: Seen | None, graph: Graph, now: float, others: Iterable[str] 
     for cause in causes:
         failure_times = _failure_times(cause, before, graph, start_if_new)
         since[cause.id] = _start_time(cause, before, failure_times.values(), start_if_new)
+        if age := _age_at_restart(cause, graph):
+            failure_times |= _backdated(failure_times, now - age)
+            starts = before.since.get(cause.id), *failure_times.values()
+            since[cause.id] = min(filter(None, starts), default=None)
         failing |= failure_times
 
     return Seen(
@@ -141,6 +147,24 @@ def _start_time(cause: Cause, before: Seen, failure_times: Collection[float], st
         # a stall that spreads is still the same stall, so it began with its first connection
         return _known_time(min(start, *failure_times))
     return start
+
+
+def _age_at_restart(cause: Cause, graph: Graph) -> int:
+    """Return how old a stall was when its agent restarted, otherwise 0. It is at least that old now, by any clock."""
+    if not (graph.resumed and cause.hangs):
+        return 0
+    return max((graph.resumed.get(number, 0) for number in members(cause.through & graph.stalled)), default=0)
+
+
+def _backdated(failure_times: Mapping[str, float], start: float) -> dict[str, float]:
+    """Return the `start` of a stall for those of its failures whose beginning this watch has missed."""
+    backdated = {}
+    for failure, time in failure_times.items():
+        is_connection_up = "\t" in failure
+        is_late = failure.endswith(f"\t{Mode.STALLED.value}") and time > start + _SAME_START_SECONDS
+        if is_late or (is_connection_up and time == _BEFORE_WATCH):
+            backdated[failure] = start
+    return backdated
 
 
 def _hidden_failures(failing: Mapping[str, float], graph: Graph) -> dict[str, float]:

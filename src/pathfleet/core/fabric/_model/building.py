@@ -136,6 +136,7 @@ def _assemble(pieces: _Pieces) -> Graph:
         stuck=_concatenate(node.stuck for node in measured),
         waiting_disks=frozenset(_concatenate(node.waiting_disks for node in measured)),
         pauses=dict(_concatenate(node.pauses for node in measured)),
+        resumed=dict(_concatenate(node.resumed for node in measured)),
         # the past
         outages=pieces.timeline.outages,
         watched=watched_spans(testimonies),

@@ -203,6 +203,8 @@ class Graph(Struct, frozen=True, dict=True):
     waiting_disks: frozenset[tuple[str, str]] = frozenset()
     #: Releases up to 0.5 choose a cause without the last reports of silent nodes.
     uses_last_reports: bool = True
+    #: By the number of a connection, the age of its stall in seconds when its agent restarted.
+    resumed: Mapping[int, int] = {}
 
     def of_node(self, node: str) -> ConnectionSet:
         """Return the connections of a node."""

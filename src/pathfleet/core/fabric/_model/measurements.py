@@ -30,6 +30,7 @@ class Measurements(Struct, frozen=True):
     stuck: tuple[tuple[str, ConnectionSet], ...] = ()
     pauses: tuple[tuple[int, int | None], ...] = ()
     waiting_disks: tuple[tuple[str, str], ...] = ()
+    resumed: tuple[tuple[int, int], ...] = ()
 
 
 def measurements(testimony: Testimony, groups: Iterable[LunGroup], start: int) -> Measurements:
@@ -61,6 +62,7 @@ def measurements(testimony: Testimony, groups: Iterable[LunGroup], start: int) -
         stuck=tuple((lun.wwid, set_of(lun.over) << start) for lun in report.stuck if lun.wwid in testimony.stalled),
         pauses=tuple(enumerate(report.pauses, start)),
         waiting_disks=tuple((testimony.node, disk.device) for disk in report.bare if mark(disk.device) in waiting),
+        resumed=tuple((start + place, age) for place, age in report.resumed),
     )
 
 
