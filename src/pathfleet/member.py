@@ -120,7 +120,9 @@ class Member:
             with_size_zero=lambda: self._examiner.with_size_zero,
         )
         self._device_names = DeviceNames(collector, Sysfs(Path(settings.sysfs)))
-        self._beside["pathless"] = partial(collector.pathless.follow_kernel, self._snapshot, self._executor.do)
+        self._beside["pathless"] = partial(
+            collector.pathless.follow_kernel, self._snapshot, self._executor.do, self._wake
+        )
         self._add_view()
         self._add_log(collector)
         self._add_alerts(own_report, standby)

@@ -8,7 +8,7 @@ from pathfleet.agent._pathless import PathlessMaps
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.storage.tasks import PathCounts
-from pathfleet.errors import Malformed, NotRunning, Refused
+from pathfleet.errors import Malformed, Refused, Unreachable
 from pathfleet.system.sysfs import MapDevice
 from pathfleet.system.uevents import LOST, Uevent
 from tests.truth import timelapse
@@ -73,7 +73,7 @@ def test_a_reload_with_a_new_disk_ends_it(events, disks, wwids):
     pytest.param(HUNG, {"dm-1": 2, "dm-2": 0}, [], 4, {"two"}, id="a reload and a missed uevent"),
     pytest.param(HUNG, {"dm-1": 1}, [LAST_FAILS], 4, {"one"}, id="a newer uevent"),
     pytest.param(HUNG, {}, [], 4, {"one"}, id="unreadable status"),
-    pytest.param(HUNG, NotRunning("absent"), [], 2, {"one"}, id="no executor"),
+    pytest.param(HUNG, Unreachable("absent"), [], 4, {"one"}, id="no executor"),
     pytest.param(HUNG, Malformed("unknown task"), [], 2, {"one"}, id="older executor"),
     pytest.param(HUNG, Refused("off"), [], 1, {"one"}, id="no storage tasks"),
     pytest.param(Snapshot(Daemon.RUNNING), {}, [], 0, {"one"}, id="multipathd works"),
@@ -92,5 +92,21 @@ def test_the_executor_corrects_the_uevents(snapshot, reply, meanwhile, requests,
 
     maps.hear(LAST_FAILS)
     with pytest.raises(TimeoutError):
-        timelapse.run(asyncio.wait_for(maps.follow_kernel(lambda: snapshot, ask), 45))
+        timelapse.run(asyncio.wait_for(maps.follow_kernel(lambda: snapshot, ask, lambda: None), 45))
     assert (len(asked), maps.among(DEVICES)) == (requests, wwids)
+
+
+@pytest.mark.parametrize("seconds", [4, 45])
+def test_a_starting_agent_counts_after_its_first_reading_and_is_woken_once(seconds):
+    maps, published, readings = PathlessMaps(None, "boot"), [], [None]
+
+    async def ask(_):
+        return PathCounts({"dm-1": 0})
+
+    async def start():
+        asyncio.get_running_loop().call_later(2.5, readings.append, HUNG)
+        await maps.follow_kernel(lambda: readings[-1], ask, lambda: published.append(maps.among(DEVICES)))
+
+    with pytest.raises(TimeoutError):
+        timelapse.run(asyncio.wait_for(start(), seconds))
+    assert published == [{"one"}]

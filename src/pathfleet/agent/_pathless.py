@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.storage.tasks import CountPaths, PathCounts
-from pathfleet.errors import PathfleetError, Refused, SettingsError
+from pathfleet.errors import PathfleetError, Refused, SettingsError, Unreachable
 from pathfleet.system.state_file import StateFile, written
 from pathfleet.system.sysfs import MapDevice
 from pathfleet.system.uevents import Uevent
@@ -25,6 +25,8 @@ from pathfleet.system.uevents import Uevent
 log = logging.getLogger(__name__)
 
 _COUNT_SECONDS = 10.0
+#: The pause until the first reading, because a starting agent has missed uevents.
+_STARTING_SECONDS = 1.0
 #: Further pauses after the executor has failed or refused the task, which it logs each time.
 _FAILED_SECONDS = 20.0
 _REFUSED_SECONDS = 3600.0
@@ -72,21 +74,30 @@ class PathlessMaps:
         self._changed.discard(device)
 
     async def follow_kernel(
-        self, snapshot: Callable[[], Snapshot | None], ask: Callable[[CountPaths], Awaitable[PathCounts]]
+        self,
+        snapshot: Callable[[], Snapshot | None],
+        ask: Callable[[CountPaths], Awaitable[PathCounts]],
+        wake: Callable[[], None],
     ) -> None:
-        """Have the executor count the paths while there are maps that multipathd cannot show, until cancelled."""
+        """Have the executor count the paths while there are maps that multipathd cannot show, until cancelled.
+
+        `wake` has the agent publish a correction at once.
+        """
         while True:
-            await asyncio.sleep(_COUNT_SECONDS)
+            await asyncio.sleep(_COUNT_SECONDS if snapshot() else _STARTING_SECONDS)
             self._heard_during_count.clear()
             if not _has_hidden_maps(snapshot()):
                 continue
             try:
-                self._correct(await ask(CountPaths()))
+                self._correct(await ask(CountPaths()), wake)
+            except Unreachable:  # systemd starts the executor after the agent
+                continue
             except PathfleetError as error:
                 log.debug("paths-not-counted error=%s", error)
                 await asyncio.sleep(_REFUSED_SECONDS if isinstance(error, Refused) else _FAILED_SECONDS)
 
-    def _correct(self, counts: PathCounts) -> None:
+    def _correct(self, counts: PathCounts, wake: Callable[[], None]) -> None:
+        before = set(self._devices)
         for device, valid_paths in counts.valid.items():
             if device in self._heard_during_count:  # the uevent may be newer
                 continue
@@ -94,6 +105,8 @@ class PathlessMaps:
                 self._devices.discard(device)
             else:
                 self._add(device)
+        if self._devices != before:
+            wake()
 
     def see_disks(self, maps: Iterable[MapDevice]) -> None:
         """Forget the maps that a reload gave a new disk. Its path is valid without a uevent (`multipath_ctr`).
