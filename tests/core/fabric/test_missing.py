@@ -79,6 +79,12 @@ def test_a_lun_without_a_map_is_named_once():
     assert texts(progress(started([n1()], PORT), [n1("----")])) == [PATH]
 
 
+@pytest.mark.parametrize(("down", "reason"), [((), ", because the map is suspended"), ((0,), "")])
+def test_a_suspended_map_is_the_reason_once_the_connection_is_back(down, reason):
+    suspended = host(details={"lun": MapDetail((Flag.SUSPENDED,))})
+    assert texts(progress(started([n1()], PORT), [n1("duuu", down=down)], hosts=[suspended])) == [PATH + reason]
+
+
 def test_luns_on_demand_and_luns_without_paths_may_need_any_connection():
     unused = [n1("-uuu", down=(0,))]
     assert texts(progress(started(unused, PORT), unused, notes=ON_DEMAND)) == [CONNECTION]

@@ -18,6 +18,7 @@ from pathfleet.core.fabric._model.parts import ConnectionSet
 from pathfleet.core.fabric.notes import port_name
 from pathfleet.core.fabric.report import DOWN, GONE, UP, is_nvme_over_ip
 from pathfleet.core.fabric.windows import Ends
+from pathfleet.core.paths.health import Flag
 from pathfleet.core.typed import in_order, natural
 from pathfleet.core.words import count
 
@@ -82,7 +83,16 @@ class Shortfall:
             return "another path of that initiator port does not answer"
         if any(group.rejecting & connection.bit for group in groups):
             return "that path may reject requests (see `pathfleet doctor`)"
+        if self._are_suspended(connection.node, luns):  # the kernel reinstates no path of such a map
+            return "the map is suspended"
         return None
+
+    def _are_suspended(self, node: str, luns: Collection[str]) -> bool:
+        """Return whether the maps of all these LUNs are suspended on a node."""
+        host = self._reports.hosts.get(node)
+        if host is None:
+            return False
+        return all(wwid in host.details and Flag.SUSPENDED in host.details[wwid].flags for wwid in luns)
 
     def _lacks_maps(self, node: str, luns: Collection[str]) -> bool:
         """Return whether a node reports neither a path nor a map for any of these LUNs."""
