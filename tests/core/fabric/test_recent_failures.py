@@ -82,3 +82,8 @@ def test_a_link_that_flaps_in_a_window_whose_part_stayed_up_counts(part, losses,
 )
 def test_a_recent_stall_counts_unless_it_was_planned(ago, texts):
     assert warnings_after_window("fabric:B", stalls=(outage_of_b(ago, unlinked=False),)) == texts
+
+
+def test_a_node_that_lost_all_connections_has_not_failed_itself():
+    outage = outage_of_b(180, over=(0, 1, 2, 3))
+    assert warnings(outage) == ["every storage connection of n1 failed unexpectedly 3 minutes ago"]

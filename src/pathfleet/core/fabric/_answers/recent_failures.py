@@ -148,6 +148,8 @@ def _described(failure: _Failure, kind: _Kind, graph: Graph, names: Names, now: 
     name = names.own.get(part.id) or part_name(part, graph, names)
     if failure.blame.partly:
         name = f"a part of {name}"
+    elif part.kind == "node":  # it has reported the outage, so it was running
+        name = f"every storage connection of {name}"
     last = failure.last
     if kind == "undated":
         return RecentFailure(part.id, last.start, f"{name} was down until {_age(now - last.end)} ago")
