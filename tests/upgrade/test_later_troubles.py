@@ -13,7 +13,7 @@ from pathfleet.capture.model import Stop
 from pathfleet.cluster._own_state import OwnState
 from pathfleet.core import _own_outages
 from pathfleet.core.boot.facts import Login
-from pathfleet.core.fabric.report import Initiator
+from pathfleet.core.fabric.report import FabricReport, Initiator
 from pathfleet.core.matrix import published
 from pathfleet.core.report import _outages, failed_io
 from pathfleet.core.report.detail import Detail
@@ -85,6 +85,7 @@ def test_an_undone_trial_stays(data):
     ("kind", "stored"),
     [
         pytest.param(Initiator, {"name": "0x21", "transport": "fc", "without-nvme": ["0x50"]}, id="NVMe/FC"),
+        pytest.param(FabricReport, {"time": 1, "stalled": [0], "resumed": [[0, 65]]}, id="stall after a restart"),
         pytest.param(Detail, {"time": 1, "cut": 900, "lossless": True}, id="many LUNs"),
         pytest.param(failed_io._Logged, {"events": [], "stopped": ["/a"], "has-cluster-stop": True}, id="GFS2 report"),
         pytest.param(FileSystem, {"device": "dm-1", "luns": ["a"], "is_clustered": True}, id="GFS2 state"),
