@@ -17,6 +17,7 @@ OUTAGE = Impact("pve2", "36001", "VM 104", start=100, end=200)
     [
         ("node-cut-off", "fast-flapping"),
         ("node-cut-off", "old-victim"),
+        ("array-dead", "restarted-agents"),
         ("failed-io", "rollout"),
         ("failed-io", "failed-store"),
     ],

@@ -148,6 +148,14 @@ async def killed_with_lock(scene):
     await scene.start()
 
 
+async def restarted_agents(scene):
+    """Restart all agents before the alert is sent. A link flaps, so that the alert waits for its diagnosis."""
+    await flapping(scene, periods=[8, 12])
+    seconds = scene.random.uniform(0, 25)
+    for host in scene.fleet.hosts:
+        scene.fleet.spawn(scene.fleet.restart(host, after=seconds))
+
+
 async def _with_release(scene, host):
     """Run an earlier release on a host. A link may flap too, so that this release holds its own alerts back."""
     scene.fleet.versions[host] = RELEASE
@@ -185,6 +193,7 @@ BACKGROUNDS = {
     "unreachable-route": unreachable_route,
     "killed-sender": killed_sender,
     "killed-with-lock": killed_with_lock,
+    "restarted-agents": restarted_agents,
     "old-sender": old_sender,
     "old-victim": old_victim,
 }

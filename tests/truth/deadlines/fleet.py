@@ -28,6 +28,8 @@ WORKING, REFUSING, HANGING = "lab://working", "lab://refusing", "lab://hanging"
 _DELIVERY_SECONDS = 1
 #: The time for which Apprise waits for a connection.
 _CONNECT_SECONDS = 4
+#: `RestartSec` of the agent's unit.
+_RESTART_SECONDS = 5
 
 _current_host = ContextVar("current_host")
 
@@ -139,6 +141,14 @@ class Fleet(Demo):
         self.stores[host].failure = Failure.REFUSES
         self._agents[host].cancel()
 
+    async def restart(self, host, after):
+        """Stop an agent `after` some seconds, and start it again."""
+        await asyncio.sleep(after)
+        self.note(f"restart the agent of {host}")
+        self._agents[host].cancel()
+        await asyncio.sleep(_RESTART_SECONDS)
+        self.start_agent(host)
+
     def inflict(self, fault, parts, value=""):
         self.faulty_parts.update(parts)
         self._change(inflict, fault, parts, value)
@@ -175,6 +185,8 @@ class Fleet(Demo):
 
     async def scrape(self, host):
         """Return the labels of each series of `pathfleet_alert` that a host exports."""
+        if self._agents[host].done():
+            return []
         reader, writer = await asyncio.open_unix_connection(self._settings(host).api_socket)
         try:
             writer.write(b"GET /api2/json/metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
