@@ -43,7 +43,8 @@ def test_a_lost_port_returns_without_a_command(host):
 def test_an_offline_disk(host):
     state = f"/sys/block/{host.disk('data', B)}/device/state"
     with host.planted(f"echo offline > {state}", f"echo running > {state}"):
-        host.follow(path_remedy(host, "data", dm="failed", checker="faulty"), "echo running")
+        # a request can fail the path before multipathd's next check has read the state of the disk
+        host.follow(path_remedy(host, "data", dm="failed", device="offline"), "echo running")
         host.until_whole()
 
 

@@ -26,7 +26,9 @@ def without_alerts_until(node, holds):
     """Wait for a condition. The list has an alert long before it is sent."""
 
     def look():
-        assert node.until("alerts list")["alerts"] == []
+        alerts = {(alert["id"], alert["state"]) for alert in node.until("alerts list")["alerts"]}
+        # multipathd can block for some seconds when a portal falls silent. That is true, and must not be sent.
+        assert alerts <= {("daemon:guest", "waiting")}
         return holds()
 
     block_until(look, seconds=SECONDS, every=2, explain=lambda: node.run("cat /run/work/log"))
