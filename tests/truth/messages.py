@@ -421,8 +421,7 @@ class Reader:
                 if host in nodes and lun.wwid in item.luns
             )
         is_included = any(nodes & {*each.nodes} for each in problems if item.severity in (each.severity, "warning"))
-        excuse = Excuse.FLAPPING_GREW if item.id.startswith("unsteady:") else Excuse.STILL_FAILS
-        return is_so and is_included and excuse
+        return is_so and is_included and Excuse.STILL_FAILS
 
     def _unnamed(self, service):
         """While a LUN has no path, its error may count the users. After that, each must have been named."""

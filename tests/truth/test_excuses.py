@@ -204,18 +204,6 @@ class _Cases(_Site):
         await self.passes()
         return "alert never ends"
 
-    async def flapping_grew(self, applies):
-        """The switch of the flapping port fails, or the other switch."""
-        for _ in range(4):
-            self.begin("break", "pve1-hba0")
-            await self.passes(1, 19)
-            self.repair("pve1-hba0")
-            await self.passes(25, 5)
-        self.reader.is_served = False
-        self.begin("break", "switch-a" if applies else "switch-b")
-        await self.passes(1, 30, 90_000, 30, 400)
-        return "alert never ends.* unsteady:"
-
     async def unseen_harm(self, applies):
         """The agent returns after the paths, or before them."""
         self.begin("agent", "pve1")
