@@ -44,7 +44,7 @@ def test_an_offline_disk(host):
     state = f"/sys/block/{host.disk('data', B)}/device/state"
     with host.planted(f"echo offline > {state}", f"echo running > {state}"):
         # a request can fail the path before multipathd's next check has read the state of the disk
-        host.follow(path_remedy(host, "data", dm="failed", device="offline"), "echo running")
+        host.follow(path_remedy(host, "data", dm="failed", checker="faulty", device="offline"), "echo running")
         host.until_whole()
 
 

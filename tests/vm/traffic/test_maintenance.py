@@ -27,8 +27,9 @@ def without_alerts_until(node, holds):
 
     def look():
         alerts = {(alert["id"], alert["state"]) for alert in node.until("alerts list")["alerts"]}
-        # multipathd can block for some seconds when a portal falls silent. That is true, and must not be sent.
-        assert alerts <= {("daemon:guest", "waiting")}
+        if alerts:  # multipathd can block when a portal falls silent, which its own log must confirm
+            assert alerts == {("daemon:guest", "waiting")}
+            assert "check_timeout" in node.run("journalctl -t multipathd --since=-30s")
         return holds()
 
     block_until(look, seconds=SECONDS, every=2, explain=lambda: node.run("cat /run/work/log"))
