@@ -395,6 +395,8 @@ class Reader:
             if any(item.severity in (each.severity, "warning") for each in own):
                 continue
             excuse = self._why_open(item, problems) or (item.id in service.refused and Excuse.REFUSED)
+            if excuse is Excuse.STILL_FAILS and _has_gone_down(item, problems):
+                continue  # its end would be "resolved too early"
             rule = "error outlasts its harm" if own else "alert never ends"
             yield f"{item.severity} {item.id} is open{f' ({excuse})' if excuse else ''}", rule, _OVER_SECONDS, excuse
 
@@ -445,6 +447,11 @@ class Reader:
                 _REPEATED_SECONDS + _DELAYS["error"],
                 excuse,
             )
+
+
+def _has_gone_down(item, problems):
+    """Return whether the very part of an alert about flapping is now listed as down."""
+    return item.id != _part(item.id) and any(problem.id == _part(item.id) for problem in problems)
 
 
 def _is_left_of(item, problem):

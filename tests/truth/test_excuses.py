@@ -333,6 +333,34 @@ def test_an_excuse_covers_only_what_it_describes(excuse, applies, tmp_path):
     assert excuse in outcome.excuses or not applies, log
 
 
+@pytest.mark.parametrize("violation", [None, "resolved too early", "alert never ends"])
+def test_the_alert_of_a_flapping_part_must_stay_just_as_long_as_the_part_stays_down(violation, tmp_path):
+    async def run():
+        async with stepped(_topology(None), tmp_path, has_files=True) as cluster:
+            site = _Site(cluster, tmp_path)
+            await site.reader.start()
+            await cluster.after(1, 35)
+            for _ in range(4):
+                site.begin("break", "pve1-hba0")
+                await site.passes(1, 19)
+                site.repair("pve1-hba0")
+                await site.passes(25, 5)
+            (flapping,) = site.reader.mail.told
+            await site.last_alert_about("pve1-hba0")
+            if violation == "resolved too early":
+                site.reader.mail.take(replace(flapping, event="end"))
+            elif violation == "alert never ends":
+                site.repair("pve1-hba0")
+                del site.reader.mail.opened[site.reader.mail.told[-1].alerts[0].key]
+            await site.passes(1, 30, 200_000, 30, 400)
+            site.reader.look()
+            return site.watcher.outcome
+
+    outcome = timelapse.run(run())
+    assert not outcome.excuses
+    assert violation in outcome.violations if violation else not outcome.violations
+
+
 @pytest.mark.parametrize(("count", "beyond"), [(2000, 0), (2000, 1), (4000, 0), (4000, 1)])
 def test_a_run_fails_if_too_many_histories_need_an_excuse(count, beyond, capsys):
     needed = Excuse.LATER_FAULT.ceiling * count // 2000 + beyond
