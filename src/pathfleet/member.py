@@ -125,7 +125,7 @@ class Member:
         )
         self._add_view()
         self._add_log(collector)
-        self._add_alerts(own_report, standby)
+        self._add_alerts(collector, own_report, standby)
         self._add_history()
         self._add_io_history(collector)
         self._add_users(collector, own_report, users)
@@ -169,7 +169,7 @@ class Member:
         self._beside["log"] = self._log.follow
         self._on_store["log-store"] = lambda: self._log.publish(self._store, self.agent.start)
 
-    def _add_alerts(self, own_report: OwnReport, standby: Standby | None) -> None:
+    def _add_alerts(self, collector: Collector, own_report: OwnReport, standby: Standby | None) -> None:
         """Set up the cluster's alerts and other duties, and the alerts that this node sends without the store."""
         senders = self._holders.senders if self._holders else lambda: None
         self._alerts = Alerts(
@@ -188,6 +188,7 @@ class Member:
             self._state,
             is_large=self._is_large,
             ask_permit=partial(ask_permit, self._holders, self._peers),
+            boot=collector.boot[0],
         )
         self._on_store |= _cluster_tasks(self._store, self._live, self._alerts, self._holders)
         self._on_store["own-alerts-store"] = self._own_alerts.follow_store

@@ -312,8 +312,23 @@ def test_a_restart_during_a_stall_changes_no_verdict(files, restart_at):
     assert ages == {now: {restart_at} if now >= restart_at else set() for now in series}
 
 
-def test_new_requests_after_a_restart_do_not_continue_a_stall_that_has_ended():
-    series = {now: frozen(0, sdc="1 0") for now in range(0, 50, 10)}
+@pytest.mark.parametrize("files", [
+    pytest.param(lambda _: frozen(0, sdc="1 0"), id="a silent port"),
+    pytest.param(lambda now: frozen(now, sdc="1 0", sdg="0 1"), id="a stuck LUN"),
+    pytest.param(timeouts_in_turn, id="a namespace"),
+    pytest.param(lambda _: {"sdx": disk(), "unmapped": {"sdx": A2}}, id="no map"),
+])  # fmt: skip
+def test_a_restart_before_a_wait_counts_as_a_stall_does_not_delay_it(files):
+    def stalls(**options):
+        return [still.stalled for _, still in followed({now: files(now) for now in range(0, 80, 10)}, **options)]
+
+    assert any(stalls())
+    assert stalls(restart_at=20) == stalls()
+
+
+@pytest.mark.parametrize("seconds", [20, 50])
+def test_new_requests_after_a_restart_do_not_continue_a_stall_that_has_ended(seconds):
+    series = {now: frozen(0, sdc="1 0") for now in range(0, seconds, 10)}
     series[140] = frozen(140) | {"sdc": disk(done=9, flushes=1), "dm-1": disk(done=None, flushes=1)}
     *_, (_, still) = followed(series, restart_at=140)
     assert (still.stalled, still.silent, still.evidence()) == ({}, set(), None)

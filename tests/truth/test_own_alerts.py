@@ -196,3 +196,17 @@ def test_the_outdated_record_of_a_node_without_quorum_hides_no_second_outage(
         assert [page.alerts[0].id for page in receivers.pages()].count("own-paths:pve2") == 1
 
     rehearse(site(hosts=2), work)
+
+
+def test_an_agent_that_returns_does_not_repeat_what_another_has_sent_meanwhile(receivers):
+    async def work(admin):
+        await add_pager(admin)
+        await admin.breaks("array1", wait=12)
+        await admin.breaks("pve2", "agent", wait=90)
+        assert "own-paths:pve2" in (admin.directory / "pve2/own-alerts.json").read_text()
+        assert any("VM 102 (mail)" in page.text for page in receivers.pages())
+        await admin.repairs("pve2", "agent", wait=60)
+        assert [page.title for page in receivers.pages() if page.alerts[0].id == "own-paths:pve2"] == []
+        assert "own-paths:pve2" not in (admin.directory / "pve2/own-alerts.json").read_text()
+
+    rehearse(site(hosts=2), work)

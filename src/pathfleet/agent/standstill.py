@@ -84,8 +84,8 @@ class Standstill:
         self._is_resuming = False
 
     def evidence(self) -> StallEvidence | None:
-        """Return the evidence of the last sample, None without a stall."""
-        if not self.stalled:
+        """Return the evidence of the last sample, None unless I/O is stalled or may be about to be."""
+        if not (self.stalled or self._has_lasting_request()):
             return None
         return StallEvidence(
             waits=self._waits,
@@ -98,6 +98,12 @@ class Standstill:
             disk_waits=tuple(self._disk_waits.items()),
             unanswered_at=self._unanswered_at,
         )
+
+    def _has_lasting_request(self) -> bool:
+        """Return whether a device with requests has made no progress between two samples."""
+        if any(wait.is_sent for wait in (*self._waits.values(), *self._disk_waits.values())):
+            return True
+        return any(episode.tried for episode in self._namespaces.episodes.values())
 
     def resume(self, earlier: StallEvidence) -> None:
         """Compare the next sample with one from before a restart. There is no verdict until then."""

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from pathfleet.cluster import alert_deliveries
 from pathfleet.cluster._own_state import OwnStateFile
-from pathfleet.cluster._own_view import OwnView
+from pathfleet.cluster._own_view import OwnView, overdue_among
 from pathfleet.cluster.alert_routes import change_record
 from pathfleet.cluster.alerts import Alerts
 from pathfleet.cluster.live import Live
@@ -40,6 +40,8 @@ log = logging.getLogger(__name__)
 _STEP_SECONDS: Final = 2.0
 #: In a large cluster, each node reads from the store, or asks for a permit, at most this often.
 _LARGE_SECONDS: Final = 30.0
+#: A new agent can take this long to find an impact again.
+_STARTING_SECONDS: Final = 10.0
 _DELIVERIES_KEPT: Final = 500
 
 
@@ -71,6 +73,7 @@ class OwnAlerts:
         *,
         is_large: Callable[[], bool],
         ask_permit: Callable[[Permits, bool], Awaitable[Permit]],
+        boot: str | None = None,
     ) -> None:
         self.permits = Permits()
         self._node = store.node or ""
@@ -81,7 +84,11 @@ class OwnAlerts:
         self._is_large = is_large
         self._ask_permit = ask_permit
         self._file = OwnStateFile(directory)
-        self._state = self._file.read()
+        stored = self._file.read()
+        self._state = stored if boot and stored.boot == boot else replace(stored, unsent={}, boot=boot)
+        self._started_at = time.monotonic()
+        #: Without these, an agent that keeps crashing would never finish a wait.
+        self._overdue_at_start = overdue_among(self._state.unsent, self._started_at)
         #: None while this node is healthy, to save time and memory.
         self._own: OwnView | None = None
         self._sending: dict[str, asyncio.Task[None]] = {}
@@ -128,6 +135,7 @@ class OwnAlerts:
                 await asyncio.sleep(_STEP_SECONDS)
                 if own := self._judge():
                     await self._decide(own)
+                self._note_unsent()
                 self._sending = {name: task for name, task in self._sending.items() if not task.done()}
                 for name, message in record.due(self._state.record, int(time.time())).items():
                     if name not in self._sending and name in self._state.routes:
@@ -145,9 +153,20 @@ class OwnAlerts:
         now = time.time()
         own = self._own = self._own or OwnView(self._node, now)
         own.judge(values, self._state.files, now)
-        own.follow(now, time.monotonic(), has_store=not self.store_trouble)
+        own.follow(now, time.monotonic(), has_store=not self.store_trouble, overdue=self._overdue_at_start)
         self._live.own_values = values if is_shown or (self.store_trouble and own.conditions) else None
         return own
+
+    def _note_unsent(self) -> None:
+        """Keep the start of each impact that still needs its message."""
+        clock, before = time.monotonic(), self._state.unsent
+        names = self._own.unannounced(self._state.routes) if self._own else set()
+        if clock - self._started_at < _STARTING_SECONDS:
+            names |= before.keys() - (self._own.impacts if self._own else ())
+        names -= self._state.record.alerts.keys()
+        self._overdue_at_start &= names
+        if names != before.keys():
+            self._state = replace(self._state, unsent={name: before.get(name, clock) for name in names})
 
     async def _decide(self, own: OwnView) -> None:
         """Add the messages that are due to this node's record."""

@@ -30,6 +30,9 @@ class OwnState(Struct, frozen=True):
     record: Record = Record()
     deliveries: tuple[Delivery, ...] = ()
     version: int = _VERSION
+    #: By id, the monotonic start in this `boot` of each impact that has had no message.
+    unsent: dict[str, float] = {}
+    boot: str | None = None
 
 
 class OwnStateFile:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -26,6 +26,8 @@ _OVERDUE_SECONDS: Final = 45
 _KEPT_SECONDS: Final = 30
 #: If the cluster has seen an impact for this time, it has announced it, or an admin has muted it.
 _DECIDED_SECONDS: Final = 120
+#: An impact that was overdue at a restart waits this long, so that the agent can read what the cluster has sent.
+_RESUMED_SECONDS: Final = 4
 
 
 @dataclass
@@ -66,6 +68,10 @@ class Sighting:
             return routes.keys() - _own_impact.waiting_routes(self.shared, self.condition)
         return _own_impact.informed_routes(self.shared, self.condition, routes)
 
+    def is_announced(self, routes: Mapping[str, Route]) -> bool:
+        """Return whether the cluster has sent it, or holds this node's own alert until a cause has settled."""
+        return self.condition.id in self.shared.alerts or bool(self.informed(routes))
+
     def uninformed(self, routes: Mapping[str, Route]) -> set[str]:
         """Return the routes that need a message. One that fails is no reason to repeat it to the others."""
         informed = self.informed(routes)
@@ -79,6 +85,11 @@ class Sighting:
             self.grown_at = clock
         self.shared_since = clock
         self.is_decided = self.is_handed_over = False
+
+
+def overdue_among(starts: Mapping[str, float], clock: float) -> set[str]:
+    """Return the ids of the impacts that should have had a message by now."""
+    return {name for name, start in starts.items() if clock - start >= _OVERDUE_SECONDS}
 
 
 def _extent(condition: Condition) -> set[str]:
@@ -113,11 +124,13 @@ class OwnView:
         self.conditions = tuple(condition for condition in conditions if _own_impact.own_id(condition, self._node))
         self._began = {condition.id: self._began.get(condition.id, now) for condition in self.conditions}
 
-    def follow(self, now: float, clock: float, *, has_store: bool) -> None:
-        """Update the impacts from the conditions."""
-        present = {condition.id: condition for condition in self._joined(now, has_store=has_store)}
+    def follow(self, now: float, clock: float, *, has_store: bool, overdue: Collection[str] = ()) -> None:
+        """Update the impacts from the conditions. Those that were `overdue` at a restart do not start over."""
+        present = {condition.id: condition for condition in self._joined(now, overdue, has_store=has_store)}
         for name, condition in present.items():
-            impact = self.impacts.setdefault(name, Sighting(condition, clock, clock, clock, clock))
+            start = clock - _OVERDUE_SECONDS + _RESUMED_SECONDS if name in overdue else clock
+            new = Sighting(condition, first_seen=start, last_seen=clock, shared_since=clock, grown_at=start)
+            impact = self.impacts.setdefault(name, new)
             before = impact.condition
             if _extent(condition) - _extent(before):
                 impact.grow(clock)
@@ -133,19 +146,25 @@ class OwnView:
             if clock - impact.last_seen > _KEPT_SECONDS:
                 del self.impacts[name]
 
-    def _joined(self, now: float, *, has_store: bool) -> list[Condition]:
+    def _joined(self, now: float, overdue: Collection[str], *, has_store: bool) -> list[Condition]:
         examined = replace(self.view.examined(now), noticed=self.view.noticed)
         groups: dict[str | None, list[Condition]] = {}
         for condition in self.conditions:
             name = _own_impact.own_id(condition, self._node)
             lasted = now - (condition.since or self._began[condition.id])
-            counts = name in self.impacts or lasted + _BRIEF_SECONDS >= _own_impact.waiting_seconds(condition)
+            is_known = name in self.impacts or name in overdue
+            counts = is_known or lasted + _BRIEF_SECONDS >= _own_impact.waiting_seconds(condition)
             if counts and not _own_impact.is_silenced(condition, self._node, examined.mutes):
                 groups.setdefault(name, []).append(condition)
         return [
             _own_impact.joined(group, self._node, self.view.problems(now), examined, has_store=has_store)
             for group in groups.values()
         ]
+
+    def unannounced(self, routes: Mapping[str, Route]) -> set[str]:
+        """Return the ids of the current impacts that the cluster is not known to have sent, even if none is due."""
+        current = {name for condition in self.conditions if (name := _own_impact.own_id(condition, self._node))}
+        return current - {name for name, impact in self.impacts.items() if impact.is_announced(routes)}
 
     def status(self, trouble: str, now: float) -> Status:
         """Return the status of this node, with the trouble of the store as a problem."""

@@ -67,6 +67,7 @@ class Fleet(Demo):
         self.log = []
         self.start_time = time.time()
         self._agents = {}
+        self._counters = {}
         self._tasks = []
 
     @asynccontextmanager
@@ -118,6 +119,9 @@ class Fleet(Demo):
         demo = module("lab.demo")
         settings = demo.Demo._settings(self, node.name)
         self.stores[node.name] = faulty_store(version, settings.store_url, node.name)
+        # the kernel's counters outlive an agent
+        counters = self._counters.setdefault(node.name, module("lab.traffic").LabCounters(node))
+        self._patch.setattr(demo, "LabCounters", lambda _: counters)
         member = module("member").Member(
             settings,
             demo.collector_of(node, self._directory / node.name),
