@@ -396,7 +396,7 @@ class Reader:
                 continue
             excuse = self._why_open(item, problems) or (item.id in service.refused and Excuse.REFUSED)
             if excuse is Excuse.STILL_FAILS and _has_gone_down(item, problems):
-                continue  # its end would be "resolved too early"
+                continue  # once that is announced, an end would be "resolved too early"
             rule = "error outlasts its harm" if own else "alert never ends"
             yield f"{item.severity} {item.id} is open{f' ({excuse})' if excuse else ''}", rule, _OVER_SECONDS, excuse
 

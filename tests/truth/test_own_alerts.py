@@ -198,15 +198,36 @@ def test_the_outdated_record_of_a_node_without_quorum_hides_no_second_outage(
     rehearse(site(hosts=2), work)
 
 
-def test_an_agent_that_returns_does_not_repeat_what_another_has_sent_meanwhile(receivers):
+@pytest.mark.parametrize("is_store_late", [False, True])
+def test_an_agent_that_returns_does_not_repeat_what_another_has_sent_meanwhile(receivers, is_store_late):
     async def work(admin):
         await add_pager(admin)
         await admin.breaks("array1", wait=12)
         await admin.breaks("pve2", "agent", wait=90)
         assert "own-paths:pve2" in (admin.directory / "pve2/own-alerts.json").read_text()
         assert any("VM 102 (mail)" in page.text for page in receivers.pages())
-        await admin.repairs("pve2", "agent", wait=60)
+        if is_store_late:
+            await admin.breaks("store", "store", wait=0)
+        await admin.repairs("pve2", "agent", wait=6)
+        if is_store_late:
+            await admin.repairs("store", "store", wait=0)
+        await asyncio.sleep(60)
         assert [page.title for page in receivers.pages() if page.alerts[0].id == "own-paths:pve2"] == []
         assert "own-paths:pve2" not in (admin.directory / "pve2/own-alerts.json").read_text()
+
+    rehearse(site(hosts=2), work)
+
+
+def test_an_acknowledged_outage_lends_its_age_to_no_later_one(receivers):
+    async def work(admin):
+        await add_pager(admin)
+        await admin.breaks("array1", wait=30)
+        (page,) = receivers.pages()
+        await admin.types(f"accept {page.alerts[0].id} --acknowledge --days 1 --yes")
+        await asyncio.sleep(60)
+        await admin.restarts("pve2")
+        await asyncio.sleep(20)
+        assert "own-paths:pve2" not in (admin.directory / "pve2/own-alerts.json").read_text()
+        assert receivers.pages() == [page]
 
     rehearse(site(hosts=2), work)

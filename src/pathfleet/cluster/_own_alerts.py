@@ -18,7 +18,7 @@ from typing import Final, Protocol
 from msgspec.structs import replace
 
 from pathfleet.cluster import alert_deliveries
-from pathfleet.cluster._own_state import OwnStateFile
+from pathfleet.cluster._own_state import OwnStateFile, Unsent
 from pathfleet.cluster._own_view import OwnView, overdue_among
 from pathfleet.cluster.alert_routes import change_record
 from pathfleet.cluster.alerts import Alerts
@@ -84,8 +84,7 @@ class OwnAlerts:
         self._is_large = is_large
         self._ask_permit = ask_permit
         self._file = OwnStateFile(directory)
-        stored = self._file.read()
-        self._state = stored if boot and stored.boot == boot else replace(stored, unsent={}, boot=boot)
+        self._state = self._file.read().restarted(boot)
         self._started_at = time.monotonic()
         #: Without these, an agent that keeps crashing would never finish a wait.
         self._overdue_at_start = overdue_among(self._state.unsent, self._started_at)
@@ -160,13 +159,14 @@ class OwnAlerts:
     def _note_unsent(self) -> None:
         """Keep the start of each impact that still needs its message."""
         clock, before = time.monotonic(), self._state.unsent
-        names = self._own.unannounced(self._state.routes) if self._own else set()
+        names = self._own.unannounced(self._state.routes, time.time()) if self._own else set()
         if clock - self._started_at < _STARTING_SECONDS:
             names |= before.keys() - (self._own.impacts if self._own else ())
+        else:
+            self._overdue_at_start.clear()
         names -= self._state.record.alerts.keys()
-        self._overdue_at_start &= names
         if names != before.keys():
-            self._state = replace(self._state, unsent={name: before.get(name, clock) for name in names})
+            self._state = replace(self._state, unsent={name: before.get(name, Unsent(clock)) for name in names})
 
     async def _decide(self, own: OwnView) -> None:
         """Add the messages that are due to this node's record."""

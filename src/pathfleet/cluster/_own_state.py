@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.record import Record
@@ -21,6 +22,13 @@ _FILE: Final = "own-alerts.json"
 _VERSION: Final = 1
 
 
+class Unsent(Struct, frozen=True):
+    """An impact that has had no message: its monotonic start, and how often the agent has restarted since."""
+
+    since: float
+    restarts: int = 0
+
+
 class OwnState(Struct, frozen=True):
     """The last known name, routes and files of the cluster, and the alerts and deliveries that the store lacks."""
 
@@ -30,9 +38,16 @@ class OwnState(Struct, frozen=True):
     record: Record = Record()
     deliveries: tuple[Delivery, ...] = ()
     version: int = _VERSION
-    #: By id, the monotonic start in this `boot` of each impact that has had no message.
-    unsent: dict[str, float] = {}
+    #: By the id of the impact. They are valid only in this `boot`.
+    unsent: dict[str, Unsent] = {}
     boot: str | None = None
+
+    def restarted(self, boot: str | None) -> OwnState:
+        """Return the state with which a new agent begins."""
+        if boot is None or boot != self.boot:
+            return replace(self, unsent={}, boot=boot)
+        unsent = {name: Unsent(impact.since, impact.restarts + 1) for name, impact in self.unsent.items()}
+        return replace(self, unsent=unsent)
 
 
 class OwnStateFile:

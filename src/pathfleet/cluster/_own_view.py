@@ -8,6 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.cluster._own_state import Unsent
 from pathfleet.core.alerts import _own_impact
 from pathfleet.core.alerts._impact import LastMaps
 from pathfleet.core.alerts.conditions import Condition, of_problems
@@ -70,7 +71,7 @@ class Sighting:
 
     def is_announced(self, routes: Mapping[str, Route]) -> bool:
         """Return whether the cluster has sent it, or holds this node's own alert until a cause has settled."""
-        return self.condition.id in self.shared.alerts or bool(self.informed(routes))
+        return _own_impact.is_held(self.shared, self.condition) or bool(self.informed(routes))
 
     def uninformed(self, routes: Mapping[str, Route]) -> set[str]:
         """Return the routes that need a message. One that fails is no reason to repeat it to the others."""
@@ -87,9 +88,13 @@ class Sighting:
         self.is_decided = self.is_handed_over = False
 
 
-def overdue_among(starts: Mapping[str, float], clock: float) -> set[str]:
-    """Return the ids of the impacts that should have had a message by now."""
-    return {name for name, start in starts.items() if clock - start >= _OVERDUE_SECONDS}
+def overdue_among(unsent: Mapping[str, Unsent], clock: float) -> set[str]:
+    """Return the ids of the impacts whose message a crash loop has held back.
+
+    After a single restart the wait starts over, because another node has probably sent the message meanwhile.
+    """
+    in_loop = {name: impact for name, impact in unsent.items() if impact.restarts > 1}
+    return {name for name, impact in in_loop.items() if clock - impact.since >= _OVERDUE_SECONDS}
 
 
 def _extent(condition: Condition) -> set[str]:
@@ -161,9 +166,11 @@ class OwnView:
             for group in groups.values()
         ]
 
-    def unannounced(self, routes: Mapping[str, Route]) -> set[str]:
+    def unannounced(self, routes: Mapping[str, Route], now: float) -> set[str]:
         """Return the ids of the current impacts that the cluster is not known to have sent, even if none is due."""
-        current = {name for condition in self.conditions if (name := _own_impact.own_id(condition, self._node))}
+        mutes = self.view.examined(now).mutes
+        unmuted = (found for found in self.conditions if not _own_impact.is_silenced(found, self._node, mutes))
+        current = {name for condition in unmuted if (name := _own_impact.own_id(condition, self._node))}
         return current - {name for name, impact in self.impacts.items() if impact.is_announced(routes)}
 
     def status(self, trouble: str, now: float) -> Status:

@@ -130,6 +130,12 @@ def announcements(shared: Record, own: Condition) -> list[Alert]:
     return alerts if is_complete else []
 
 
+def is_held(shared: Record, own: Condition) -> bool:
+    """Return whether the cluster has a node's own alert with all its users. It looks closing until it is `adopted`."""
+    alert = shared.alerts.get(own.id)
+    return alert is not None and users_of(own).issubset(split(alert.impact))
+
+
 def informed_routes(shared: Record, own: Condition, routes: Mapping[str, Route]) -> set[str]:
     """Return the routes that have the cluster's announcements of a node's impact, or those of Proxmox VE."""
     alerts = announcements(shared, own)
