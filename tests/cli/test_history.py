@@ -89,10 +89,15 @@ def test_a_time_of_day_is_its_latest_occurrence_that_gives_a_range(since, until,
     assert ((start - now) / 3600, (end - now) / 3600) == hours
 
 
-async def test_a_range_cannot_start_in_the_future(cluster: Site) -> None:
-    refused = await ask(cluster, "--since", "tomorrow 12:00")
-    assert (refused.code, "not in the future" in refused.err) == (64, True)
-    assert (await cluster.client.get("/cluster/multipath/history?since=2999-01-01")).status_code == 400
+async def test_a_start_in_the_future_is_refused_only_on_a_terminal(cluster: Site, monkeypatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr("click.testing._NamedTextIOWrapper.isatty", lambda _: True, raising=False)
+        refused = await ask(cluster, "--since", "tomorrow 12:00")
+    assert (refused.code, "not in the future" in " ".join(refused.err.split())) == (64, True)
+    piped = await ask(cluster, "--since", "tomorrow 12:00")
+    assert (piped.code, piped.err.splitlines()[0]) == (0, "warning: --since is in the future")
+    reply = await cluster.client.get("/cluster/multipath/history?since=2999-01-01")
+    assert (reply.status_code, reply.json()["data"]["entries"]) == (200, [])
     soon = time.strftime("%H:%M", time.localtime(time.time() + 600))
     assert "2 LUNs on b" in (await ask(cluster, "--since", soon)).out
 

@@ -285,7 +285,7 @@ async def _configured(store: Store, since: int) -> tuple[list[Entry], str | None
 
 
 def _range(query: HistoryQuery | OutagesQuery) -> tuple[int, int | None]:
-    since = _moment("1d" if query.since is None else query.since, quantities.start)
+    since = _moment("1d" if query.since is None else query.since, quantities.past_moment)
     until = None if query.until is None else _moment(query.until, partial(quantities.past_moment, not_before=since))
     if until is not None and until < since:
         raise Unfit({"until": "the end of the range is before its start"})
@@ -293,7 +293,7 @@ def _range(query: HistoryQuery | OutagesQuery) -> tuple[int, int | None]:
 
 
 def _moment(given: int | str, parse: Callable[[str, int], int]) -> int:
-    """Return epoch seconds. A number may be in the future, because it comes from the clock of a client."""
+    """Return epoch seconds. They may be in the future, because they come from the clock of a client."""
     text, now = str(given), int(time.time())
     return quantities.moment(f"@{text}", now) if text.isdecimal() else parse(text, now)
 

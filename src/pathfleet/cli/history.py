@@ -6,6 +6,7 @@ import asyncio
 import csv
 import io
 import re
+import sys
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -40,11 +41,23 @@ class Moment(click.ParamType[int]):
         """Return the time. Fails with a usage error."""
         try:
             if param and param.name == "since":
-                return quantities.start(str(value), int(time.time()))
+                return _start(str(value), int(time.time()))
             since = ctx.params.get("since") if ctx else None
             return quantities.past_moment(str(value), int(time.time()), not_before=since or 0)
         except BadValue as error:
             self.fail(f"{error.value[:80]!r}: write {error.allowed}", param, ctx)
+
+
+def _start(text: str, now: int) -> int:
+    """Return the start of the range. One in the future raises BadValue on a terminal, and only warns a script."""
+    start = quantities.past_moment(text, now)
+    try:
+        return quantities.start(text, now)
+    except BadValue:
+        if sys.stdout.isatty():
+            raise
+    click.echo("warning: --since is in the future", err=True)
+    return start
 
 
 @click.command()
