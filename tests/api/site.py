@@ -16,6 +16,7 @@ from typing import Any
 
 import httpx2
 
+from pathfleet.agent._io_recorder import IoRecorder
 from pathfleet.agent.history import Recorder
 from pathfleet.api.forward import Peers
 from pathfleet.api.operation import Operation
@@ -252,6 +253,7 @@ async def site(
             alerts,
             recorder,
             read_maps=partial(asyncio.sleep, 0, found) if reads_maps else None,
+            io_history=IoRecorder(Path(where)).history if reads_maps else None,
             settings=current if reads_maps else None,
         )
         server = Server(current, service, secret, operations)

@@ -14,7 +14,8 @@ import pytest
 import schemathesis
 from hypothesis import HealthCheck, settings
 from schemathesis import Case
-from schemathesis.specs.openapi.checks import positive_data_acceptance
+from schemathesis.checks import not_a_server_error
+from schemathesis.specs.openapi.checks import negative_data_rejection, positive_data_acceptance
 
 from pathfleet.agent.loop import ALIVE_SECONDS
 from pathfleet.api import auth
@@ -91,6 +92,18 @@ is_fuzzing = "PATHFLEET_FUZZ_EXAMPLES" in os.environ
 described.config.phases.update(phases=["examples", "fuzzing", *(["coverage"] if is_fuzzing else [])])
 
 
+def _has_unsent_value(case):
+    """An empty list is invalid as a single value, but adds nothing to the URL. So no server could reject it."""
+    single = (found.name for found in case.operation.query if found.definition["schema"].get("type") != "array")
+    return any((case.query or {}).get(name) in ([], {}) for name in single)
+
+
+def _is_unreachable(case, response):
+    """Node b has no API. The generator can learn its name from a reply."""
+    is_for_b = (case.path_parameters or {}).get("node") == "b"
+    return is_for_b and response.status_code == 503 and response.json()["code"] == "unreachable"
+
+
 @described.parametrize()
 @settings(
     max_examples=101 if is_fuzzing else 5,  # schemathesis takes 100 for unset, and would use the number for parsers
@@ -103,5 +116,9 @@ def test_responses_match_the_document(case: Case[Any], here: Site) -> None:
     response = case.call(**request)
     in_words = IN_WORDS.get(case.operation.label)
     is_explained = in_words and response.status_code == 400 and [*response.json().get("errors", ())] == [in_words]
-    excluded = [positive_data_acceptance] if is_explained else None
+    excluded = [positive_data_acceptance] if is_explained else []
+    if _has_unsent_value(case):
+        excluded.append(negative_data_rejection)
+    if _is_unreachable(case, response):
+        excluded.append(not_a_server_error)
     case.validate_response(response, excluded_checks=excluded, headers=request["headers"], transport_kwargs=request)
