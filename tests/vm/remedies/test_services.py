@@ -48,7 +48,7 @@ def test_units_that_do_not_start_at_boot(host):
 def test_each_reconfigure_waits_for_a_path_in_a_total_outage(host):
     with host.planted("iscsiadm -m node --logout", "iscsiadm -m node --login"):
         host.wait("multipathd show maps raw format '%n %N %Q' | grep -qx 'data 0 on'")
-        assert host.run(f"ls {sysfs('data')}/slaves") == ""
+        host.wait(f'test -z "$(ls {sysfs("data")}/slaves 2>&1)"')  # a path fails before it is removed
         remedies = [problem["remedy"] for source in ("audit", "doctor", "status") for problem in host.problems(source)]
     reconfiguring = [remedy for remedy in remedies if RECONFIGURE in commands_in(remedy)]
     assert reconfiguring
