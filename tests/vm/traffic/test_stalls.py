@@ -1,5 +1,7 @@
 """Stalls that no single path shows, on a real kernel."""
 
+from contextlib import contextmanager
+
 from pathfleet.core.traffic.standstill import has_only_queued
 from tests.vm.traffic.node import DISK, ISCSI, NVME, WWID
 from tests.vm.verdicts.node import OWN
@@ -10,7 +12,8 @@ def stalled_luns(status):
     return {wwid for block in cells if block["effect"] == "stalled" for wwid in block["luns"]}
 
 
-def test_a_write_that_times_out_on_one_nvme_path_after_another_is_a_stall(node):
+@contextmanager
+def losing_large_packets(node):
     """As with a wrong MTU, keep-alives and connects arrive, but packets of 1,280 bytes or more do not."""
     links = [f"dev san{portal}" for portal in OWN]
     try:
@@ -18,17 +21,35 @@ def test_a_write_that_times_out_on_one_nvme_path_after_another_is_a_stall(node):
             for length in ("0 0xfc00", "0x0400 0xff00"):
                 node.run(f"tc filter add {link} parent 1: protocol ip prio 1 u32 match u16 {length} at 2 flowid 1:1")
             node.run(f"tc qdisc change {link} handle {NVME}: netem loss 100%")
-        assert stalled_luns(node.until("status", stalled_luns)) == {WWID[NVME]}
-        for _ in range(4):  # longer than `io_timeout`
-            node.run("sleep 10")
-            assert stalled_luns(node.until("status")) == {WWID[NVME]}
-        node.text("status --details")
+        yield
     finally:
         node.repair()
         for link in links:
             node.run(f"tc filter del {link} parent 1: prio 1")
     node.until("status", lambda status: not stalled_luns(status))
     assert node.io_errors() == []
+
+
+def test_a_write_that_times_out_on_one_nvme_path_after_another_is_a_stall(node):
+    with losing_large_packets(node):
+        assert stalled_luns(node.until("status", stalled_luns)) == {WWID[NVME]}
+        for _ in range(4):  # longer than `io_timeout`
+            node.run("sleep 10")
+            assert stalled_luns(node.until("status")) == {WWID[NVME]}
+        node.text("status --details")
+
+
+def test_an_agent_that_never_lives_as_long_as_a_stall_takes_reports_it(node):
+    drop_in = "/run/systemd/system/pathfleet-agent.service.d/crash.conf"
+    restart = "systemctl daemon-reload; systemctl restart pathfleet-agent"
+    settings = r"[Service]\nRuntimeMaxSec=18\nKillSignal=SIGKILL\n"
+    node.run(f"mkdir -p $(dirname {drop_in}); printf '{settings}' > {drop_in}; {restart}")
+    try:
+        with losing_large_packets(node):
+            assert stalled_luns(node.until("status", stalled_luns)) == {WWID[NVME]}
+            assert int(node.run("systemctl show pathfleet-agent -p NRestarts --value")) > 0
+    finally:
+        node.run(f"rm {drop_in}; {restart}")
 
 
 def test_the_busy_time_of_a_map_shows_requests_that_no_driver_has(node):
