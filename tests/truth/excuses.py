@@ -23,7 +23,7 @@ class Excuse(Enum):
     REFUSED = 772, "the service refuses that very message"
     STAYS_DOWN = 4, "a part that came and went now stays down, and the alert about that is open"
     END_UNKNOWN = 438, "a node of the alert does not report, so its end is unknown"
-    STILL_FAILS = 990, "the paths of the alert still fail, as part of another failure"
+    STILL_FAILS = 911, "the paths of the alert still fail, as part of another failure"
     UNSEEN_HARM = 54, "no agent could read the LUN while its I/O failed"
     UNNOTED_HARM = 5, "only an agent of release 0.3 read the LUN while its I/O failed"
     OLD_NAME_CONFLICT = 6, "an agent of release 0.3 runs, for which equal names of boot LUNs are a conflict"
