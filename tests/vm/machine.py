@@ -88,11 +88,15 @@ class Guest:
         """Run a shell command as root and return its output.
 
         Raises MachineError after `deadline` seconds and, with `check`, for an exit status other than 0.
+        After a missed deadline, each command logs in by itself until the next `connect`.
         """
         line = [*self._ssh_command(), "guest", f"export PATH={_SEARCH_PATH}; {command}"]
         try:
             done = subprocess.run(line, input=stdin or b"", capture_output=True, timeout=deadline, check=False)
         except subprocess.TimeoutExpired as late:
+            # The command goes on. When it ends, Dropbear before 2024.86 closes any channel of the same connection
+            # whose command is about to start.
+            self.disconnect()
             written = (late.stdout or b"") + (late.stderr or b"")
             raise MachineError(
                 f"still running after {deadline} s: {command}\n{_text(written)}{self._tail()}"

@@ -32,11 +32,18 @@ def test_files_are_copied_to_and_from_the_guest_unchanged(machine: Machine) -> N
     assert machine.get("/root/bytes") == content
 
 
-def test_a_command_that_fails_or_hangs_raises_an_error(machine: Machine) -> None:
+def test_a_command_that_fails_raises_an_error(machine: Machine) -> None:
     with pytest.raises(MachineError, match=r"status 3: .*\nwhy"):
         machine.run("echo why; exit 3")
+
+
+def test_a_command_that_hangs_raises_an_error_and_shares_no_connection_with_later_ones(machine):
+    before = machine.run("echo $PPID").stdout
     with pytest.raises(MachineError, match="still running after 1 s"):
         machine.run("sleep 30", deadline=1)
+    after = machine.run("echo $PPID").stdout
+    machine.connect()
+    assert after != before
 
 
 def test_the_guest_has_no_access_to_this_machine(machine: Machine) -> None:
