@@ -226,6 +226,29 @@ def test_the_preview_compares_computed_times(paths, old, new, words):
     assert [words in line for line in lines] == ([True] if words else [])
 
 
+OWN_TIMER = f"multipaths {{\nmultipath {{\nwwid {W2}\nno_path_retry 30\n}}\n}}\n"
+DEVICE_TIMER = 'devices {\ndevice {\nvendor NETAPP\nproduct "LUN"\nno_path_retry 30\n}\n}\n'
+
+
+@pytest.mark.parametrize(
+    ("paths", "array", "old", "new", "named"),
+    [
+        pytest.param(FC, ARRAYS[W1], "", "", ["all maps"], id="alike"),
+        pytest.param(ISCSI, ARRAYS[W1], "", "", ["mpatha", "mpathb"], id="other paths"),
+        pytest.param(FC, ARRAYS[W2], DEVICE_TIMER, DEVICE_TIMER, ["mpatha", "mpathb"], id="another model"),
+        pytest.param(FC, ARRAYS[W1], OWN_TIMER, OWN_TIMER, ["mpatha", "mpathb"], id="an own entry"),
+        pytest.param(FC, ARRAYS[W1], "", OWN_TIMER, ["mpatha"], id="a new entry"),
+        pytest.param(FC, ARRAYS[W1], OWN_TIMER, "", ["mpatha"], id="a removed entry"),
+    ],
+)
+def test_only_maps_that_are_alike_share_their_times(paths, array, old, new, named):
+    node = setup(effective=None, timers={W1: FC, W2: paths}, arrays={W1: ARRAYS[W1], W2: array})
+    before = Configured(DropIns("defaults {\nno_path_retry 12\n}\n", old), frozenset())
+    after = Configured(DropIns("defaults {\nno_path_retry 12\npolling_interval 2\n}\n", new), frozenset())
+    lines = [line for line in told(node, before, after, "queueing") if "I/O fails after" in line]
+    assert [line.partition(",")[0] for line in lines] == [f"for {maps}" for maps in named]
+
+
 @pytest.mark.parametrize(
     ("old", "new", "waits"),
     [

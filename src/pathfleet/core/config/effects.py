@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Hashable, Iterator, Mapping
 from typing import Literal
 
 from msgspec import Struct
@@ -270,7 +270,8 @@ def _timers(setup: Setup, now: Settings, then: Settings) -> Iterator[Effect]:
     """Yield the times of failover and queueing that change, and the timers that stay without their keyword."""
     resolved = (now, Resolver(now)), (then, Resolver(then))
     changed: dict[str, list[str]] = {}
-    for wwid, name in setup.names.maps.items():
+    for wwids in _maps_with_equal_times(setup, now, then):
+        wwid = wwids[0]
         old, new = (MapSettings(settings, resolver, wwid, setup.model(wwid)) for settings, resolver in resolved)
         paths = [
             {timer: math.inf if seconds is None else seconds for timer, seconds in path.items()}
@@ -280,9 +281,28 @@ def _timers(setup: Setup, now: Settings, then: Settings) -> Iterator[Effect]:
         if staying := [keyword for keyword in _LASTING if old.value(keyword) and not new.value(keyword)]:
             clauses.append(f"the kernel can keep {some(staying)}, and `pathfleet config status` then shows the step")
         if clauses:
-            changed.setdefault("; ".join(clauses), []).append(name)
+            changed.setdefault("; ".join(clauses), []).extend(setup.names.maps[each] for each in wwids)
     for what, maps in changed.items():
         yield Effect("queueing", f"for {_which(setup, maps)}, {what}")
+
+
+def _maps_with_equal_times(setup: Setup, now: Settings, then: Settings) -> list[list[str]]:
+    """Group the WWIDs by all that their times depend on. Computing each map would take most of a preview's time."""
+    own_now, own_then = _own_settings(now), _own_settings(then)
+    groups: dict[Hashable, list[str]] = {}
+    for wwid in setup.names.maps:
+        timers = tuple(tuple(path.items()) for path in setup.timers.get(wwid, ()))
+        groups.setdefault((setup.model(wwid), timers, own_now.get(wwid), own_then.get(wwid)), []).append(wwid)
+    return [*groups.values()]
+
+
+def _own_settings(settings: Settings) -> dict[str, frozenset[tuple[str, str]]]:
+    """Return by WWID the keywords and values of its `multipath` entry, except for its name."""
+    entries: dict[str, set[tuple[str, str]]] = {}
+    for key, value in settings.items():
+        if key[0] == "multipaths" and key[-1] != "alias":
+            entries.setdefault(key[1], set()).add((key[-1], value))
+    return {wwid: frozenset(entry) for wwid, entry in entries.items()}
 
 
 def _which(setup: Setup, maps: Collection[str]) -> str:
@@ -346,9 +366,10 @@ def _restarts(now: Settings, then: Settings) -> Iterator[Effect]:
 
 def _only_for_new_maps(setup: Setup, now: Resolver, then: Resolver) -> Iterator[Effect]:
     """Yield the maps with a new value that not even a reload applies (sysfs_set_max_sectors_kb, setup_scsi_dh)."""
+    models = {wwid: setup.model(wwid) for wwid in setup.names.maps}
 
     def changes(wwid: str, keyword: str) -> bool:
-        was, will = (each.choose(wwid, setup.model(wwid), keyword).value for each in (now, then))
+        was, will = (each.choose(wwid, models[wwid], keyword).value for each in (now, then))
         return was != will
 
     for keyword, verb in ("max_sectors_kb", "need"), ("hardware_handler", "can need"):
