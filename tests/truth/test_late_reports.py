@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from pathfleet.cluster import alert_routes
 from pathfleet.cluster.alerts import Alerts
-from pathfleet.core.alerts import record
+from pathfleet.core.alerts import _outliers, record
 from pathfleet.core.alerts.conditions import for_rules
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.fabric import report
@@ -74,15 +74,15 @@ class Night:
 
 @pytest.fixture
 def run(tmp_path):
-    async def work(story):
+    async def work(story, **options):
         san = topology(hosts='[defaults]\nno_path_retry = "queue"')
-        async with stepped(san, tmp_path) as cluster, MemoryStore("pve1", cluster.store.memory) as store:
+        async with stepped(san, tmp_path, **options) as cluster, MemoryStore("pve1", cluster.store.memory) as store:
             night = Night(cluster, store)
             await alert_routes.add(store, "ops", Route("recorded://ops"), night.deliver)
             await cluster.after(1, 60, 5)
             await story(night)
 
-    return lambda story: timelapse.run(work(story))
+    return lambda story, **options: timelapse.run(work(story, **options))
 
 
 def test_a_flapping_link_does_not_delay_an_outage_elsewhere(run):
@@ -255,3 +255,60 @@ def test_short_failovers_are_one_notice_a_day(run):
         assert "Switch 1 of fabric A, for 40 s" in night.messages[1].text
 
     run(story)
+
+
+def test_losses_of_a_port_do_not_add_up_if_the_reader_misses_the_repair_between_them(run):
+    async def story(night):
+        night.breaks("switch-a")
+        await night.passes(130, 10)
+        for _ in range(2):
+            night.repairs("switch-a")
+            for night.late in range(5, 45, 5):  # the last report of pve3 stays
+                await night.passes(5)
+            night.late = 0
+            night.breaks("switch-a")
+            await night.passes(20)
+        assert {kind for _, kind in night.events()} == {"switch"}
+
+    run(story)
+
+
+@pytest.mark.parametrize(("seconds", "is_sent"), [(90, False), (130, True)])
+def test_a_large_cluster_waits_longer_for_the_news_of_a_repair(run, monkeypatch, seconds, is_sent):
+    async def story(night):
+        night.breaks("switch-a", "cable:pve2-hba0")
+        await night.passes(180, 20)
+        night.repairs("switch-a")
+        await night.passes(seconds, 10)
+        assert (("begin", "host-port") in night.events()) == is_sent
+
+    monkeypatch.setattr(_outliers, "SMALL", 2)
+    run(story)
+
+
+def test_a_large_cluster_sends_a_new_warning_and_an_outage_as_early_as_a_small_one(run, monkeypatch):
+    async def story(night):
+        night.breaks("cable:pve2-hba0")
+        await night.passes(130, 10)
+        assert night.events() == [("begin", "host-port")]
+        night.breaks("cable:pve2-hba1")
+        await night.passes(25)
+        assert night.messages[-1].severity == "error"
+
+    monkeypatch.setattr(_outliers, "SMALL", 2)
+    run(story)
+
+
+def test_a_port_is_not_blamed_for_the_time_that_an_update_of_the_view_takes(run):
+    async def story(night):
+        night.breaks("switch-a", "cable:pve2-hba0")
+        await night.passes(180, 20)
+        night.repairs("switch-a")
+        await night.passes(30)
+        await asyncio.sleep(40)
+        await night.alerts.step()
+        assert ("begin", "host-port") not in night.events()
+        await night.passes(5)
+        assert ("begin", "host-port") in night.events()
+
+    run(story, is_batched=True)

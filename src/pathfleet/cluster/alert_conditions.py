@@ -41,7 +41,8 @@ class Conditions:
         examined = replace(view.examined(now), noticed=view.noticed)
         earlier = self._last_maps.follow(examined.columns)
         conditions = of_problems(view.problems(now), examined, view.for_alerts(now), earlier)
-        lag = report_lag(examined.columns, view.fabric.clock_offsets)
+        age_of_view = max(0, int(now - (view.fabric.pinned_at or now)))
+        lag = report_lag(examined.columns, view.fabric.clock_offsets) + age_of_view
         dated = [replace(condition, appeared=view.fabric.appeared(condition.id), lag=lag) for condition in conditions]
         return self._impact_clock.timed(dated, time.monotonic())
 

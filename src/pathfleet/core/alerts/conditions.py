@@ -74,7 +74,7 @@ class Condition(Struct, frozen=True):
     are None from programs for earlier releases. `is_slow`: it is about latency. `check`: the users of failed I/O.
 
     `impact`: only an outage has one. `appeared`: since when its cause is visible, which a larger one may have hidden.
-    `lag`: the seconds by which the reports of some node arrive late.
+    `lag`: the seconds by which the view can be behind the state of some node.
     `_deadline.scheduled` sets the rest. `is_overdue`: it is sent now, whatever its delay. `is_provisional`: its cause
     has not settled by then. `not_before`: the earliest time for its message.
     """

@@ -4,7 +4,7 @@ A cause is *quiet* once its connections have stayed the same for some seconds. I
 when it has kept changing for `_LIMIT_SECONDS`. It is *hidden* while a larger cause takes its place. For example, a
 failed port is hidden while its whole switch is down.
 
-All times are those at which reports arrived here, because the clocks of the nodes can differ.
+The times of waits are those at which reports arrived here, because the clocks of the nodes can differ.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric._causes.causes import Cause, shows_only_sessions
 from pathfleet.core.fabric._model import path_states
-from pathfleet.core.fabric._model.graph import Graph, members, union
+from pathfleet.core.fabric._model.graph import Graph, Outage, members, union
 from pathfleet.core.fabric._model.parts import ConnectionSet
 from pathfleet.core.fabric.report import GONE, UNTOLD
 
@@ -57,6 +57,8 @@ class Settling(Struct, frozen=True):
     last_change: float
     quiet_seconds: float = SETTLE_SECONDS
     hidden_at: float | None = None
+    #: For a part of one node, when the last of its connections failed, by the clock of that node.
+    reported_loss: int | None = None
 
     @property
     def settles_at(self) -> float:
@@ -98,10 +100,13 @@ def _visible_states(
     paths_of_lost_luns = union(group.paths for group in graph.luns if not path_states.working(group, graph))
     cut_off = graph.stalled | paths_of_lost_luns
     awaiting_reports = _awaiting_reports(causes, graph)
+    losses = _reported_losses(causes, graph)
     states = {}
     for cause in causes:
-        extent = _extent(cause, cut_off, graph)
-        state = _next_state(before.get(cause.id), extent, began[cause.id], now)
+        extent, former = _extent(cause, cut_off, graph), before.get(cause.id)
+        state = replace(_next_state(former, extent, began[cause.id], now), reported_loss=losses.get(cause.id))
+        if former and _has_failed_again(former, state):
+            state = replace(state, appeared=now)
         if not state.is_quiet_at(now):  # a quiet cause keeps its waiting time, so that it stays settled
             quiet_seconds = _quiet_seconds(cause, graph, awaits_reports=cause.id in awaiting_reports)
             if _may_lack_login(cause, graph, state.appeared):
@@ -109,6 +114,28 @@ def _visible_states(
             state = replace(state, quiet_seconds=quiet_seconds)
         states[cause.id] = state
     return states
+
+
+def _reported_losses(causes: Sequence[Cause], graph: Graph) -> dict[str, int]:
+    """Return by id the `reported_loss` of the causes whose node has seen them begin."""
+    lasting = defaultdict[str | None, list[Outage]](list)
+    for outage in graph.outages:
+        if outage.end == math.inf and not outage.found:
+            lasting[outage.node].append(outage)
+    losses = {}
+    for cause in causes:
+        if cause.part is None or cause.state == "unsteady":
+            continue
+        if starts := [outage.start for outage in lasting[cause.part.node] if outage.over & cause.through]:
+            losses[cause.id] = max(starts)
+    return losses
+
+
+def _has_failed_again(former: Settling, state: Settling) -> bool:
+    """Return whether a part has worked between two updates. A busy reader can miss the report of its repair."""
+    if former.reported_loss is None or state.reported_loss is None:
+        return False
+    return former.extent.failed == state.extent.failed and state.reported_loss > former.reported_loss
 
 
 def _as_hidden(states: Mapping[str, Settling], now: float) -> dict[str, Settling]:
