@@ -202,7 +202,12 @@ def of_cell(cell: Cell | None) -> bytes | None:
     if cell is None:
         return None
     flags = tuple(flag for flag in cell.flags if flag not in _FOLLOWING)
-    return msgspec.json.encode(_Lun(cell.state.value, cell.paths_active, cell.paths_total, flags))
+    return _encoded(_Lun(cell.state.value, cell.paths_active, cell.paths_total, flags))
+
+
+@lru_cache(maxsize=256)  # one write can have 200,000 cells, and most are alike
+def _encoded(lun: _Lun) -> bytes:
+    return msgspec.json.encode(lun)
 
 
 def of_head(head: NodeHead | None) -> bytes | None:
