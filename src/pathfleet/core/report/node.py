@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+
 import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
@@ -98,6 +100,8 @@ _info = msgspec.json.Decoder(PublishedNodeInfo, strict=False)
 def decode(value: bytes) -> PublishedNodeInfo:
     """Return the information that a node published. Raises Malformed."""
     found = wire.read(_info, value, KEY)
+    arrays = {sys.intern(prefix): sys.intern(array) for prefix, array in found.arrays.items()}  # alike on most nodes
+    found = replace(found, arrays=arrays)
     if found.multipathd == _STORED_NOT_RESPONDING:
         return replace(found, multipathd=Daemon.NOT_RESPONDING.value)
     return found

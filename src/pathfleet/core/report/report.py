@@ -12,6 +12,8 @@ import hashlib
 import re
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
+from itertools import starmap
+from operator import itemgetter
 from typing import Annotated, TypeVar
 
 import msgspec
@@ -184,7 +186,6 @@ def unpack(packed: bytes) -> dict[str, MapReport]:
         if sum(count for *_, count in columns.wwid) > MAPS_LIMIT or len(columns.state) > MAPS_LIMIT:
             raise Malformed(_TOO_LARGE)
         rows = zip(
-            _wwids(columns.wwid, stream.unused_data),
             columns.state,
             columns.active,
             columns.total,
@@ -193,7 +194,8 @@ def unpack(packed: bytes) -> dict[str, MapReport]:
             *(each or [None] * len(columns.state) for each in (columns.since, columns.name, columns.array)),
             strict=True,
         )
-        return dict(sorted({wwid: MapReport(*row) for wwid, *row in rows}.items()))
+        maps = zip(_wwids(columns.wwid, stream.unused_data), starmap(MapReport, rows), strict=True)
+        return dict(sorted(maps, key=itemgetter(0)))
     except (zlib.error, msgspec.DecodeError, RecursionError, ValueError) as error:
         raise Malformed(f"the packed report cannot be unpacked: {error}") from error
 

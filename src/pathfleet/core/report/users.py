@@ -6,6 +6,7 @@ It is written only when it changes, and holds while the agent with its `start` t
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Iterable
 from itertools import chain, repeat
 from typing import Annotated, Final
@@ -159,12 +160,13 @@ def decode(value: bytes) -> Users:
     if any(place >= len(found.luns) for _, _, places in found.users for place in places):
         raise Malformed(f"`{KEY}` names a LUN that it does not have")
     instances = chain(() if found.instances is UNSET else found.instances, repeat(""))
+    wwids = [*map(sys.intern, found.luns)]  # the view has them from all nodes
     users = [
-        User(kind, name, frozenset(found.luns[place] for place in places), instance)
+        User(sys.intern(kind), name, frozenset(wwids[place] for place in places), instance)
         for (kind, name, places), instance in zip(found.users, instances, strict=False)
     ]
     for row, places in () if found.readers is UNSET else found.readers:
         if row >= len(users) or any(place >= len(found.luns) for place in places):
             raise Malformed(f"`{KEY}` names a reader that it does not have")
-        users[row] = replace(users[row], only_reads=frozenset(found.luns[place] for place in places))
+        users[row] = replace(users[row], only_reads=frozenset(wwids[place] for place in places))
     return Users(found.start, tuple(users), found.cut, found.unseen)
