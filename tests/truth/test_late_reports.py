@@ -9,10 +9,11 @@ from msgspec.structs import replace
 
 from pathfleet.cluster import alert_routes
 from pathfleet.cluster.alerts import Alerts
-from pathfleet.core.alerts import _outliers, record
+from pathfleet.core.alerts import record
 from pathfleet.core.alerts.conditions import for_rules
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.fabric import report
+from pathfleet.core.fabric._causes import settling
 from pathfleet.core.report.users import GUEST, User, Users
 from pathfleet.lab.faults import inflict, relieve
 from pathfleet.system.deliver import NotDelivered
@@ -282,7 +283,7 @@ def test_a_large_cluster_waits_longer_for_the_news_of_a_repair(run, monkeypatch,
         await night.passes(seconds, 10)
         assert (("begin", "host-port") in night.events()) == is_sent
 
-    monkeypatch.setattr(_outliers, "SMALL", 2)
+    monkeypatch.setattr(settling, "SMALL", 2)
     run(story)
 
 
@@ -295,7 +296,20 @@ def test_a_large_cluster_sends_a_new_warning_and_an_outage_as_early_as_a_small_o
         await night.passes(25)
         assert night.messages[-1].severity == "error"
 
-    monkeypatch.setattr(_outliers, "SMALL", 2)
+    monkeypatch.setattr(settling, "SMALL", 2)
+    run(story)
+
+
+@pytest.mark.parametrize(("earlier", "failures"), [(140, 1), (40, 1), (0, 2)])
+def test_a_large_cluster_names_a_port_that_was_dead_before_its_switch_failed(run, monkeypatch, earlier, failures):
+    async def story(night):
+        night.breaks("cable:pve2-hba0")
+        await night.passes(earlier, 10)
+        night.messages.clear()
+        await night.flaps("switch-a", failures, 180, 90, step=10)
+        assert ("begin", "host-port") in night.events()
+
+    monkeypatch.setattr(settling, "SMALL", 1)
     run(story)
 
 

@@ -17,6 +17,7 @@ from pathfleet.core.alerts.former import PREVIOUS, RELEASES, Former
 from pathfleet.core.alerts.record import Expected, Item, Record
 from pathfleet.core.alerts.subjects import subjects
 from pathfleet.core.doctor.harm import Harm
+from pathfleet.core.wire import REFRESH
 from pathfleet.store import Store
 
 
@@ -42,8 +43,13 @@ class Conditions:
         earlier = self._last_maps.follow(examined.columns)
         conditions = of_problems(view.problems(now), examined, view.for_alerts(now), earlier)
         age_of_view = max(0, int(now - (view.fabric.pinned_at or now)))
-        lag = report_lag(examined.columns, view.fabric.clock_offsets) + age_of_view
-        dated = [replace(condition, appeared=view.fabric.appeared(condition.id), lag=lag) for condition in conditions]
+        measured_lag = report_lag(examined.columns, view.fabric.clock_offsets)
+        dated = []
+        for condition in conditions:
+            # when many nodes write at once, their news waits for the store, and no report that has arrived shows that
+            assumed_lag = REFRESH if view.fabric.is_common_loss(condition.id) else 0
+            lag = max(measured_lag, assumed_lag) + age_of_view
+            dated.append(replace(condition, appeared=view.fabric.appeared(condition.id), lag=lag))
         return self._impact_clock.timed(dated, time.monotonic())
 
     def agreed(self, known: Record) -> mixed.Agreed:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from pathfleet.core.cluster_size import SMALL
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.wire import REFRESH, STALE
 
@@ -31,10 +30,6 @@ def is_outlier(own: str, peers: Iterable[Column], offsets: Mapping[str, int], no
 
 
 def report_lag(columns: Mapping[str, Column], offsets: Mapping[str, int]) -> int:
-    """Return how many seconds late the slowest report that still counts has arrived. It looks like a clock behind.
-
-    When all nodes of a large cluster write at once, their news waits for the store, and no arrived report shows that.
-    """
+    """Return how many seconds late the slowest report that still counts has arrived. It looks like a clock behind."""
     lags = [-offset for node, offset in offsets.items() if node in columns and not columns[node].doubt]
-    assumed = REFRESH if len(columns) > SMALL else 0
-    return max([assumed, *lags])
+    return max([0, *lags])

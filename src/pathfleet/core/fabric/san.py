@@ -362,6 +362,11 @@ class Fabric:
         settling = self._seen.settling.get(cause)
         return int(settling.appeared) if settling else None
 
+    def is_common_loss(self, cause: str) -> bool:
+        """Return whether the part of one node failed together with connections of many other nodes."""
+        settling = self._seen.settling.get(cause)
+        return settling is not None and settling.is_common_loss
+
     def successor(self, former: str) -> str | None:
         """Return the id of the cause in which a former one goes on, None if it has ended."""
         return successor(former, self._seen.causes, self._graph, self._snapshot.failed_connections.get(former, ()))

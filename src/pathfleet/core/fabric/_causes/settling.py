@@ -10,6 +10,7 @@ The times of waits are those at which reports arrived here, because the clocks o
 from __future__ import annotations
 
 import math
+from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
@@ -17,6 +18,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.cluster_size import SMALL
 from pathfleet.core.fabric._causes.causes import Cause, shows_only_sessions
 from pathfleet.core.fabric._model import path_states
 from pathfleet.core.fabric._model.graph import Graph, Outage, members, union
@@ -59,6 +61,8 @@ class Settling(Struct, frozen=True):
     hidden_at: float | None = None
     #: For a part of one node, when the last of its connections failed, by the clock of that node.
     reported_loss: int | None = None
+    #: Whether many nodes had their latest loss at that time, as in the failure of a switch.
+    is_common_loss: bool = False
 
     @property
     def settles_at(self) -> float:
@@ -101,10 +105,12 @@ def _visible_states(
     cut_off = graph.stalled | paths_of_lost_luns
     awaiting_reports = _awaiting_reports(causes, graph)
     losses = _reported_losses(causes, graph)
+    common = _common_losses(losses, graph)
     states = {}
     for cause in causes:
         extent, former = _extent(cause, cut_off, graph), before.get(cause.id)
-        state = replace(_next_state(former, extent, began[cause.id], now), reported_loss=losses.get(cause.id))
+        state = _next_state(former, extent, began[cause.id], now)
+        state = replace(state, reported_loss=losses.get(cause.id), is_common_loss=cause.id in common)
         if former and _has_failed_again(former, state):
             state = replace(state, appeared=now)
         if not state.is_quiet_at(now):  # a quiet cause keeps its waiting time, so that it stays settled
@@ -129,6 +135,17 @@ def _reported_losses(causes: Sequence[Cause], graph: Graph) -> dict[str, int]:
         if starts := [outage.start for outage in lasting[cause.part.node] if outage.over & cause.through]:
             losses[cause.id] = max(starts)
     return losses
+
+
+def _common_losses(losses: Mapping[str, int], graph: Graph) -> set[str]:
+    """Return the ids of the losses that are also the latest one of more nodes than a small cluster has."""
+    latest_by_node = {outage.node: outage.start for outage in graph.outages}
+    starts = sorted(latest_by_node.values())
+
+    def nodes_at(time: int) -> int:
+        return bisect_right(starts, time + SETTLE_UNTOLD_SECONDS) - bisect_left(starts, time - SETTLE_UNTOLD_SECONDS)
+
+    return {cause_id for cause_id, time in losses.items() if nodes_at(time) > SMALL}
 
 
 def _has_failed_again(former: Settling, state: Settling) -> bool:
