@@ -116,7 +116,7 @@ class RealNode:
         return self.highest_mib
 
     async def run(self, command: str, **environment: str) -> Ran:
-        return await spawn(*command.split(), seconds=until.keywords["seconds"], **self.environment | environment)
+        return await spawn(*command.split(), **self.environment | environment)
 
     def guest_on(self, lun: int) -> str:
         return f"{self.name}vm{lun}"

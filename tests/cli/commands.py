@@ -44,7 +44,7 @@ async def run_beside(*arguments: str, stdin: bytes = b"", **environment: str) ->
     return await asyncio.to_thread(run, *arguments, stdin=stdin, **environment)
 
 
-async def spawn(*arguments: str, stdin: bytes = b"", seconds: float = 120, **environment: str) -> Ran:
+async def spawn(*arguments: str, stdin: bytes = b"", **environment: str) -> Ran:
     """Run a command in another process, with the full names of variables."""
     process = await asyncio.create_subprocess_exec(
         sys.executable, "-m", "pathfleet", *arguments,
@@ -52,7 +52,7 @@ async def spawn(*arguments: str, stdin: bytes = b"", seconds: float = 120, **env
         stdin=asyncio.subprocess.PIPE, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.PIPE,
     )  # fmt: skip
     try:
-        out, err = await asyncio.wait_for(process.communicate(stdin), seconds)
+        out, err = await asyncio.wait_for(process.communicate(stdin), 120)
     finally:
         if process.returncode is None:
             process.kill()
