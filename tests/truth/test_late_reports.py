@@ -326,3 +326,23 @@ def test_a_port_is_not_blamed_for_the_time_that_an_update_of_the_view_takes(run)
         assert ("begin", "host-port") in night.events()
 
     run(story, is_batched=True)
+
+
+@pytest.mark.parametrize(("behind", "other_fault"), [(15, ()), (100, ()), (0, ("cable:pve1-hba1",))])
+def test_the_end_of_a_switch_is_not_the_only_news_while_an_announced_port_stays_down(run, behind, other_fault):
+    async def story(night):
+        night.ahead = -behind
+        night.breaks("cable:pve2-hba0", *other_fault)
+        await night.passes(200, 20)
+        night.breaks("switch-a")
+        await night.passes(180, 20)
+        night.repairs(*other_fault)  # its end takes that of the switch along
+        await night.passes(15)
+        night.repairs("switch-a")
+        night.messages.clear()
+        await night.passes(200, 10)
+        again, end = night.messages
+        assert (again.event, [item.nodes for item in again.alerts]) == ("begin", [("pve2",)])
+        assert (end.event, end.alerts[0].kind) == ("end", "switch")
+
+    run(story)

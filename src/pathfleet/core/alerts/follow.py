@@ -265,6 +265,7 @@ def _announced(
         for name, each in present.items()
         if each.settled and name not in new and now.time - (alerts[name].unshown or now.time) >= _UNSHOWN_SECONDS
     }
+    new |= _outlasting(new, alerts, now)
     due = _due({name: _due_at(each, alerts[name], now.time) for name, each in new.items()}, alerts, now.time)
     wanted = {name: _wanting(new[name], now.routes) for name in due}
     wanted |= {name: _owed(each, alerts[name], now.routes) for name, each in late.items()}
@@ -290,6 +291,16 @@ def _announced(
                 continue
             after[heir] = _with(heir, after[heir], name, after.pop(name), now)
     return after, messages
+
+
+def _outlasting(new: Mapping[str, Condition], alerts: Mapping[str, Alert], now: Now) -> dict[str, Condition]:
+    """Return the replaced warnings whose wider alert ends now, without their wait for paths or reports.
+
+    This is the last chance to send them again, because `_handed_back` then counts them as announced.
+    """
+    ending = _lasted(alerts, CLOSING, now)
+    replaced = [new[item.id] for name, item in _replaced(alerts) if name in ending and item.id in new]
+    return {condition.id: replace(condition, not_before=0) for condition in replaced if condition.severity != "error"}
 
 
 def _stays_down(name: str, alerts: Mapping[str, Alert], now: Now) -> bool:
