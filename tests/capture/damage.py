@@ -85,7 +85,11 @@ def outputs():
 
 def _with_prompts(lines, chance):
     place = chance.randint(0, len(lines))
-    return [*lines[:place], chance.choice(PROMPTS), *lines[place:]]
+    prompt = chance.choice(PROMPTS)
+    is_before_last_mark = place == len(lines) - 1 and lines[-1] in OMISSIONS
+    if is_before_last_mark and prompt.endswith("exit"):  # after `exit`, a mark stands for the rest of the session
+        place += 1
+    return [*lines[:place], prompt, *lines[place:]]
 
 
 def _with_notes(lines, chance):

@@ -15,9 +15,15 @@ def test_damage_gives_the_clean_result_or_names_the_doubt():
     assert 100 < sum(clean) < 250
 
 
-@pytest.mark.parametrize("seed", [6805, 10549, 11068, 21902, 24066, 40404, 61133, 650662, 1296648, 19064365])
+@pytest.mark.parametrize("seed", [6805, 10549, 11068, 21902, 24066, 40404, 61133, 650662, 1296648, 5266457, 19064365])
 def test_cases_that_longer_runs_found(seed):
     check(seed)
+
+
+@pytest.mark.parametrize(("end", "is_doubted"), [("...\n$ exit", True), ("$ \n...", True), ("$ exit\n...", False)])
+def test_a_mark_of_omission_is_about_a_listing_until_the_next_command(end, is_doubted):
+    (capture,) = captured(a="\n".join((*outputs()[2], end, "")))
+    assert ("lines are left out" in (capture.trouble or "")) == is_doubted
 
 
 @pytest.mark.parametrize(
