@@ -7,9 +7,11 @@ RUN := .venv/bin/
 UV_PYTHON ?= $(shell /usr/bin/python3 -c 'import tomllib' 2>/dev/null && echo /usr/bin/python3)
 # Two more than processors, since many tests wait, such as those for etcd and the virtual machine.
 PYTEST_WORKERS ?= $(shell expr $$(nproc) + 2)
-# A test that takes this long fails with the place where it hangs. The slowest one builds a virtual machine.
+# A test that takes this long fails with the place where it hangs. The set-up of a guest does not count.
 HUNG_SECONDS ?= 900
-PARALLEL = $(RUN)pytest -n $(PYTEST_WORKERS) --timeout $(HUNG_SECONDS)
+SYSTEM_LEVEL = --timeout $(HUNG_SECONDS) --dist loadgroup -m 'system and not (quick or real)'
+# The guests and their package. These run apart from the other tests, since a guest needs a whole processor.
+WITH_GUESTS := tests/vm tests/packaging
 ALL_LEVELS := $(RUN)pytest -m ''
 # Two workers with a guest each take the tests in their order. With more guests than processors, deadlines pass.
 TWO_GUESTS := -rA -n 2 --dist load --maxschedchunk 1
@@ -97,7 +99,7 @@ lint: .venv/ready
 	$(RUN)lint-imports --no-cache
 
 check: .venv/ready
-	$(PARALLEL) --dist worksteal -m '(quick or not system) and not real'
+	$(RUN)pytest -n $(PYTEST_WORKERS) --timeout $(HUNG_SECONDS) --dist worksteal -m '(quick or not system) and not real'
 
 test: .venv/ready
 	$(MAKE) --no-print-directory -j 2 lint prepare-tests DEPS=--quick
@@ -106,7 +108,8 @@ test: .venv/ready
 test-system: .venv/ready
 	tools/system_deps
 	$(MAKE) --no-print-directory .venv/bin/promtool
-	$(PARALLEL) --dist loadgroup -m 'system and not (quick or real)'
+	$(RUN)pytest -n 2 $(SYSTEM_LEVEL) $(WITH_GUESTS)
+	$(RUN)pytest -n $(PYTEST_WORKERS) $(SYSTEM_LEVEL) $(WITH_GUESTS:%=--ignore %)
 
 test-real: .venv/ready
 	tools/system_deps lintian rpm qemu-user

@@ -27,6 +27,8 @@ REAL_FOLDERS = (
     "vm/traffic/",
     "vm/verdicts/",
 )
+#: Fixtures in these folders build and start guests, or wait for a worker that does. Each step has its own deadline.
+GUEST_FOLDERS = ("packaging/", "vm/")
 
 # A failed assertion shows its values in support modules too.
 _FOLDERS = (f"tests.{path.name}" for path in Path(__file__).parent.iterdir() if path.is_dir())
@@ -71,6 +73,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.real)
         elif name.startswith(SYSTEM_FOLDERS):
             item.add_marker(pytest.mark.system)
+        if name.startswith(GUEST_FOLDERS):
+            item.add_marker(pytest.mark.timeout(func_only=True))
     # A guest takes minutes. As the last test, it would leave the other processors idle.
     items.sort(key=lambda item: not item.nodeid.startswith("tests/vm/"))
 
