@@ -18,6 +18,8 @@ GUEST_HOME = "/opt/bench"
 PROGRAMS = Path(__file__).parent / "guest"
 PROJECT_PROGRAMS = [PROGRAMS / f"{name}.py" for name in ("values", "latency", "interrupted", "unchecked")]
 STEP_SECONDS = 600
+#: What the two units allow for their starts.
+START_SECONDS = 600
 OWN_PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 # The oldest C library among the suites that a supported Python comes from is Debian 12's 2.36.
 PLATFORM = "x86_64-manylinux_2_28"
@@ -63,7 +65,32 @@ def install_commands(machine: Guest) -> None:
 
 def start_package(machine: Guest) -> None:
     """Start the services of an image that has the package, now and at each boot."""
-    machine.run("systemctl enable --now pathfleet-agent pathfleet-executor")
+    machine.run("systemctl enable --now pathfleet-agent pathfleet-executor", deadline=START_SECONDS)
+
+
+def replace_package(machine: Guest, package: Path) -> None:
+    """Install another version of the Debian package, with all of its scripts. Raises InstallationError.
+
+    They find its modules compiled, if the guest has our Python. Compiling would starve an emulated agent for minutes.
+    """
+    machine.put(package, "/run/pathfleet.deb")
+    machine.run("dpkg --unpack /run/pathfleet.deb && rm /run/pathfleet.deb", deadline=STEP_SECONDS)
+    if python_version(machine) == sys.version_info[:2]:
+        _put_bytecode(machine, package)
+    machine.run("dpkg --configure pathfleet", deadline=STEP_SECONDS + START_SECONDS)
+    machine.run(PRELOAD, deadline=STEP_SECONDS)
+
+
+def _put_bytecode(machine: Guest, package: Path) -> None:
+    with tempfile.TemporaryDirectory() as directory:
+        modules = Path(directory, f".{PACKAGED}")
+        _run("dpkg-deb", "--extract", package, directory)
+        # Each file names the time of its source, which dpkg keeps.
+        _run(sys.executable, "-m", "compileall", "-q", "--invalidation-mode", "timestamp", "-d", PACKAGED, modules)
+        for file in [*modules.rglob("*")]:
+            if file.is_file() and file.suffix != ".pyc":
+                file.unlink()
+        machine.put_tree(modules, PACKAGED)
 
 
 def install_programs(machine: Guest, *programs: Path) -> None:

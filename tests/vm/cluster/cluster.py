@@ -19,7 +19,8 @@ from typing import Any, TypeVar
 from tests.packaging.building import package_in
 from tests.patience import block_until
 from tests.vm import image, installation
-from tests.vm.machine import Guest, Lan, Machine
+from tests.vm.installation import START_SECONDS
+from tests.vm.machine import Guest, Lan, Machine, MachineError
 
 T = TypeVar("T")
 
@@ -28,12 +29,12 @@ LUNS = 4
 SIZE_MIB = 128
 HEALTHY_SECONDS = 180
 ROLL_SECONDS = 180
-#: What the two units allow for their starts.
-START_SECONDS = 600
 #: The network of each card, by its name in every guest.
 LANS = {"fabric-a": "10.77.0", "fabric-b": "10.78.0", "cluster": "10.79.0"}
 ARRAY = 1
 FIRST_NODE = 11
+#: A change of storage is refused, and changes nothing, if emulated nodes use up the time of its lock.
+TRY_AGAIN = b"try again when they respond faster"
 UNITS = "pathfleet-agent pathfleet-executor"
 HERE = Path(__file__).parent
 CARD = (
@@ -73,8 +74,16 @@ class Node:
         return document
 
     def pathfleet(self, arguments: str, *, check: bool = True, deadline: float = 120) -> str:
-        """Run `pathfleet` and return its output, including errors."""
-        return self.guest.run(f"pathfleet {arguments} 2>&1", check=check, deadline=deadline).stdout.decode()
+        """Run `pathfleet` and return its output, including errors. Repeat it if it asks for that."""
+        result = block_until(
+            lambda: self.guest.run(f"pathfleet {arguments} 2>&1", check=False, deadline=deadline),
+            lambda result: TRY_AGAIN not in result.stdout,
+            seconds=HEALTHY_SECONDS,
+        )
+        output = result.stdout.decode()
+        if check and result.code:
+            raise MachineError(f"status {result.code}: pathfleet {arguments}\n{output}")
+        return output
 
     def document(self, arguments: str) -> Any:
         """Run `pathfleet` and return the document that it prints as JSON."""
@@ -95,9 +104,9 @@ class Cluster:
     def wait_applied(self) -> None:
         """Wait until every node has applied the cluster configuration."""
         block_until(
-            lambda: self.nodes[-1].pathfleet("config status -o json", check=False),
-            # other output is an error of the store, which can be slow
-            lambda said: said.startswith("{") and all(row["state"] == "applied" for row in json.loads(said)["nodes"]),
+            # A slow store adds a notice on stderr. If it fails, nothing is printed.
+            lambda: self.nodes[-1].guest.run("pathfleet config status -o json", check=False).stdout,
+            lambda printed: printed and all(row["state"] == "applied" for row in json.loads(printed)["nodes"]),
             seconds=ROLL_SECONDS,
             every=1,
         )

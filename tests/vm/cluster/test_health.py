@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+from tests.vm import installation
 from tests.vm.cluster import power
 from tests.vm.cluster.cluster import HEALTHY_SECONDS, LUNS, Cluster, all_are, log_in, say
 
@@ -79,6 +80,7 @@ def test_a_node_without_power_is_unknown_and_the_store_still_works(cluster: Clus
     finally:
         began = time.monotonic()
         power.on(victim.guest)
+        victim.guest.run(installation.PRELOAD)
         log_in(victim)
     victim.guest.run("until systemctl -q is-active etcd; do sleep 1; done", deadline=120)
     reader.until(cluster.all_optimal(), HEALTHY_SECONDS)

@@ -9,7 +9,7 @@ from tests.packaging.building import package_in, released_package
 from tests.patience import block_until
 from tests.upgrade.released import COMMITS
 from tests.vm import installation
-from tests.vm.cluster.cluster import HEALTHY_SECONDS, START_SECONDS, all_are
+from tests.vm.cluster.cluster import HEALTHY_SECONDS, all_are
 from tests.vm.cluster.outages import CUT_FABRICS, PATIENCE_SECONDS, in_use
 from tests.vm.cluster.storages import SHARED
 from tests.vm.guest import target
@@ -22,9 +22,7 @@ LUN = target.wwid(1)
 
 def install(cluster, node, package, version):
     """Install a package, and wait until another node has a report from it."""
-    node.guest.put(package, "/run/pathfleet.deb")
-    node.guest.run("dpkg --install /run/pathfleet.deb && rm /run/pathfleet.deb", deadline=2 * START_SECONDS)
-    node.guest.run(installation.PRELOAD, deadline=START_SECONDS)
+    installation.replace_package(node.guest, package)
     reported = f"nodes[{node.name!r}]['versions']['pathfleet']"
     cluster.nodes[-1].until(f"str({reported}).startswith({version!r})", HEALTHY_SECONDS)
 
@@ -42,7 +40,7 @@ def test_each_release_sees_a_lost_fabric_of_the_other(old, cluster):
     for victim, reader in ((old, new), (new, old)):
         victim.guest.run("ip link set fabric-b down")
         reader.until(f"{all_are('degraded', victim.name)} and {all_are('optimal', reader.name)}", HEALTHY_SECONDS)
-        causes = json.loads(reader.pathfleet("causes -o json", check=False))["causes"]
+        causes = json.loads(reader.guest.run("pathfleet causes -o json", check=False).stdout)["causes"]
         assert [victim.name] in [cause["nodes"] for cause in causes]
         victim.guest.run("ip link set fabric-b up")
         reader.until(cluster.all_optimal(), HEALTHY_SECONDS)
