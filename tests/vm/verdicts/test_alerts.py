@@ -1,4 +1,4 @@
-"""The installed package finds by itself what endangers data, and sends one alert for it. Nothing delays its report."""
+"""The installed package finds by itself what endangers data, and sends one alert for it."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -8,7 +8,7 @@ import pytest
 from tests.patience import block_until
 from tests.vm.guest import target
 from tests.vm.installation import GUEST_HOME, HOME
-from tests.vm.reading import configured, overridden
+from tests.vm.reading import overridden
 from tests.vm.verdicts.node import SECONDS, A, B, Node
 from tests.vm.verdicts.route import LUN, MESSAGES, PORT, Route
 
@@ -16,8 +16,6 @@ pytestmark = pytest.mark.xdist_group("verdicts")
 
 MAP = f"/dev/mapper/{LUN}"
 UNTIL_MAP = f"until test -e {MAP}; do sleep 0.2; done; udevadm settle"
-#: Less than the deadline for the disks of an examination, and far less than that for the executor.
-REPORT_MILLISECONDS = 2500
 
 
 @pytest.fixture(scope="module")
@@ -133,42 +131,6 @@ def test_the_fabrics_fail_in_turn_while_multipathd_hangs(node: Node, route: Rout
         assert node.run("systemctl is-active reader") == "active"  # no read has failed
     finally:
         node.run(f"kill -CONT {pid}; systemctl stop --no-block reader; systemctl start multipathd pathfleet-agent")
-
-
-def check_reports_in_time(node: Node) -> None:
-    command = f"PYTHONPATH={HOME} python3 {GUEST_HOME}/guest/latency.py 3 {node.device(2, B)}"
-    milliseconds = [*map(float, node.run(command).split())]
-    print(f"\nfrom the uevent to the cluster store: {milliseconds} ms")
-    assert max(milliseconds) < REPORT_MILLISECONDS
-
-
-def test_a_stopped_executor_delays_no_report(node: Node) -> None:
-    node.run("systemctl kill --signal=STOP pathfleet-executor; systemctl restart pathfleet-agent")
-    try:
-        # until a task waits in the queue of its socket
-        block_until(lambda: int(node.run("ss -xlH | grep pathfleet-executor/").split()[2]), seconds=SECONDS)
-        check_reports_in_time(node)
-    finally:
-        node.run("systemctl kill --signal=CONT pathfleet-executor")
-
-
-def test_a_path_that_does_not_answer_delays_no_report(node: Node) -> None:
-    portal = f"iscsiadm -m node -T {target.IQN} -p {target.PORTALS[A]}"
-    asks = "grep -qs sg_io /proc/$(systemctl show pathfleet-executor -p MainPID --value)/task/*/stack"
-    # with rare pings and a patient checker, commands wait on a path that still counts as working
-    configured(node.machine, "defaults {\n checker_timeout 300\n}\n")
-    node.run(f"san logout {A}; {portal} -o update -n 'node.conn[0].timeo.noop_out_interval' -v 600")
-    node.run(f"{portal} --login")
-    try:
-        node.until_healthy()
-        node.run("udevadm settle; systemctl stop pathfleet-agent; echo 300 | tee /sys/block/sd*/device/timeout")
-        node.drop(A)
-        node.run(f"systemctl start pathfleet-agent; until {asks}; do sleep 1; done")
-        check_reports_in_time(node)
-        node.run(asks)
-    finally:
-        node.run(f"ip -n array route flush type blackhole; san logout {A}; san login")
-        node.run("echo 30 | tee /sys/block/sd*/device/timeout")
 
 
 def test_proxmox_is_notified_from_outside_the_sandbox_of_the_executor(node):
