@@ -111,6 +111,7 @@ async def troubleshooting(page, lab):
     await page.runs("status")
     await lab.repairs("array1")
     await lab.types("accept a4s")
+    await asyncio.sleep(5)  # until an agent has seen the acknowledgment, it joins new errors to the old ones
 
     await lab.breaks("vm1", "full")
     await page.runs("status")
