@@ -25,6 +25,18 @@ def test_uevents_show_a_loss_of_all_paths_between_two_readings(queueing, events,
     assert (failures.found and failures.found.users) == (USERS.users if fails else None)
 
 
+@pytest.mark.parametrize("later_states", [["failed", "active"], ["active"]])
+def test_a_reading_from_before_the_loss_of_the_last_path_does_not_end_it(later_states):
+    failures = Failures()
+    failures.see(reading("off"), USERS, 100)
+    for disk in "sda", "sdb":
+        failures.hear(Uevent("change", "dm-0", "PATH_FAILED", disk))
+    for now, state in enumerate(["active", *later_states], 101):
+        assert failures.found is None
+        failures.see(reading("off", state), USERS, now)
+    assert (failures.found.start, failures.found.end, failures.found.times) == (101, now, 1)
+
+
 @pytest.mark.parametrize(("back", "fails"), [(104, False), (105, True), (108, True)])
 def test_queueing_can_run_out_between_two_readings(back, fails):
     failures = Failures()

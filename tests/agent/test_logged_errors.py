@@ -102,6 +102,26 @@ def test_errors_have_their_reason_and_probes_are_none(users, events, reason):
     assert (failure and failure.events[0].kind) == reason
 
 
+@pytest.mark.parametrize(("paths", "is_loss"), [("failed", True), ("active", False)])
+def test_an_error_waits_for_a_reading_of_the_maps_that_began_after_it(paths, is_loss):
+    node = Node(SRV)
+    node.failures.logged.maps_read_at = node.now
+    assert node.logs(request("I/O")) is None
+    node.failures.logged.maps_read_at = node.now
+    node.paths = reading("off", paths)
+    assert (node.after(1) is None) == is_loss
+    node.paths = reading("off")
+    failure = node.after(1)
+    assert (failure.times, failure.lost_paths) == (1, is_loss)
+
+
+def test_an_error_does_not_wait_long_for_a_reading_of_the_maps():
+    node = Node(SRV)
+    node.failures.logged.maps_read_at = node.now
+    node.logs(FULL)
+    assert names(node.after(6)) == ["/srv"]
+
+
 def test_an_hour_of_errors_is_one_failure_until_there_is_news():
     node = Node(SRV)
     values = set()

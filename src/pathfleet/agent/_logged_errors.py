@@ -15,9 +15,7 @@ from pathfleet.core._logs.lun_errors import LunError, are_near, lun_errors, show
 from pathfleet.core._logs.tally import Tally
 from pathfleet.core.report.users import FileSystem, Users
 
-#: After this time, the maps show whether an error came from the loss of all paths.
-_SETTLE_SECONDS: Final = 1
-#: Errors wait at most this long for a reading of the users.
+#: Errors wait at most this long for readings of the users and the maps.
 _PATIENCE_SECONDS: Final = 8
 
 
@@ -43,6 +41,8 @@ class LoggedErrors:
         self.stops = dict(saved.stops)
         #: When the reading began that last confirmed the stops.
         self.stops_read_at = 0.0
+        #: When the last reading of the maps began. Without this, it counts as current.
+        self.maps_read_at: int | None = None
         self._judged_until = saved.judged_until
         #: Errors up to this time are from before the installation, or an earlier agent has judged them.
         self._old_until = saved.judged_until
@@ -140,8 +140,12 @@ class LoggedErrors:
     def _is_ready(self, now: int) -> bool:
         if self._first_heard is None:
             return True
+        if abs(now - self._first_heard) >= _PATIENCE_SECONDS:
+            return True
         has_users = self._reading[1] >= self._last_heard
-        return abs(now - self._first_heard) >= (_SETTLE_SECONDS if has_users else _PATIENCE_SECONDS)
+        # only a later reading shows whether an error came from the loss of all paths
+        has_maps = (self.maps_read_at or now) > self._first_heard
+        return has_users and has_maps
 
     def _follow_stops(self) -> None:
         users, read_at = self._reading

@@ -55,6 +55,8 @@ class PathLosses:
         self._heard_before: Mapping[str, Mapping[str, bool]] = {}
         #: The LUNs that failed I/O since the last reading, which the next one may not show.
         self._between: set[str] = set()
+        #: Those of them for which no uevent has announced a path again. The next reading can be older than their loss.
+        self._not_back: set[str] = set()
 
     @property
     def with_users(self) -> dict[str, Loss]:
@@ -71,8 +73,11 @@ class PathLosses:
         self._heard[map_.sysfs][event.path] = event.dm_action != "PATH_FAILED"
         read = {path.dev: path.dm_st == "active" for group in map_.path_groups for path in group.paths}
         works = {**read, **self._heard_before.get(map_.sysfs, {}), **self._heard[map_.sysfs]}
-        if event.path in read and not any(works.values()) and not _holds(verdict):
+        if any(works.values()):
+            self._not_back.discard(map_.uuid)
+        elif event.path in read and not _holds(verdict):
             self._between.add(map_.uuid)
+            self._not_back.add(map_.uuid)
 
     def see(self, snapshot: Snapshot, users: Users | None, now: int) -> set[str]:
         """Add a reading, and return the LUNs without a path. `users` is None if they are unknown now."""
@@ -127,6 +132,8 @@ class PathLosses:
             self._users.forget_instances()
             return None
         active = {each.map.uuid: each.active for each in snapshot.luns.verdicts}
+        active |= dict.fromkeys(self._not_back, 0)
+        self._not_back.clear()
         ended, left = dict[str, Loss](), dict[str, Loss]()
         for wwid, each in self._losses.items():
             loss = replace(each, end=now) if each.end is None and active.get(wwid) else each

@@ -194,7 +194,9 @@ class Agent:
 
     async def _collect(self) -> Snapshot:
         async with self._collecting:
+            began = int(time.time())
             self.snapshot = await self._collector.collect(self._on_demand)
+            self._publisher.failures.logged.maps_read_at = began
             self._on_snapshot(self.snapshot)
             return self.snapshot
 
