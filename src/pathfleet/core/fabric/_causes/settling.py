@@ -10,7 +10,6 @@ The times of waits are those at which reports arrived here, because the clocks o
 from __future__ import annotations
 
 import math
-from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
@@ -61,7 +60,7 @@ class Settling(Struct, frozen=True):
     hidden_at: float | None = None
     #: For a part of one node, when the last of its connections failed, by the clock of that node.
     reported_loss: int | None = None
-    #: Whether many nodes had their latest loss at that time, as in the failure of a switch.
+    #: Whether connections of many nodes had their latest loss at that time, as in the failure of a switch.
     is_common_loss: bool = False
 
     @property
@@ -138,14 +137,25 @@ def _reported_losses(causes: Sequence[Cause], graph: Graph) -> dict[str, int]:
 
 
 def _common_losses(losses: Mapping[str, int], graph: Graph) -> set[str]:
-    """Return the ids of the losses that are also the latest one of more nodes than a small cluster has."""
-    latest_by_node = {outage.node: outage.start for outage in graph.outages}
-    starts = sorted(latest_by_node.values())
+    """Return the ids of the losses that coincide with those of more nodes than a small cluster has."""
+    nodes_by_start = _latest_losses(graph) if losses else {}
+    common_times = set()
+    for time in set(losses.values()):
+        near = (nodes for start, nodes in nodes_by_start.items() if abs(start - time) <= SETTLE_UNTOLD_SECONDS)
+        if len(set[str]().union(*near)) > SMALL:
+            common_times.add(time)
+    return {cause_id for cause_id, time in losses.items() if time in common_times}
 
-    def nodes_at(time: int) -> int:
-        return bisect_right(starts, time + SETTLE_UNTOLD_SECONDS) - bisect_left(starts, time - SETTLE_UNTOLD_SECONDS)
 
-    return {cause_id for cause_id, time in losses.items() if nodes_at(time) > SMALL}
+def _latest_losses(graph: Graph) -> dict[int, set[str]]:
+    """Return by time the nodes on which a connection had its latest loss then."""
+    nodes_by_start = defaultdict[int, set[str]](set)
+    lost_later: ConnectionSet = 0
+    for outage in reversed(graph.outages):
+        if outage.over & lost_later != outage.over:
+            nodes_by_start[outage.start].add(outage.node)
+            lost_later |= outage.over
+    return nodes_by_start
 
 
 def _has_failed_again(former: Settling, state: Settling) -> bool:
