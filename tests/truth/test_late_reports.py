@@ -72,6 +72,18 @@ class Night:
     def events(self):
         return [(message.event, *(item.kind for item in message.alerts)) for message in self.messages]
 
+    def events_of(self, key):
+        return [message.event for message in self.messages for item in message.alerts if item.key == key]
+
+    async def loses_port_then_switch(self, node):
+        """Return the key of the port's alert, which that of the switch has replaced."""
+        self.breaks(f"cable:{node}-hba0")
+        await self.passes(200 + 2 * self.late, 20)
+        self.breaks("switch-a")
+        await self.passes(180 + 2 * self.late, 20)
+        assert self.events() == [("begin", "host-port"), ("begin", "switch")]
+        return self.messages[0].key
+
 
 @pytest.fixture
 def run(tmp_path):
@@ -341,8 +353,82 @@ def test_the_end_of_a_switch_is_not_the_only_news_while_an_announced_port_stays_
         night.repairs("switch-a")
         night.messages.clear()
         await night.passes(200, 10)
-        again, end = night.messages
+        again, end = sorted(night.messages, key=lambda message: message.event)
         assert (again.event, [item.nodes for item in again.alerts]) == ("begin", [("pve2",)])
         assert (end.event, end.alerts[0].kind) == ("end", "switch")
+        assert again.key not in {item.key for item in end.alerts}
 
+    run(story)
+
+
+@pytest.mark.parametrize(("repairs", "news"), [((), "begin"), (("cable:pve2-hba0",), "end")])
+def test_a_port_of_a_silent_node_does_not_end_with_its_switch(run, repairs, news):
+    async def story(night):
+        port = await night.loses_port_then_switch("pve2")
+        inflict(night.cluster.san, "agent", "pve2")
+        await night.passes(400, 40)
+        night.repairs("switch-a", *repairs)
+        await night.passes(200, 20)
+        assert (night.events()[-1], night.events_of(port)) == (("end", "switch"), ["begin"])
+        relieve(night.cluster.san, "agent", "pve2")
+        await night.passes(200, 20)
+        assert night.events_of(port) == ["begin", news]
+
+    run(story)
+
+
+@pytest.mark.parametrize(("part", "seconds"), [("array1", 10), ("cable:pve2-hba1", 60)])
+def test_a_port_is_sent_again_although_another_failure_hides_it_when_its_switch_ends(run, part, seconds):
+    async def story(night):
+        port = await night.loses_port_then_switch("pve2")
+        night.repairs("switch-a")
+        await night.passes(55)
+        await night.flaps(part, 1, seconds, 150)
+        assert night.events_of(port) == ["begin", "begin"]
+        night.repairs("cable:pve2-hba0")
+        await night.passes(120, 20)
+        assert night.events_of(port) == ["begin", "begin", "end"]
+
+    run(story)
+
+
+def test_a_port_is_not_sent_again_if_only_the_report_of_its_repair_is_late(run):
+    async def story(night):
+        await night.passes(60, 60)
+        night.late = 80
+        port = await night.loses_port_then_switch("pve3")
+        night.repairs("switch-a", "cable:pve3-hba0")
+        await night.passes(220, 10)
+        assert night.events_of(port) == ["begin", "end"]
+
+    run(story)
+
+
+def test_a_port_that_is_sent_again_does_not_shorten_the_wait_of_another(run):
+    async def story(night):
+        night.ahead = -15
+        await night.loses_port_then_switch("pve2")
+        night.breaks("cable:pve3-hba0")
+        night.repairs("switch-a")
+        await night.passes(70)
+        night.repairs("cable:pve3-hba0")
+        await night.passes(100, 10)
+        assert ("pve3",) not in {item.nodes for message in night.messages for item in message.alerts}
+
+    run(story)
+
+
+def test_a_large_cluster_waits_for_the_news_of_a_switch_after_a_failover_too(run, monkeypatch):
+    async def story(night):
+        night.breaks("switch-a")
+        await night.passes(100, 20)
+        await night.flaps("array1-ct0", 1, 20, 140, step=10)
+        night.repairs("switch-a")
+        for night.late in range(10, 100, 10):  # the last report of pve3 stays
+            await night.passes(10, 10)
+        night.late = 0
+        await night.passes(100, 20)
+        assert night.events() == [("begin", "switch"), ("end", "switch")]
+
+    monkeypatch.setattr(settling, "SMALL", 2)
     run(story)

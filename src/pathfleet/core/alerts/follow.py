@@ -175,7 +175,7 @@ def _eased(
         included = [replace(own, severity=each.severity) for own in included]
         items = replace(item, severity=each.severity, title=each.title), *included
         to = tuple(route for route in alerts[name].to if route not in pagers)
-        after[name] = replace(_titled(alerts[name], each), items=items, to=to, muted=None)
+        after[name] = replace(_titled(alerts[name], each), items=items, to=to, muted=None, outlasted=None)
     for told, to in _shared({name: after[name].to for name in due}, after, now):
         # the errors that it replaced are none either
         replaced = [replace(own, severity=each.severity) for name, each in told.items() for own in lowered[name]]
@@ -265,7 +265,6 @@ def _announced(
         for name, each in present.items()
         if each.settled and name not in new and now.time - (alerts[name].unshown or now.time) >= _UNSHOWN_SECONDS
     }
-    new |= _outlasting(new, alerts, now)
     due = _due({name: _due_at(each, alerts[name], now.time) for name, each in new.items()}, alerts, now.time)
     wanted = {name: _wanting(new[name], now.routes) for name in due}
     wanted |= {name: _owed(each, alerts[name], now.routes) for name, each in late.items()}
@@ -282,7 +281,7 @@ def _announced(
         to = tuple(dict.fromkeys((*after[name].to, *wanted[name])))
         first_page = None if after[name].message == wording.UNPAGED else after[name].message
         message = first_page or sent.get(name) or message_id("begin", name)
-        after[name] = replace(after[name], message=message, to=to, muted=None, unshown=None)
+        after[name] = replace(after[name], message=message, to=to, muted=None, unshown=None, outlasted=None)
     if now.is_mixed:  # an older release announces a replaced alert again if it still sees it, so it does the replacing
         return after, messages
     for name, heir in heirs.items():
@@ -291,16 +290,6 @@ def _announced(
                 continue
             after[heir] = _with(heir, after[heir], name, after.pop(name), now)
     return after, messages
-
-
-def _outlasting(new: Mapping[str, Condition], alerts: Mapping[str, Alert], now: Now) -> dict[str, Condition]:
-    """Return the replaced warnings whose wider alert ends now, without their wait for paths or reports.
-
-    This is the last chance to send them again, because `_handed_back` then counts them as announced.
-    """
-    ending = _lasted(alerts, CLOSING, now)
-    replaced = [new[item.id] for name, item in _replaced(alerts) if name in ending and item.id in new]
-    return {condition.id: replace(condition, not_before=0) for condition in replaced if condition.severity != "error"}
 
 
 def _stays_down(name: str, alerts: Mapping[str, Alert], now: Now) -> bool:
@@ -315,6 +304,8 @@ def _stays_down(name: str, alerts: Mapping[str, Alert], now: Now) -> bool:
 def _is_news(condition: Condition, alert: Alert, now: int) -> bool:
     is_worse = condition.severity == "error" != alert.severity
     if state_of(alert) in (State.WAITING, State.MUTED) or is_worse or alert.waits or condition.is_overdue:
+        return True
+    if alert.outlasted and condition.severity == alert.severity:
         return True
     return _has_spread(condition, alert) and now - (alert.spread or alert.since) >= _SPREAD_SECONDS
 
@@ -336,6 +327,7 @@ def _ended(alerts: Mapping[str, Alert], now: Now) -> tuple[dict[str, Alert], lis
     alerts = _outlived(_handed_over(alerts, now), now)
     due = _lasted(alerts, CLOSING, now)
     alerts = _still_muted(_handed_back(alerts, due, now), due, now)
+    alerts = _still_unknown(alerts, due, now)
     left = {name: each for name, each in alerts.items() if name not in due}
     return left, [*_ends({name: alerts[name].to for name in due}, alerts, now)]
 
@@ -397,7 +389,7 @@ def _handed_back(alerts: Mapping[str, Alert], ending: Collection[str], now: Now)
         if own and state_of(own) in UNANNOUNCED and (is_eased or name in ending):
             told = _as_announced(own, item, wider, now)
             eased = State.FADING if state_of(own) is State.HIDDEN else State.EASING
-            after[item.id] = in_state(told, eased, now.time) if is_eased else told
+            after[item.id] = in_state(told, eased, now.time) if is_eased else _to_be_repeated(told, now)
             after[name] = replace(wider, items=tuple(each for each in wider.items if each != item))
     return after
 
@@ -410,6 +402,33 @@ def _still_muted(alerts: Mapping[str, Alert], ending: Collection[str], now: Now)
             own = _titled(Alert("", item.kind, item.severity, found.since or alerts[name].since, item.nodes), found)
             after[item.id] = in_state(_as_announced(own, item, alerts[name], now), State.MUTED, now.time)
     return after
+
+
+def _still_unknown(alerts: Mapping[str, Alert], ending: Collection[str], now: Now) -> dict[str, Alert]:
+    """Reopen the replaced alerts whose repair no node can see, so that they do not end with the wider one."""
+    after = dict(alerts)
+    for name, item in _replaced(alerts):
+        if name in ending and item.id not in after and _is_out_of_sight(item, now):
+            own = Alert(item.title, item.kind, item.severity, alerts[name].since, item.nodes, down="")
+            own = replace(own, expected=now.expected(item), is_slow=mode_of(item.id) is Mode.SLOW)
+            after[item.id] = _to_be_repeated(_as_announced(own, item, alerts[name], now), now)
+    return after
+
+
+def _is_out_of_sight(item: Item, now: Now) -> bool:
+    """Return whether the nodes of a replaced alert are silent, or a further failure hides its cause."""
+    if item.nodes and unknown_for(item.kind, now).issuperset(item.nodes):
+        return True
+    if item.severity == "error":  # it would seem to cover the further outage, which needs a page of its own
+        return False
+    return item.cause is not None and now.heir(item.id) not in (None, item.id)
+
+
+def _to_be_repeated(alert: Alert, now: Now) -> Alert:
+    """Return an alert that outlasts a wider one. It is sent again once it is due, unless older releases decide too."""
+    if now.is_mixed or state_of(alert) is not State.OPEN:
+        return alert
+    return replace(alert, outlasted=now.time)
 
 
 def _as_announced(own: Alert, item: Item, wider: Alert, now: Now) -> Alert:

@@ -78,7 +78,7 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     and `down` is None if an older release shared the alert. `silenced`: `muted` as this release sees it.
 
     `impact`: the marks of the outage that it has announced. `provisional`: when that was, if its cause had not
-    settled. Releases up to 0.5 drop both.
+    settled. `outlasted`: when a wider alert ended without it, until it is sent again. Releases up to 0.5 drop these.
     """
 
     title: str
@@ -104,6 +104,7 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     silenced: Time | None = None
     impact: str = ""
     provisional: Time | None = None
+    outlasted: Time | None = None
 
     @property
     def part_down(self) -> str:

@@ -136,7 +136,7 @@ def _about(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iterato
     """Yield what tells a message from others about the same alerts. All releases must agree on it."""
     yield from (f"{name} {alert.since}" for name, alert in sorted(alerts.items()))
     yield from occasion
-    news = {"unmuted": "muted", "spread": "spread", "unshown": "unshown", "marked": "marked"}
+    news = {"unmuted": "muted", "spread": "spread", "unshown": "unshown", "marked": "marked", "again": "outlasted"}
     for word, field in (*(news.items() if event == "begin" else ()), ("eased", "eased")):
         yield from (f"{word} {time}" for alert in alerts.values() if (time := getattr(alert, field)))
     if event == "begin" and any(alert.message for alert in alerts.values()):
