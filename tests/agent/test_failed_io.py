@@ -37,6 +37,17 @@ def test_a_reading_from_before_the_loss_of_the_last_path_does_not_end_it(later_s
     assert (failures.found.start, failures.found.end, failures.found.times) == (101, now, 1)
 
 
+@pytest.mark.parametrize(("valid_paths", "fails"), [(1, False), (0, True)])
+def test_a_path_that_a_reload_brought_back_counts(valid_paths, fails):
+    failures = Failures()
+    failures.see(reading("off"), USERS, 100)
+    failures.hear(Uevent("change", "dm-0", "PATH_FAILED", "sda", valid_paths=1))
+    failures.hear(Uevent("change", "dm-0", "PATH_FAILED", "sdb", valid_paths=valid_paths))
+    for now in 101, 102:
+        failures.see(reading("off"), USERS, now)
+    assert bool(failures.found) == fails
+
+
 @pytest.mark.parametrize(("back", "fails"), [(104, False), (105, True), (108, True)])
 def test_queueing_can_run_out_between_two_readings(back, fails):
     failures = Failures()

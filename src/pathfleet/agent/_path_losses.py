@@ -73,7 +73,7 @@ class PathLosses:
         self._heard[map_.sysfs][event.path] = event.dm_action != "PATH_FAILED"
         read = {path.dev: path.dm_st == "active" for group in map_.path_groups for path in group.paths}
         works = {**read, **self._heard_before.get(map_.sysfs, {}), **self._heard[map_.sysfs]}
-        if any(works.values()):
+        if event.valid_paths or any(works.values()):  # a reload activates paths without a uevent for each
             self._not_back.discard(map_.uuid)
         elif event.path in read and not _holds(verdict):
             self._between.add(map_.uuid)
