@@ -14,7 +14,7 @@ from pathfleet.core.alerts.conditions import for_rules
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.fabric import report
 from pathfleet.core.fabric._causes import settling
-from pathfleet.core.report.users import GUEST, User, Users
+from pathfleet.core.report.users import GUEST, MOUNT, User, Users
 from pathfleet.lab.faults import inflict, relieve
 from pathfleet.system.deliver import NotDelivered
 from tests.fakes import MemoryStore
@@ -83,6 +83,13 @@ class Night:
         await self.passes(180 + 2 * self.late, 20)
         assert self.events() == [("begin", "host-port"), ("begin", "switch")]
         return self.messages[0].key
+
+    async def loses_last_port_then_switch(self):
+        """Return the key of the error about the last port of pve2, which that of its switch has replaced."""
+        for part in "switch-b", "cable:pve2-hba0", "switch-a":
+            self.breaks(part)
+            await self.passes(160, 20)
+        return next(item.key for message in self.messages for item in message.alerts if item.kind == "host-port")
 
 
 @pytest.fixture
@@ -431,4 +438,68 @@ def test_a_large_cluster_waits_for_the_news_of_a_switch_after_a_failover_too(run
         assert night.events() == [("begin", "switch"), ("end", "switch")]
 
     monkeypatch.setattr(settling, "SMALL", 2)
+    run(story)
+
+
+def test_a_port_ends_with_its_switch_if_its_node_falls_silent_after_the_repair(run):
+    async def story(night):
+        port = await night.loses_port_then_switch("pve2")
+        night.repairs("switch-a", "cable:pve2-hba0")
+        await night.passes(10)
+        inflict(night.cluster.san, "agent", "pve2")
+        await night.passes(100, 20)
+        assert night.events_of(port) == ["begin", "end"]
+
+    run(story)
+
+
+def test_the_error_of_a_port_does_not_end_while_a_further_outage_hides_it(run):
+    async def story(night):
+        port = await night.loses_last_port_then_switch()
+        night.repairs("switch-a", "switch-b")
+        await night.passes(10)
+        night.breaks("cable:pve2-hba1")
+        await night.passes(120, 10)
+        assert "end" not in night.events_of(port)
+        night.repairs("cable:pve2-hba0", "cable:pve2-hba1")
+        await night.passes(120, 20)
+        assert (night.events_of(port)[-1], night.alerts.record.alerts) == ("end", {})
+
+    run(story)
+
+
+def test_an_error_that_stays_open_for_a_silent_node_delays_no_page(run):
+    async def story(night):
+        night.cluster.users = lambda _, luns: Users(users=(User(MOUNT, "/srv", frozenset(luns)),))
+        port = await night.loses_last_port_then_switch()
+        inflict(night.cluster.san, "agent", "pve2")
+        await night.passes(400, 40)
+        night.repairs("switch-a", "switch-b")
+        await night.passes(200, 20)
+        assert night.events_of(port) == ["begin"]
+        night.messages.clear()
+        night.cluster.users = lambda _, luns: Users(users=(User(MOUNT, "/new", frozenset(luns)),))
+        night.breaks("cable:pve2-hba1")
+        relieve(night.cluster.san, "agent", "pve2")
+        await night.passes(30)
+        assert "/new" in night.messages[0].text
+        await night.passes(120, 10)
+        assert [message.event for message in night.messages].count("begin") == 1
+
+    run(story)
+
+
+def test_a_port_of_a_removed_node_is_not_called_repaired(run):
+    async def story(night):
+        night.breaks("cable:pve2-hba0")
+        await night.passes(200, 20)
+        inflict(night.cluster.san, "agent", "pve2")
+        await night.passes(400, 40)
+        async with MemoryStore("pve1", night.cluster.store.memory) as store:
+            await store.forget("pve2")
+        await night.passes(120, 20)
+        (end,) = (message for message in night.messages if message.event == "end")
+        assert "] No longer expected: " in end.title
+        assert night.events_of(night.messages[0].key) == ["begin", "end"]
+
     run(story)

@@ -14,7 +14,7 @@ from pathfleet.core.alerts.wording import UNPAGED
 from pathfleet.core.doctor._silent_guests import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric._model.ids import LOGIN, Mode, mode_of
-from pathfleet.core.report.examination import split
+from pathfleet.core.report.examination import mark, split
 
 #: How long an outage waits for its diagnosis. The rest of its minute is for detection, and for a sender that fails.
 DIAGNOSIS_SECONDS: Final = 20
@@ -24,6 +24,8 @@ _TAKEOVER_SECONDS: Final = 40
 _RETURN_SECONDS: Final = 60
 #: Nodes see the same change within this time.
 _APART_SECONDS: Final = 10
+#: The `impact` of an error that covers no outage. An empty one means that an older release has dropped it.
+NO_IMPACT: Final = mark("no impact")
 
 
 class ImpactClock:

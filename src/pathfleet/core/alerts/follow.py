@@ -327,7 +327,8 @@ def _ended(alerts: Mapping[str, Alert], now: Now) -> tuple[dict[str, Alert], lis
     alerts = _outlived(_handed_over(alerts, now), now)
     due = _lasted(alerts, CLOSING, now)
     alerts = _still_muted(_handed_back(alerts, due, now), due, now)
-    alerts = _still_unknown(alerts, due, now)
+    if not now.is_mixed:  # otherwise an older release does the replacing
+        alerts = _still_unknown(_with_repairs(alerts, now), due, now)
     left = {name: each for name, each in alerts.items() if name not in due}
     return left, [*_ends({name: alerts[name].to for name in due}, alerts, now)]
 
@@ -404,14 +405,30 @@ def _still_muted(alerts: Mapping[str, Alert], ending: Collection[str], now: Now)
     return after
 
 
+def _with_repairs(alerts: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
+    """Note in each closing alert which replaced ones are seen to be over, because their nodes may fall silent next."""
+    after, current = dict(alerts), {condition.id for condition in now.conditions}
+    for name, alert in alerts.items():
+        if state_of(alert) in CLOSING:
+            over = {item.id for item in alert.items[1:] if item.id not in current and not _is_out_of_sight(item, now)}
+            after[name] = replace(alert, repaired=tuple(sorted(over.union(alert.repaired))))
+        elif alert.repaired:
+            after[name] = replace(alert, repaired=())
+    return after
+
+
 def _still_unknown(alerts: Mapping[str, Alert], ending: Collection[str], now: Now) -> dict[str, Alert]:
-    """Reopen the replaced alerts whose repair no node can see, so that they do not end with the wider one."""
+    """Reopen the replaced alerts whose repair no node has seen, so that they do not end with the wider one."""
     after = dict(alerts)
     for name, item in _replaced(alerts):
-        if name in ending and item.id not in after and _is_out_of_sight(item, now):
-            own = Alert(item.title, item.kind, item.severity, alerts[name].since, item.nodes, down="")
-            own = replace(own, expected=now.expected(item), is_slow=mode_of(item.id) is Mode.SLOW)
-            after[item.id] = _to_be_repeated(_as_announced(own, item, alerts[name], now), now)
+        wider = alerts[name]
+        if name not in ending or item.id in after or item.id in wider.repaired:
+            continue
+        own = Alert(item.title, item.kind, item.severity, wider.since, item.nodes, down="")
+        own = replace(own, expected=now.expected(item), is_slow=mode_of(item.id) is Mode.SLOW)
+        if item.severity == "error":
+            own = replace(own, impact=_deadline.NO_IMPACT)
+        after[item.id] = _to_be_repeated(_as_announced(own, item, wider, now), now)
     return after
 
 
@@ -419,7 +436,7 @@ def _is_out_of_sight(item: Item, now: Now) -> bool:
     """Return whether the nodes of a replaced alert are silent, or a further failure hides its cause."""
     if item.nodes and unknown_for(item.kind, now).issuperset(item.nodes):
         return True
-    if item.severity == "error":  # it would seem to cover the further outage, which needs a page of its own
+    if item.severity == "error" and not is_harming(item.nodes, now.conditions):  # it ends with its harm
         return False
     return item.cause is not None and now.heir(item.id) not in (None, item.id)
 

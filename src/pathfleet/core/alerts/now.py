@@ -107,14 +107,22 @@ def _has_unusable_luns(nodes: Collection[str], now: Now) -> bool:
     return any(node in outage.nodes for outage in outages for node in nodes)
 
 
+def _may_end_by_removal(alert: Alert, now: Now) -> bool:
+    """Return whether the removal of nodes, and not a repair, may have ended an alert."""
+    if not any(map(now.is_removed, alert.nodes)):
+        return False
+    if alert.kind in (*_OF_SILENCE, "daemon", "last-report-failed") or alert.kind in LOCAL:
+        return True
+    return all(map(now.is_removed, alert.nodes))  # any other node has seen the repair
+
+
 def ending_of(alert: Alert, now: Now) -> Ending:
     """Return how an alert that is over has ended."""
     if alert.kind == IO_FAILED:
         return Ending.NOT_REPEATED
     if alert.kind == POOL_NEARLY_FULL:
         return Ending.NO_NOTICE
-    is_of_nodes = alert.kind in (*_OF_SILENCE, "daemon", "last-report-failed") or alert.kind in LOCAL
-    if is_of_nodes and any(map(now.is_removed, alert.nodes)):
+    if _may_end_by_removal(alert, now):
         return Ending.REMOVED if all(map(now.is_removed, alert.nodes)) else Ending.UNSURE
     if alert.kind == "last-report-failed" and _has_unusable_luns(alert.nodes, now):
         return Ending.STILL_FAILED

@@ -78,7 +78,8 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     and `down` is None if an older release shared the alert. `silenced`: `muted` as this release sees it.
 
     `impact`: the marks of the outage that it has announced. `provisional`: when that was, if its cause had not
-    settled. `outlasted`: when a wider alert ended without it, until it is sent again. Releases up to 0.5 drop these.
+    settled. `outlasted`: when a wider alert ended without it, until it is sent again. `repaired`: while it closes,
+    the ids of the replaced alerts that were seen to be over. Releases up to 0.5 drop these four.
     """
 
     title: str
@@ -105,6 +106,7 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     impact: str = ""
     provisional: Time | None = None
     outlasted: Time | None = None
+    repaired: tuple[str, ...] = ()
 
     @property
     def part_down(self) -> str:
