@@ -19,6 +19,7 @@ from pathfleet.agent import loop as agent_loop
 from pathfleet.agent.collect import Collector
 from pathfleet.core.report import node as node_value
 from pathfleet.core.report import report
+from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.errors import SettingsError
 from pathfleet.lab import san_file
 from pathfleet.lab.demo import Demo
@@ -26,6 +27,7 @@ from pathfleet.lab.faults import FAULTS, inflict, relieve
 from pathfleet.lab.node import Node
 from pathfleet.lab.topology import Topology
 from pathfleet.store.sqlite import SQLiteStore
+from pathfleet.system.executor import Executor
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.uevents import Uevent
@@ -395,6 +397,23 @@ async def test_it_stops_while_a_host_is_down(tmp_path: Path) -> None:
         inflict(demo.san, "break", "pve1")
         await until(lambda: not demo.san.node("pve1").channel.listeners)
     assert asyncio.all_tasks() == tasks
+
+
+async def test_it_stops_while_the_executor_of_a_lost_host_still_has_a_client(tmp_path):
+    file = tmp_path / "pve1.executor"
+
+    def listens():
+        with socket.socket(socket.AF_UNIX) as probe:
+            return probe.connect_ex(str(file)) == 0
+
+    tasks = asyncio.all_tasks()
+    with socket.socket(socket.AF_UNIX) as silent:
+        async with asyncio.timeout(SOON_SECONDS), running(tmp_path) as demo:
+            await until(lambda: silent.connect_ex(str(file)) == 0)
+            await Executor(file).ask(ReadSetup())  # so the earlier connection is accepted too
+            inflict(demo.san, "break", "pve1")
+            await until(lambda: not listens())
+        assert asyncio.all_tasks() == tasks
 
 
 async def test_it_runs_again_in_the_same_directory(tmp_path: Path) -> None:

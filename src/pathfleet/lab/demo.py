@@ -242,7 +242,7 @@ class Demo:
             async with asyncio.TaskGroup() as tasks:
                 serving = tasks.create_task(self._execute(node))
                 await _until(lambda: not node.powered)
-                serving.cancel()
+                await _stop(serving)
             await _until(lambda: node.powered)
 
     async def _execute(self, node: Node) -> None:
@@ -346,6 +346,16 @@ def _free_ports(count: int) -> list[int]:
                 probe.bind(("127.0.0.1", 0))
             found.append(int(probe.getsockname()[1]))
     return found
+
+
+async def _stop(task: asyncio.Task[None]) -> None:
+    """Cancel a task and wait for it, even if the demo ends meanwhile. A second cancellation would cut its clean-up."""
+    task.cancel()
+    try:
+        await asyncio.wait([task])
+    except asyncio.CancelledError:
+        await asyncio.wait([task])
+        raise
 
 
 async def _until(holds: Callable[[], bool]) -> None:
