@@ -380,6 +380,7 @@ def test_a_port_of_a_silent_node_does_not_end_with_its_switch(run, repairs, news
         relieve(night.cluster.san, "agent", "pve2")
         await night.passes(200, 20)
         assert night.events_of(port) == ["begin", news]
+        assert all(alert.since < night.messages[0].time for alert in night.alerts.record.alerts.values())
 
     run(story)
 
@@ -387,10 +388,12 @@ def test_a_port_of_a_silent_node_does_not_end_with_its_switch(run, repairs, news
 @pytest.mark.parametrize(("part", "seconds"), [("array1", 10), ("cable:pve2-hba1", 60)])
 def test_a_port_is_sent_again_although_another_failure_hides_it_when_its_switch_ends(run, part, seconds):
     async def story(night):
+        began = time.time()
         port = await night.loses_port_then_switch("pve2")
         night.repairs("switch-a")
         await night.passes(55)
         await night.flaps(part, 1, seconds, 150)
+        assert [alert.since for alert in night.alerts.record.alerts.values()] == [pytest.approx(began, abs=25)]
         assert night.events_of(port) == ["begin", "begin"]
         night.repairs("cable:pve2-hba0")
         await night.passes(120, 20)

@@ -110,6 +110,8 @@ def _current(condition: Condition, alert: Alert | None, now: Now) -> Alert | Non
         unshown = (alert.unshown or now.time) if _owed(condition, alert, now.routes) else None
         alert = failed_io.waiting(condition, replace(alert, unshown=unshown), now.time)
         alert = _deadline.with_places(alert, condition)
+        if alert.outlasted and condition.since:  # while it was out of sight, it had the start of the wider alert
+            alert = replace(alert, since=min(alert.since, condition.since))
     return moved(alert, Sighting.MILDER if _is_milder(condition, alert, now) else Sighting.PRESENT, now.time)
 
 
