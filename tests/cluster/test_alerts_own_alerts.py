@@ -25,6 +25,7 @@ OWN = "own-paths:a"
 class Report:
     lost: tuple = ()
     is_unpublished: bool = False
+    is_first: bool = False
 
     @property
     def may_have_impact(self):

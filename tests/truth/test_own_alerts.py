@@ -5,6 +5,8 @@ import time
 
 import pytest
 
+from pathfleet.agent.loop import Agent
+from pathfleet.agent.publish import Publisher
 from pathfleet.api.client import Client
 from pathfleet.core.alerts import record
 from pathfleet.errors import StoreUnavailable
@@ -214,6 +216,61 @@ def test_an_agent_that_returns_does_not_repeat_what_another_has_sent_meanwhile(r
         await asyncio.sleep(60)
         assert [page.title for page in receivers.pages() if page.alerts[0].id == "own-paths:pve2"] == []
         assert "own-paths:pve2" not in (admin.directory / "pve2/own-alerts.json").read_text()
+
+    rehearse(site(hosts=2), work)
+
+
+def start_slowly(monkeypatch):
+    """Let the next agent need 15 s for its first reading, and then a minute to publish it."""
+    began = time.time()
+    for owner, method, seconds in (Agent, "_collect", 15), (Publisher, "publish", 75):
+        monkeypatch.setattr(owner, method, delayed(getattr(owner, method), began + seconds))
+
+
+def delayed(function, until):
+    async def late(*arguments):
+        await asyncio.sleep(until - time.time())
+        return await function(*arguments)
+
+    return late
+
+
+@pytest.mark.parametrize("is_announced", [True, False])
+def test_an_outage_pages_once_although_its_agent_starts_slowly(receivers, monkeypatch, is_announced):
+    async def work(admin):
+        await add_pager(admin)
+        await cut_off(admin, "pve2", wait=60 if is_announced else 0)
+        start_slowly(monkeypatch)
+        await admin.restarts("pve2")
+        await asyncio.sleep(55)
+        (page,) = receivers.pages()
+        assert "VM 102 (mail)" in page.title
+
+    rehearse(site(hosts=2), work)
+
+
+def test_an_agent_that_starts_slowly_stops_trusting_the_record_when_the_store_fails(receivers, monkeypatch):
+    async def work(admin):
+        await add_pager(admin)
+        await cut_off(admin, "pve2", wait=60)
+        start_slowly(monkeypatch)
+        await admin.restarts("pve2")
+        await asyncio.sleep(25)
+        disturb(monkeypatch, "_write", lambda *_: True)
+        await asyncio.sleep(30)
+        assert [page.alerts[0].id for page in receivers.pages()] == ["node:pve2", "own-paths:pve2"]
+
+    rehearse(site(hosts=2), work)
+
+
+def test_the_open_alert_of_a_node_whose_reports_hang_hides_no_second_outage(receivers, monkeypatch):
+    async def work(admin):
+        await add_pager(admin)
+        await cut_off(admin, "pve2", wait=25)
+        monkeypatch.setattr(Publisher, "publish", delayed(Publisher.publish, time.time() + 3600))
+        await reconnect(admin, "pve2", wait=60)
+        await cut_off(admin, "pve2", wait=40)
+        assert [page.alerts[0].id for page in receivers.pages()].count("own-paths:pve2") == 1
 
     rehearse(site(hosts=2), work)
 

@@ -54,6 +54,11 @@ class OwnReport:
         return self._agent().unpublished_seconds >= _HANGING_SECONDS
 
     @property
+    def is_first(self) -> bool:
+        """Whether the store has not taken any report since the agent started."""
+        return not self._agent().has_published
+
+    @property
     def may_have_impact(self) -> bool:
         """Whether any LUN may be unusable or has failed I/O. This is far cheaper than the rules."""
         snapshot = self._agent().snapshot

@@ -120,6 +120,8 @@ class Agent:
         self._looking = asyncio.Lock()
         self._collecting = asyncio.Lock()
         self._unpublished_since: float | None = time.monotonic()
+        #: Whether the store has taken a report of this process.
+        self.has_published = False
         self._looked = asyncio.Event()
         self._seen: str | None = None
         self._summarized: Snapshot | None = None
@@ -250,6 +252,7 @@ class Agent:
             published = await self._publisher.publish(snapshot, self.info(snapshot))
             if published or self._publisher.is_behind:
                 self._unpublished_since = None
+                self.has_published = True
             if self.snapshot is not snapshot:  # `read_without_store` has news
                 self._wake.set()
         self._looked.set()

@@ -53,6 +53,10 @@ class Report(Protocol):
         """Whether the store has not taken them for a long time."""
 
     @property
+    def is_first(self) -> bool:
+        """Whether the store has not taken any since the agent started."""
+
+    @property
     def may_have_impact(self) -> bool:
         """Whether they are worth judging."""
 
@@ -153,6 +157,8 @@ class OwnAlerts:
         own = self._own = self._own or OwnView(self._node, now)
         own.judge(values, self._state.files, now)
         own.follow(now, time.monotonic(), has_store=not self.store_trouble, overdue=self._overdue_at_start)
+        if self._live.outage:
+            own.forget_unconfirmed_records()
         self._live.own_values = values if is_shown or (self.store_trouble and own.conditions) else None
         return own
 
@@ -270,7 +276,9 @@ class OwnAlerts:
     async def _read(self) -> None:
         """Read the routes after a change, and during an impact the cluster's alerts. Raises PathfleetError."""
         sightings = self._own.impacts.values() if self._own else ()
-        impacts = [impact for impact in sightings if impact.has_had_store]
+        # the first report of an overloaded node is late although the store works
+        is_starting = self._report.is_first and not self._live.outage
+        impacts = [impact for impact in sightings if impact.has_had_store or is_starting]
         occasion = self._live.file_changes, [impact.first_seen for impact in impacts]
         clock = time.monotonic()
         soon = clock + 2 * _STEP_SECONDS
@@ -285,7 +293,7 @@ class OwnAlerts:
             for impact in unserved:
                 impact.shared = record.decode(file.content if file else None)
                 if file and record.FORM.is_later(file.content):  # nodes then send without writing it
-                    impact.is_decided = True
+                    impact.is_decided = impact.has_had_store
         file = await self._store.read(routes.FILE)
         current = routes.decode(file.content if file else None)
         if current and not self._state.routes:  # the cluster's time to send begins with its first route

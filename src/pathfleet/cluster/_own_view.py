@@ -45,7 +45,7 @@ class Sighting:
     is_handed_over: bool = False
     is_present: bool = True
     is_decided: bool = False
-    #: Whether the store has worked during it. If not, the cluster's alerts are about an earlier impact.
+    #: Whether the store has worked during it. If not, the cluster's alerts may be about an earlier impact.
     has_had_store: bool = False
     #: The cluster's record of alerts, as last read during this impact.
     shared: Record = field(default_factory=Record)
@@ -150,6 +150,12 @@ class OwnView:
                 impact.is_decided = True
             if clock - impact.last_seen > _KEPT_SECONDS:
                 del self.impacts[name]
+
+    def forget_unconfirmed_records(self) -> None:
+        """Note that the store fails. If it has not worked during an impact, its record may be out of date."""
+        for impact in self.impacts.values():
+            if not impact.has_had_store:
+                impact.shared = Record()
 
     def _joined(self, now: float, overdue: Collection[str], *, has_store: bool) -> list[Condition]:
         examined = replace(self.view.examined(now), noticed=self.view.noticed)
