@@ -74,8 +74,8 @@ class Sender:
     The server of a route takes its `seconds`, and then answers with its entry of `errors`, if it has one.
     """
 
-    def __init__(self, name="a", **options):
-        self.memory = Memory(online_seconds=1e6)
+    def __init__(self, name="a", memory=None, **options):
+        self.memory = memory or Memory(online_seconds=1e6)
         self.store = MemoryStore(name, self.memory)
         self.live = Live(self.store)
         self.alerts = Alerts(self.store, self.live, self._deliver, **options)
@@ -91,6 +91,13 @@ class Sender:
             self.report(node, values(time.time()))
         await self.write(routes.FILE, routes.encode({name: Route(f"test://{name}") for name in to}))
         return self
+
+    async def neighbor(self, name):
+        """Return another node of the started cluster."""
+        node = Sender(name, self.memory)
+        await node.store.__aenter__()
+        await node.live.read()
+        return node
 
     async def _deliver(self, route, message):
         name = route.url.removeprefix("test://")

@@ -130,6 +130,17 @@ async def test_only_an_outage_passes_the_lock_of_a_crashed_sender(name, message,
     assert node.alerts.overview().trouble is None
 
 
+@in_simulated_time
+async def test_the_only_node_that_reaches_the_server_does_not_wait_for_the_tries_of_the_others():
+    first = await sender(waiting(OUTAGE), nodes="abcdef")
+    *cut_off, last = [await first.neighbor(name) for name in "bcdef"]
+    first.memory.locks[record.FILE] = "crashed", math.inf
+    for node in cut_off:
+        node.seconds["mail"], node.errors["mail"] = 25, DOWN
+    await asyncio.gather(*(steps(node, 0, 16, 21, 26) for node in (*cut_off, last)))
+    assert last.tries == [("mail", OUTAGE)]
+
+
 @pytest.mark.parametrize(
     ("known", "tries"),
     [
