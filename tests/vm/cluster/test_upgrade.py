@@ -9,7 +9,7 @@ from tests.packaging.building import package_in, released_package
 from tests.patience import block_until
 from tests.upgrade.released import COMMITS
 from tests.vm import installation
-from tests.vm.cluster.cluster import HEALTHY_SECONDS, all_are
+from tests.vm.cluster.cluster import HEALTHY_SECONDS, all_are, say
 from tests.vm.cluster.outages import CUT_FABRICS, PATIENCE_SECONDS, in_use
 from tests.vm.cluster.storages import SHARED
 from tests.vm.guest import target
@@ -18,6 +18,8 @@ pytestmark = pytest.mark.usefixtures("shared", "webhook")
 
 LAST_RELEASE = [*COMMITS][-1]
 LUN = target.wwid(1)
+#: The delay of the error about a node that falls silent in an outage. An emulated restart can take longer.
+SILENT_SECONDS = 60
 
 
 def install(cluster, node, package, version):
@@ -25,6 +27,14 @@ def install(cluster, node, package, version):
     installation.replace_package(node.guest, package)
     reported = f"nodes[{node.name!r}]['versions']['pathfleet']"
     cluster.nodes[-1].until(f"str({reported}).startswith({version!r})", HEALTHY_SECONDS)
+
+
+def restart_seconds(node):
+    """Return the time from the last stop of the agent to its first report."""
+    lines = node.guest.run("journalctl --unit pathfleet-agent --output short-unix").stdout.decode().splitlines()
+    stop = max(float(line.split()[0]) for line in lines if "Stopping pathfleet-agent" in line)
+    reports = (float(line.split()[0]) for line in lines if "agent.loop maps" in line)
+    return min(report for report in reports if report > stop) - stop
 
 
 @pytest.fixture(scope="module")
@@ -67,4 +77,9 @@ def test_an_outage_of_the_old_node_is_sent_once_although_it_is_upgraded(old, clu
         old.until(all_are("failed", old.name), HEALTHY_SECONDS)
         assert not webhook.has_ended(message)
     block_until(lambda: webhook.has_ended(message), seconds=3 * PATIENCE_SECONDS, every=10)
-    assert webhook.errors_about(old) == [message]
+    seconds = restart_seconds(old)
+    say(f"the upgraded agent reported after {seconds:.0f} s")
+    first, *further = webhook.errors_about(old)
+    kinds = [alert["kind"] for page in further for alert in page["alerts"] if alert["severity"] == "error"]
+    assert first == message
+    assert kinds == [] or (kinds == ["last-report-failed"] and seconds >= SILENT_SECONDS)
