@@ -221,7 +221,7 @@ def test_an_agent_that_returns_does_not_repeat_what_another_has_sent_meanwhile(r
 
 
 def start_slowly(monkeypatch):
-    """Let the next agent need 15 s for its first reading, and then a minute to publish it."""
+    """Delay the next agent's first reading by 15 s, and its first report by another minute."""
     began = time.time()
     for owner, method, seconds in (Agent, "_collect", 15), (Publisher, "publish", 75):
         monkeypatch.setattr(owner, method, delayed(getattr(owner, method), began + seconds))

@@ -1,4 +1,4 @@
-"""The installed package finds by itself what endangers data, and sends one alert for it."""
+"""The installed services detect risks to data and send one alert for each."""
 
 from collections.abc import Iterator
 from typing import Any
