@@ -506,3 +506,44 @@ def test_a_port_of_a_removed_node_is_not_called_repaired(run):
         assert night.events_of(night.messages[0].key) == ["begin", "end"]
 
     run(story)
+
+
+def test_a_flapping_switch_does_not_stay_open_for_the_port_of_the_only_node_that_reported(run):
+    async def story(night):
+        await night.flaps("switch-a", 3, 10, 30, step=10)
+        switch = night.messages[0].key
+        for node in "pve2", "pve3":
+            inflict(night.cluster.san, "agent", node)
+        await night.flaps("cable:pve1-hba0", 8, 10, 100, step=10)
+        assert ("begin", "host-port") in night.events()
+        assert night.events_of(switch) == ["begin"]
+        for node in "pve2", "pve3":
+            relieve(night.cluster.san, "agent", node)
+        await night.flaps("cable:pve1-hba0", 2, 10, 100, step=10)
+        assert night.events_of(switch) == ["begin", "end"]
+        assert "Closed: Switch 1 of fabric A is flapping" in night.messages[-1].title
+        assert "stable" not in night.messages[-1].text
+        await night.passes(4000, 200)
+        assert night.events()[-1] == ("end", "host-port")
+
+    run(story)
+
+
+@pytest.mark.parametrize("is_repaired", [True, False])
+def test_a_switch_ends_before_the_outage_that_replaced_it_only_if_returning_nodes_see_its_repair(run, is_repaired):
+    async def story(night):
+        night.breaks("switch-a", "cable:pve1-hba0")
+        await night.passes(200, 20)
+        switch = night.messages[0].key
+        night.breaks("pve2", "pve3")
+        await night.passes(200, 20)
+        night.breaks("cable:pve1-hba1")
+        await night.passes(200, 20)
+        assert night.events_of(switch) == ["begin"]
+        if is_repaired:
+            night.repairs("switch-a")
+        night.repairs("pve2", "pve3")
+        await night.passes(200, 20)
+        assert ("end" in night.events_of(switch)) == is_repaired
+
+    run(story)

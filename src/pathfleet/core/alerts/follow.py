@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts import _deadline, _provisional, by_proxmox, failed_io, relapses, wording
 from pathfleet.core.alerts._failovers import with_failovers
-from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming
+from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming, is_of_paths
 from pathfleet.core.alerts.now import LOCAL, Ending, Now, ending_of, given_up, items_of, unknown_for
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message, Record
 from pathfleet.core.alerts.room import fitted
@@ -108,7 +108,7 @@ def _current(condition: Condition, alert: Alert | None, now: Now) -> Alert | Non
             alert = replace(alert, since=min(alert.since, condition.since or now.time))
     else:
         unshown = (alert.unshown or now.time) if _owed(condition, alert, now.routes) else None
-        alert = failed_io.waiting(condition, replace(alert, unshown=unshown), now.time)
+        alert = failed_io.waiting(condition, replace(alert, unshown=unshown, is_narrowed=False), now.time)
         alert = _deadline.with_places(alert, condition)
         if alert.outlasted and condition.since:  # while it was out of sight, it had the start of the wider alert
             alert = replace(alert, since=min(alert.since, condition.since))
@@ -326,7 +326,7 @@ def _with(name: str, alert: Alert, former: str, replaced: Alert, now: Now) -> Al
 
 def _ended(alerts: Mapping[str, Alert], now: Now) -> tuple[dict[str, Alert], list[Message]]:
     """Return the alerts that are not over, and the messages about those that are."""
-    alerts = _outlived(_handed_over(alerts, now), now)
+    alerts = _narrowed(_outlived(_handed_over(alerts, now), now), now)
     due = _lasted(alerts, CLOSING, now)
     alerts = _still_muted(_handed_back(alerts, due, now), due, now)
     if not now.is_mixed:  # otherwise an older release does the replacing
@@ -380,6 +380,27 @@ def _outlived(alerts: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
     return after
 
 
+def _narrowed(alerts: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
+    """Return the alerts, with each replaced warning as over if nodes that were silent do not see its cause.
+
+    While only one node reports, the alert about its port can replace that about the switch, and last much longer.
+    """
+    after, current = dict(alerts), {condition.id for condition in now.conditions}
+    lasting = {name: alert for name, alert in alerts.items() if state_of(alert) not in CLOSING}
+    for name, item in _replaced(lasting):
+        if item.severity == "error":  # it ends with its harm
+            continue
+        if not (item.cause and is_of_paths(item)) or item.id in after or item.id in current:
+            continue
+        heir = after[name]
+        returned = set(item.nodes).difference(heir.nodes, now.unknown)
+        if returned and now.heir(item.id) is None:
+            own = _as_announced(_alert_of(item, heir, now), item, heir, now)
+            after[item.id] = in_state(replace(own, is_narrowed=True), State.ENDING, now.time)
+            after[name] = replace(heir, items=tuple(each for each in heir.items if each != item))
+    return after
+
+
 def _handed_back(alerts: Mapping[str, Alert], ending: Collection[str], now: Now) -> dict[str, Alert]:
     """Return the alerts, in which replaced ones that are back count as announced, so that they get their end.
 
@@ -426,12 +447,17 @@ def _still_unknown(alerts: Mapping[str, Alert], ending: Collection[str], now: No
         wider = alerts[name]
         if name not in ending or item.id in after or item.id in wider.repaired:
             continue
-        own = Alert(item.title, item.kind, item.severity, wider.since, item.nodes, down="")
-        own = replace(own, expected=now.expected(item), is_slow=mode_of(item.id) is Mode.SLOW)
+        own = _alert_of(item, wider, now)
         if item.severity == "error":
             own = replace(own, impact=_deadline.NO_IMPACT)
         after[item.id] = _to_be_repeated(_as_announced(own, item, wider, now), now)
     return after
+
+
+def _alert_of(item: Item, wider: Alert, now: Now) -> Alert:
+    """Return a replaced alert as one of its own, without a condition to describe it."""
+    own = Alert(item.title, item.kind, item.severity, wider.since, item.nodes, down="")
+    return replace(own, expected=now.expected(item), is_slow=mode_of(item.id) is Mode.SLOW)
 
 
 def _is_out_of_sight(item: Item, now: Now) -> bool:

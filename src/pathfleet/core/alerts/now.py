@@ -79,6 +79,7 @@ class Ending(Enum):
     STILL_FAILED = auto()
     QUIET = auto()
     NO_NOTICE = auto()
+    NARROWED = auto()
 
 
 def items_of(name: str, alert: Alert, now: Now) -> tuple[Item, ...]:
@@ -133,7 +134,7 @@ def ending_of(alert: Alert, now: Now) -> Ending:
     if fell and all(fell):
         return Ending.GIVEN_UP
     if any(mode_of(item.id) is Mode.UNSTEADY for item in alert.items[:1]):
-        return Ending.QUIET
+        return Ending.NARROWED if alert.is_narrowed else Ending.QUIET
     if any(mode_of(item.id) is Mode.STALLED for item in alert.items[:1]):
         return Ending.REPAIRED
     if alert.kind == NVME_GONE and fell:  # a reboot or a maintenance window also ends it

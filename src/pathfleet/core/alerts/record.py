@@ -79,7 +79,8 @@ class Alert(Struct, frozen=True, omit_defaults=True):
 
     `impact`: the marks of the outage that it has announced. `provisional`: when that was, if its cause had not
     settled. `outlasted`: when a wider alert ended without it, until it is sent again. `repaired`: while it closes,
-    the ids of the replaced alerts that were seen to be over. Releases up to 0.5 drop these four.
+    the ids of the replaced alerts that were seen to be over. `is_narrowed`: it closes because only a smaller part
+    is still blamed. Releases up to 0.5 drop these five.
     """
 
     title: str
@@ -107,6 +108,7 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     provisional: Time | None = None
     outlasted: Time | None = None
     repaired: tuple[str, ...] = ()
+    is_narrowed: bool = False
 
     @property
     def part_down(self) -> str:

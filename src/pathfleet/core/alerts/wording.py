@@ -46,6 +46,10 @@ _ENDINGS: Final = {
         failed_io.PREFIX,
         "{title}.\nIt has been stable for a while. Unless you repaired it, it may fail again",
     ),
+    Ending.NARROWED: (
+        "Closed: ",
+        "{title}.\nThe nodes that report again have not seen it fail. The fault on the others has its own alert",
+    ),
     Ending.NO_NOTICE: (failed_io.PREFIX, "{title}.\nUnless you have added space, the pool is still nearly full"),
     Ending.NOT_REPEATED: (failed_io.PREFIX, "{title}.\n" + failed_io.ENDING),
 }
