@@ -508,23 +508,55 @@ def test_a_port_of_a_removed_node_is_not_called_repaired(run):
     run(story)
 
 
+async def flapping_switch_narrows_to_a_port(night):
+    """Return the key of the switch's alert, at the moment when the other nodes report again."""
+    await night.flaps("switch-a", 3, 10, 30, step=10)
+    for node in "pve2", "pve3":
+        inflict(night.cluster.san, "agent", node)
+    await night.flaps("cable:pve1-hba0", 8, 20, 100, step=20)
+    for node in "pve2", "pve3":
+        relieve(night.cluster.san, "agent", node)
+    switch = night.messages[0].key
+    assert ("begin", "host-port") in night.events()
+    assert night.events_of(switch)[-1] == "begin"
+    return switch
+
+
 def test_a_flapping_switch_does_not_stay_open_for_the_port_of_the_only_node_that_reported(run):
     async def story(night):
-        await night.flaps("switch-a", 3, 10, 30, step=10)
-        switch = night.messages[0].key
-        for node in "pve2", "pve3":
-            inflict(night.cluster.san, "agent", node)
-        await night.flaps("cable:pve1-hba0", 8, 10, 100, step=10)
-        assert ("begin", "host-port") in night.events()
-        assert night.events_of(switch) == ["begin"]
-        for node in "pve2", "pve3":
-            relieve(night.cluster.san, "agent", node)
-        await night.flaps("cable:pve1-hba0", 2, 10, 100, step=10)
-        assert night.events_of(switch) == ["begin", "end"]
-        assert "Closed: Switch 1 of fabric A is flapping" in night.messages[-1].title
-        assert "stable" not in night.messages[-1].text
+        ends = []
+        for _ in range(2):
+            switch = await flapping_switch_narrows_to_a_port(night)
+            await night.flaps("cable:pve1-hba0", 2, 20, 100, step=20)
+            ends.append(night.messages[-1])
+        assert night.events_of(switch) == ["begin", "end"] * 2
+        assert ends[0].id != ends[1].id
+        assert "Closed: Switch 1 of fabric A is flapping" in ends[0].title
+        assert "stable" not in ends[0].text
+        assert ", after " not in ends[0].text
         await night.passes(4000, 200)
         assert night.events()[-1] == ("end", "host-port")
+
+    run(story)
+
+
+def test_a_switch_stays_open_if_it_fails_right_after_the_other_nodes_return(run):
+    async def story(night):
+        switch = await flapping_switch_narrows_to_a_port(night)
+        await night.passes(20)
+        night.breaks("switch-a")
+        await night.passes(300, 20)
+        assert night.events_of(switch) == ["begin"]
+
+    run(story)
+
+
+def test_a_switch_is_sent_again_if_it_flaps_right_after_the_other_nodes_return(run):
+    async def story(night):
+        switch = await flapping_switch_narrows_to_a_port(night)
+        await night.flaps("switch-a", 4, 5, 5)
+        await night.passes(200, 20)
+        assert night.events_of(switch) == ["begin", "begin"]
 
     run(story)
 
@@ -545,5 +577,9 @@ def test_a_switch_ends_before_the_outage_that_replaced_it_only_if_returning_node
         night.repairs("pve2", "pve3")
         await night.passes(200, 20)
         assert ("end" in night.events_of(switch)) == is_repaired
+        if not is_repaired:
+            night.repairs("switch-a")
+        await night.passes(300, 20)
+        assert night.events_of(switch).count("end") == 1
 
     run(story)

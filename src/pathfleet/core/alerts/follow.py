@@ -85,8 +85,9 @@ def _sighted(known: Mapping[str, Alert], now: Now) -> Iterator[tuple[str, Alert]
         is_recent = state is State.WAITING or now.time - entered(before) < UNSTEADY_SECONDS
         is_kept = state not in UNANNOUNCED or (mode_of(name) is Mode.UNSTEADY and is_recent)
         if is_kept and (alert := moved(before, sighting := _absence(name, before, now), now.time)):
-            # an older release takes each alert that it does not know for over
-            is_misjudged = now.is_mixed and (state, sighting) == (State.ENDING, Sighting.UNKNOWN)
+            # an older release takes each alert that it does not know for over, and returning nodes have seen little
+            is_doubtful = now.is_mixed or before.is_narrowed
+            is_misjudged = is_doubtful and (state, sighting) == (State.ENDING, Sighting.UNKNOWN)
             yield name, in_state(alert, State.OPEN, now.time) if is_misjudged else alert
 
 
@@ -388,17 +389,24 @@ def _narrowed(alerts: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
     after, current = dict(alerts), {condition.id for condition in now.conditions}
     lasting = {name: alert for name, alert in alerts.items() if state_of(alert) not in CLOSING}
     for name, item in _replaced(lasting):
-        if item.severity == "error":  # it ends with its harm
-            continue
-        if not (item.cause and is_of_paths(item)) or item.id in after or item.id in current:
-            continue
         heir = after[name]
-        returned = set(item.nodes).difference(heir.nodes, now.unknown)
-        if returned and now.heir(item.id) is None:
-            own = _as_announced(_alert_of(item, heir, now), item, heir, now)
+        if not _is_wider_warning(item, heir):
+            continue
+        has_returned = bool(set(item.nodes).difference(heir.nodes, now.unknown))
+        is_absent = item.id not in after and item.id not in current
+        if has_returned and is_absent and now.heir(item.id) is None:
+            own = _to_be_repeated(_as_announced(_alert_of(item, heir, now), item, heir, now), now)
             after[item.id] = in_state(replace(own, is_narrowed=True), State.ENDING, now.time)
+        # if it was announced again, it has its own end too
+        if item.id in after and any(own.key == item.key for own in after[item.id].items):
             after[name] = replace(heir, items=tuple(each for each in heir.items if each != item))
     return after
+
+
+def _is_wider_warning(item: Item, heir: Alert) -> bool:
+    """Return whether a replaced warning about a cause has more nodes than its heir. An error ends with its harm."""
+    is_of_cause = item.cause is not None and is_of_paths(item)
+    return is_of_cause and item.severity != "error" and set(item.nodes) > set(heir.nodes)
 
 
 def _handed_back(alerts: Mapping[str, Alert], ending: Collection[str], now: Now) -> dict[str, Alert]:

@@ -48,7 +48,7 @@ _ENDINGS: Final = {
     ),
     Ending.NARROWED: (
         "Closed: ",
-        "{title}.\nThe nodes that report again have not seen it fail. The fault on the others has its own alert",
+        "{title}.\nThe nodes that report again do not show this so far. The fault on the others has its own alert",
     ),
     Ending.NO_NOTICE: (failed_io.PREFIX, "{title}.\nUnless you have added space, the pool is still nearly full"),
     Ending.NOT_REPEATED: (failed_io.PREFIX, "{title}.\n" + failed_io.ENDING),
@@ -143,6 +143,8 @@ def _about(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iterato
     news = {"unmuted": "muted", "spread": "spread", "unshown": "unshown", "marked": "marked", "again": "outlasted"}
     for word, field in (*(news.items() if event == "begin" else ()), ("eased", "eased")):
         yield from (f"{word} {time}" for alert in alerts.values() if (time := getattr(alert, field)))
+    if event == "end":  # their start is that of their heir, which can outlast several
+        yield from (f"narrowed {alert.over}" for alert in alerts.values() if alert.is_narrowed)
     if event == "begin" and any(alert.message for alert in alerts.values()):
         yield "worse"
 
@@ -213,6 +215,8 @@ def _end(alert: Alert, now: Now) -> str:
     if alert.kind == "last-report-failed":
         text += ".\nI/O may have failed while the state was unknown. Check the guests and mounts on these LUNs"
     word = "Resolved" if ending is Ending.REPAIRED else "Closed"
+    if alert.is_narrowed:  # its start was lost when it was replaced
+        return f"{text}.\n{word} at {moment}."
     return f"{text}.\n{word} at {moment}, after {duration_text(entered(alert) - alert.since)}."
 
 
