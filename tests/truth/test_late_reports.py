@@ -583,3 +583,15 @@ def test_a_switch_ends_before_the_outage_that_replaced_it_only_if_returning_node
         assert night.events_of(switch).count("end") == 1
 
     run(story)
+
+
+@pytest.mark.parametrize("silent", [("pve2", "pve3"), ("pve1", "pve2", "pve3")])
+def test_a_switch_stays_open_if_the_returning_nodes_fail_again_at_once(run, silent):
+    async def story(night):
+        switch = await flapping_switch_narrows_to_a_port(night)
+        await night.passes(10)
+        night.breaks(*silent)
+        await night.passes(200, 10)
+        assert night.events_of(switch) == ["begin"]
+
+    run(story)
