@@ -49,7 +49,8 @@ from pathfleet.cluster._own_alerts import OwnAlerts
 from pathfleet.cluster._storages.keeping import keep_storage_luns
 from pathfleet.cluster.accept import end_with_problems
 from pathfleet.cluster.access import Access, new_secret
-from pathfleet.cluster.alerts import Alerts
+from pathfleet.cluster.alert_outage import Outage
+from pathfleet.cluster.alerts import ClusterSender
 from pathfleet.cluster.fabric_notes import keep_ids
 from pathfleet.cluster.forgotten import end_with_returns, follow_kept_users
 from pathfleet.cluster.holders import Holders
@@ -198,15 +199,15 @@ class Member:
     def _add_alerts(self, collector: Collector, own_report: OwnReport, standby: Standby | None) -> None:
         """Set up the cluster's alerts and other duties, and the alerts that this node sends without the store."""
         senders = self._holders.senders if self._holders else lambda: None
-        self._alerts = Alerts(
-            self._store,
-            self._live,
-            partial(deliver_with, self._executor.do, standby=standby),
-            ask=partial(elsewhere, self._live, self._peers, self._settings.node, senders),
-            senders=senders,
-            outage_file=StateFile(self._state, "outage.json", Record),
+        outage = Outage(
+            self._settings.node,
+            lambda route, message: self._own_alerts.send_store_failure(route, message),  # noqa: PLW0108 - made below
+            partial(elsewhere, self._live, self._peers, self._settings.node, senders),
+            StateFile(self._state, "outage.json", Record),
         )
-        self._own_alerts = OwnAlerts(
+        deliver = partial(deliver_with, self._executor.do, standby=standby)
+        self._alerts = ClusterSender(self._store, self._live, deliver, outage, senders=senders)
+        self._own_alerts: OwnAlerts = OwnAlerts(
             self._store,
             self._live,
             self._alerts,
@@ -411,7 +412,7 @@ class Member:
         return with_other_luns(found, lambda wwid: mark(wwid) in misled) if misled else found
 
 
-def _cluster_tasks(store: Store, live: Live, alerts: Alerts, holders: Holders | None) -> dict[str, Body]:
+def _cluster_tasks(store: Store, live: Live, alerts: ClusterSender, holders: Holders | None) -> dict[str, Body]:
     """Return by name the tasks that follow the whole cluster and act for it."""
     # in a large cluster, only the holders of the view run these
     duties: dict[str, Body] = {

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from pathfleet.cluster import alert_deliveries, alert_routes
 from pathfleet.cluster.alerts import Alerts
 from pathfleet.cluster.live import Live
+from pathfleet.core._alerts import outbox
 from pathfleet.core.alerts import deliveries, record, routes
 from pathfleet.core.alerts.record import Item, Message, Record
 from pathfleet.core.alerts.routes import Route
@@ -95,7 +96,7 @@ async def test_a_refused_message_ends_after_a_day_or_with_its_route(node, answer
     assert await node.after(0) == [first]
     if is_removed:
         await alert_routes.remove(node, "ops")
-    assert await node.after(record.RETRY_SECONDS) == [last]
+    assert await node.after(outbox.RETRY_SECONDS) == [last]
     assert not (await node.listed()).gaps
 
 
@@ -109,7 +110,7 @@ async def test_further_tries_leave_out_the_receivers_that_have_the_message(node)
 
 async def test_a_delivery_by_an_older_node_is_a_gap_that_stays(node):
     sent = node.now
-    await node.change(partial(record.accepted, route="ops", message=MESSAGE.id, now=sent))
+    await node.change(partial(outbox.accepted, route="ops", message=MESSAGE.id, now=sent))
     for tests in range(2):
         node.now += 100
         found = await node.listed()

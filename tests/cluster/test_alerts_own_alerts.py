@@ -26,6 +26,7 @@ class Report:
     lost: tuple = ()
     is_unpublished: bool = False
     is_first: bool = False
+    store_error: str | None = None
 
     @property
     def may_have_impact(self):

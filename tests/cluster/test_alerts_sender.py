@@ -7,6 +7,7 @@ import time
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core._alerts import outbox
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.record import Alert, Item, Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
@@ -33,7 +34,7 @@ def waiting(*messages):
 def refused(message, times=1, at=NOW, reached=()):
     known = waiting(message)
     for _ in range(times):
-        known = record.refused(known, "mail", "down", at, reached=reached)
+        known = outbox.refused(known, "mail", "down", at, reached=reached)
     return known
 
 

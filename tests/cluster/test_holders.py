@@ -26,7 +26,8 @@ from pathfleet.cluster import (
 )
 from pathfleet.cluster.access import Access, Role
 from pathfleet.cluster.scaled_live import Pace
-from pathfleet.core.alerts import _permits, follow, record
+from pathfleet.core._alerts import ends
+from pathfleet.core.alerts import _permits, record
 from pathfleet.core.config import applied
 from pathfleet.core.doctor import asking
 from pathfleet.core.report import node
@@ -149,7 +150,7 @@ async def test_a_relayed_request_keeps_its_client_and_role(cluster):
 
 async def test_the_next_holder_continues_history_and_alerts(cluster, monkeypatch):
     ahead = 0
-    monkeypatch.setattr(member, "Alerts", partial(alerts.Alerts, wall_clock=lambda: time.time() + ahead))
+    monkeypatch.setattr(member, "ClusterSender", partial(alerts.ClusterSender, wall_clock=lambda: time.time() + ahead))
     holder, plain = await cluster.pair()
     await plain.api.post(f"{MULTIPATH}/alerts/routes", json={"name": "ops", "url": "json://127.0.0.1/"})
 
@@ -202,7 +203,7 @@ def _fast_alerts(monkeypatch, times):
     def clock():
         return began + (time.time() - began) * times
 
-    monkeypatch.setattr(member, "Alerts", partial(alerts.Alerts, clock=clock, wall_clock=clock))
+    monkeypatch.setattr(member, "ClusterSender", partial(alerts.ClusterSender, clock=clock, wall_clock=clock))
 
 
 async def test_holders_fail_one_after_the_other(cluster, monkeypatch):
@@ -239,7 +240,7 @@ async def test_holders_fail_one_after_the_other(cluster, monkeypatch):
 async def test_three_holders_report_a_failed_store_once(cluster, monkeypatch):
     monkeypatch.setattr(alert_outage, "OUTAGE_SECONDS", 1)
     monkeypatch.setattr(alert_outage, "TURN_SECONDS", 5)
-    monkeypatch.setattr(follow, "OVER_SECONDS", 1)
+    monkeypatch.setattr(ends, "OVER_SECONDS", 1)
     monkeypatch.setattr(loop, "ALIVE_SECONDS", 0.5)
     *three, plain = await _three_holders(cluster, monkeypatch)
     await until(lambda: all(each.routes for each in cluster.alerts[:3]))

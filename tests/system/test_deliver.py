@@ -12,6 +12,7 @@ import pytest
 from aiosmtpd.smtp import SMTP, AuthResult
 from msgspec.structs import replace
 
+from pathfleet.core._alerts import outbox
 from pathfleet.core.alerts import record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.system.deliver import NotDelivered, PartlyDelivered, cautions, deliver
@@ -233,9 +234,9 @@ async def test_a_webhook_that_finds_a_message_too_long_gets_it_shortened_at_once
 def is_shortened_at_once(error: str | None) -> bool:
     assert error
     now = MESSAGE.time
-    known = record.refused(record.Record(messages=(replace(MESSAGE, text="A line.\n" * 200),)), "ops", error, now)
-    again = record.due(known, now).get("ops")
-    assert not record.due(record.refused(known, "ops", error, now), now)
+    known = outbox.refused(record.Record(messages=(replace(MESSAGE, text="A line.\n" * 200),)), "ops", error, now)
+    again = outbox.due(known, now).get("ops")
+    assert not outbox.due(outbox.refused(known, "ops", error, now), now)
     return again is not None and len(again.text) <= 500
 
 
@@ -243,9 +244,9 @@ def is_shortened_at_once(error: str | None) -> bool:
 def test_a_route_that_takes_no_message_as_it_is_gets_it_shortened(error: str, length: int) -> None:
     known = record.Record(messages=(replace(MESSAGE, text="A line.\n" * 200),))
     for _ in range(2):
-        assert len(record.due(known, MESSAGE.time + 100)["ops"].text) == 1600
-        known = record.refused(known, "ops", error, MESSAGE.time)
-    assert length - 20 < len(record.due(known, MESSAGE.time + 100)["ops"].text) <= length
+        assert len(outbox.due(known, MESSAGE.time + 100)["ops"].text) == 1600
+        known = outbox.refused(known, "ops", error, MESSAGE.time)
+    assert length - 20 < len(outbox.due(known, MESSAGE.time + 100)["ops"].text) <= length
 
 
 @pytest.mark.parametrize("reason", ["http status: 413", "status code 413"], ids=["9", "8"])

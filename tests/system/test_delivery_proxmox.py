@@ -9,6 +9,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core._alerts import outbox
 from pathfleet.core.alerts import record
 from pathfleet.core.alerts.record import Event
 from pathfleet.core.alerts.routes import PROXMOX, Route
@@ -80,12 +81,12 @@ async def test_a_short_outage_that_reached_no_target_makes_the_route_a_problem()
     begin = replace(MESSAGE, topic="down", alerts=(record.Item("key", "id", "switch", "error", "down"),))
     known = record.Record(messages=(begin, replace(begin, id="<2@x>", event="end", is_resolved=True)))
     for now in range(1, 600, 10):
-        for route, message in record.due(known, now).items():
+        for route, message in outbox.due(known, now).items():
             try:
                 await deliver_with(node.do, Route(PROXMOX), message)
-                known = record.accepted(known, route, message.id, now)
+                known = outbox.accepted(known, route, message.id, now)
             except NotDelivered as error:
-                known = record.refused(known, route, str(error), now, message.id)
+                known = outbox.refused(known, route, str(error), now, message.id)
     assert "notified no target" in dict(record.failing_routes(known))["pve"]
 
 

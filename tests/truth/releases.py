@@ -8,8 +8,8 @@ import msgspec
 from msgspec.structs import replace
 
 from pathfleet.agent import users
+from pathfleet.core._alerts.until_0_6.former import RELEASES, Former
 from pathfleet.core.alerts.conditions import of_problems
-from pathfleet.core.alerts.former import RELEASES, Former
 from pathfleet.core.facts import NodeFacts
 from tests.truth.guests import keeps_harm
 from tests.truth.messages import Reader

@@ -41,8 +41,9 @@ def test_the_subject_of_a_stall_names_its_guests_and_not_an_unused_dead_lun():
     assert "no path" not in page
 
 
-def test_an_outage_is_sent_in_time_although_its_sender_dies_with_the_lock():
-    result = cases.run(cases.Case("node-cut-off", "killed-with-lock"))
+@pytest.mark.parametrize("background", ["killed-with-lock", "hanging-later-node", "later-node-without-route"])
+def test_an_outage_is_sent_in_time_although_its_sender_fails(background):
+    result = cases.run(cases.Case("node-cut-off", background))
     assert result.judged
     assert not result.violations, "\n".join(result.log)
 

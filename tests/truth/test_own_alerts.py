@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from functools import partial
 
 import pytest
 
@@ -313,3 +314,39 @@ def test_a_further_outage_that_hits_only_a_program_is_sent_without_the_store(rec
         assert "postgres" in page.text
 
     rehearse(site(hosts=2).replace("size =", 'array = "array1"\nsize =') + second_array, work)
+
+
+def test_agents_that_start_without_the_store_report_it_and_its_end(receivers):
+    async def work(admin):
+        await add_pager(admin)
+        await admin.breaks("store", "store", wait=0)
+        for node in ("pve1", "pve2"):
+            await admin.restarts(node)
+        await asyncio.sleep(100)
+        assert receivers.open_incidents() == set()
+        await asyncio.sleep(40)
+        (page,) = receivers.accepted[PAGER]
+        assert page.title.endswith("error: The cluster store is not available")
+        await admin.repairs("store", "store", wait=130)
+        assert receivers.open_incidents() == set()
+
+    rehearse(site(hosts=2), work)
+
+
+@pytest.mark.parametrize("is_unmapped_first", [True, False])
+def test_a_node_whose_reports_hang_does_not_page_in_turn_with_the_others(receivers, monkeypatch, is_unmapped_first):
+    async def work(admin):
+        async def unmap(wait):
+            await admin.breaks("vm1", "unmap", "pve2", wait=0)
+            await admin.breaks("vm2", "unmap", "pve2", wait=wait)
+
+        await add_pager(admin)
+        first, second = (unmap, partial(cut_off, admin, "pve2"))[:: 1 if is_unmapped_first else -1]
+        await first(wait=100)
+        disturb(monkeypatch, "put", lambda store, *_: store.node == "pve2", seconds=150)
+        if not is_unmapped_first:
+            await reconnect(admin, "pve2", wait=0)
+        await second(wait=150)
+        assert len(receivers.pages()) <= 2, [page.title for page in receivers.pages()]
+
+    rehearse(site(hosts=2), work)

@@ -10,6 +10,7 @@ from pathfleet.core.doctor import mutes
 from pathfleet.core.doctor.problems import acceptance
 from pathfleet.lab.faults import inflict, relieve
 from tests.truth.site import FC, ISCSI, NVME
+from tests.upgrade import released
 from tests.upgrade.mixed import ORDERS, beside, kinds, run, upgrade
 from tests.upgrade.troubles import protect
 
@@ -254,3 +255,22 @@ def test_suspended_and_read_only_maps_without_multipathd_change_nothing_for_the_
         assert not cluster.told("end")
 
     run(story, FC, beside("0.5", is_first))
+
+
+@pytest.mark.parametrize("version", released.COMMITS)
+def test_an_alert_that_an_earlier_release_has_absorbed_gets_its_end_after_the_upgrade(version):
+    async def story(cluster):
+        for part in ("cable:pve2-hba0", "switch-a"):
+            inflict(cluster.san, "break", part)
+            await cluster.after(200, step=20)
+        assert kinds(cluster.opened) == ["host-port", "switch"]
+        await upgrade(cluster)
+        alerts = record.decode(cluster.memory.files[record.FILE].content).alerts.values()
+        assert sorted((len(alert.items), bool(alert.part_of)) for alert in alerts) == [(1, False), (1, True)]
+        assert len(cluster.sent) == 2
+        for part in ("cable:pve2-hba0", "switch-a"):
+            relieve(cluster.san, "break", part)
+        await cluster.after(140, step=20)
+        assert (len(cluster.sent), cluster.opened) == (3, set())
+
+    run(story, FC, [version] * 3)

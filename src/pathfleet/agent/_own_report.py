@@ -63,6 +63,11 @@ class OwnReport:
         return not self._agent().has_published
 
     @property
+    def store_error(self) -> str | None:
+        """Why the agent cannot open the store, None if it can."""
+        return self._agent().store_error
+
+    @property
     def may_have_impact(self) -> bool:
         """Whether any LUN may be unusable or has failed I/O. This is far cheaper than the rules."""
         snapshot = self._agent().snapshot

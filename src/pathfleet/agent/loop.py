@@ -135,6 +135,8 @@ class Agent:
         self._unpublished_since: float | None = time.monotonic()
         #: Whether the store has taken a report of this process.
         self.has_published = False
+        #: Why the store cannot be opened, None if it is open or has not been tried yet.
+        self.store_error: str | None = None
         self._looked = asyncio.Event()
         self._seen: str | None = None
         self._summarized: Snapshot | None = None
@@ -150,7 +152,7 @@ class Agent:
         log.info("agent-starts node=%s version=%s", self._store.node, __version__)
         try:
             async with asyncio.TaskGroup() as tasks:
-                tasks.create_task(for_ever("store", self._session, self._waits))
+                tasks.create_task(for_ever("store", self._session, self._session_failed))
                 tasks.create_task(for_ever("uevents", self._listen))
                 tasks.create_task(for_ever("connections", self._watch_connections))
                 tasks.create_task(for_ever("traffic", self._sample))
@@ -162,6 +164,7 @@ class Agent:
 
     async def _session(self) -> None:
         async with self._store:
+            self.store_error = None
             try:
                 await self._work()
             except asyncio.CancelledError:
@@ -205,6 +208,10 @@ class Agent:
         self._notifier.watchdog()
         self._notifier.status(f"failed, trying again: {reasons}")
         self._seen = None  # so that the next success is logged
+
+    def _session_failed(self, reasons: str) -> None:
+        self._waits(reasons)
+        self.store_error = reasons
 
     def _cycles_failed(self, reasons: str) -> None:
         self._waits(reasons)

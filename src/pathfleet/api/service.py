@@ -15,7 +15,7 @@ from pathfleet.api.session import Sessions
 from pathfleet.api.tickets import Tickets
 from pathfleet.cluster._own_alerts import OwnAlerts
 from pathfleet.cluster.access import Access
-from pathfleet.cluster.alerts import Alerts
+from pathfleet.cluster.alerts import ClusterSender
 from pathfleet.cluster.live import Live
 from pathfleet.core._lookup.answer import NodeDevice
 from pathfleet.core._node_ports import NodePorts
@@ -98,7 +98,7 @@ class Service:
     effective: Callable[[], Awaitable[Effective]]
     disks: Callable[[], Awaitable[tuple[Disk, ...]]]
     expected: Expected
-    alerts: Alerts
+    alerts: ClusterSender
     history: Records
     sessions: Sessions = field(default_factory=Sessions)
     under_way: dict[str, asyncio.Task[object]] = field(default_factory=dict)

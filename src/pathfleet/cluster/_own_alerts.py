@@ -1,5 +1,7 @@
 """Show and send the impact on this node while it cannot use the store, or while the cluster fails to send it.
 
+It also reports that the store fails, even if the agent has started without it.
+
 Three tasks share one state, so that a message waits for neither the store nor the disk: `run` decides and sends,
 `follow_store` copies the routes and hands the alerts over to the cluster, and `keep` writes the state file.
 """
@@ -21,8 +23,9 @@ from pathfleet.cluster import alert_deliveries
 from pathfleet.cluster._own_state import OwnStateFile, Unsent
 from pathfleet.cluster._own_view import OwnView, overdue_among
 from pathfleet.cluster.alert_routes import change_record
-from pathfleet.cluster.alerts import Alerts
+from pathfleet.cluster.alerts import ClusterSender
 from pathfleet.cluster.live import Live
+from pathfleet.core._alerts import outbox
 from pathfleet.core.alerts import _own_impact, deliveries, record, routes
 from pathfleet.core.alerts._permits import Permit, Permits
 from pathfleet.core.alerts.conditions import Condition, expected_of
@@ -57,6 +60,10 @@ class Report(Protocol):
         """Whether the store has not taken any since the agent started."""
 
     @property
+    def store_error(self) -> str | None:
+        """Why the agent cannot open the store, None if it can."""
+
+    @property
     def may_have_impact(self) -> bool:
         """Whether they are worth judging."""
 
@@ -71,7 +78,7 @@ class OwnAlerts:
         self,
         store: Store,
         live: Live,
-        alerts: Alerts,
+        alerts: ClusterSender,
         report: Report,
         directory: Path,
         *,
@@ -134,15 +141,46 @@ class OwnAlerts:
     async def run(self) -> None:
         """Judge this node and send what is due, until cancelled."""
         async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(self._report_store_failures())
             while True:
                 await asyncio.sleep(_STEP_SECONDS)
                 if own := self._judge():
                     await self._decide(own)
                 self._note_unsent()
                 self._sending = {name: task for name, task in self._sending.items() if not task.done()}
-                for name, message in record.due(self._state.record, int(time.time())).items():
+                for name, message in outbox.due(self._state.record, int(time.time())).items():
                     if name not in self._sending and name in self._state.routes:
                         self._sending[name] = tasks.create_task(self._send(name, self._state.routes[name], message))
+
+    async def _report_store_failures(self) -> None:
+        """Send a lasting failure of the store when it is this node's turn, until cancelled."""
+        while True:
+            await asyncio.sleep(_STEP_SECONDS)
+            if why := self._store_failure_to_report():
+                senders = self._state.senders or (self._node,)
+                known = Record(outages=self._state.store_failures)
+                await self._alerts.outage.step(why, self._now(()), senders, known)
+
+    def _store_failure_to_report(self) -> str | None:
+        """Return why the store fails, None if it works or if that needs no message from this node."""
+        why = self._live.outage or self._report.store_error
+        is_sender = self._node in self._state.senders or not self._state.senders
+        return why if why and is_sender and not self._is_quorum_away() else None
+
+    def _is_quorum_away(self) -> bool:
+        """Return whether clean shutdowns have left no majority, as each reboot does in a cluster of two nodes."""
+        columns = self._live.columns.values() if self._live.has_view else ()
+        away = sum(column.is_away for column in columns)
+        return away > 0 and 2 * away >= len(columns)
+
+    async def send_store_failure(self, route: Route, message: Message) -> str | None:
+        """Deliver the message about a failure of the store. Return the reason if it needs another try."""
+        name = next((name for name, known in self._state.routes.items() if known == route), route.target)
+        return await self._alerts.try_once(name, route, message)
+
+    def _now(self, conditions: tuple[Condition, ...]) -> Now:
+        zone = datetime.now().astimezone().tzinfo or UTC
+        return Now(int(time.time()), conditions, self._state.routes, zone=zone, cluster=self._state.cluster)
 
     def _judge(self) -> OwnView | None:
         """Return the current view of this node, None if it needs none. Pass lost LUNs on to the cluster's view."""
@@ -177,16 +215,12 @@ class OwnAlerts:
     async def _decide(self, own: OwnView) -> None:
         """Add the messages that are due to this node's record."""
         new = await self._permitted(self._unannounced(own))
-        before = record.of_routes(self._state.record, self._state.routes)
+        before = outbox.of_routes(self._state.record, self._state.routes)
         present = (impact.condition for impact in own.impacts.values() if impact.is_present)
         lasting = [condition for condition in present if condition.id in before.alerts]
-        now = Now(
-            int(time.time()),
-            (*lasting, *new),
-            self._state.routes,
+        now = replace(
+            self._now((*lasting, *new)),
             unknown=frozenset(own.view.fabric.unknown),
-            zone=datetime.now().astimezone().tzinfo or UTC,
-            cluster=self._state.cluster,
             expected=partial(expected_of, examined=own.view.examined(time.time())),
         )
         self._state = replace(self._state, record=follow(before, now))
@@ -234,7 +268,7 @@ class OwnAlerts:
                 self._finish(message, delivery("partly", now, str(error), targets=error.targets))
                 return
             reached = error.reached if isinstance(error, PartlyDelivered) else ()
-            refused = record.refused(self._state.record, name, str(error), now, message.id, reached=reached)
+            refused = outbox.refused(self._state.record, name, str(error), now, message.id, reached=reached)
             self._state = replace(self._state, record=refused)
         else:
             log.info("alert-delivered route=%s message=%s title=%r", route.target, message.id, message.title)
@@ -243,7 +277,7 @@ class OwnAlerts:
     def _finish(self, message: Message, delivery: deliveries.Delivery) -> None:
         self._state = replace(
             self._state,
-            record=record.accepted(self._state.record, delivery.route, message.id, delivery.time),
+            record=outbox.accepted(self._state.record, delivery.route, message.id, delivery.time),
             deliveries=(*self._state.deliveries, delivery)[-_DELIVERIES_KEPT:],
         )
 
@@ -259,6 +293,7 @@ class OwnAlerts:
             await asyncio.sleep(_STEP_SECONDS)
             try:
                 self._copy_files()
+                self._copy_senders()
                 await self._read()
                 if not self.store_trouble:
                     await self._hand_over()
@@ -272,6 +307,13 @@ class OwnAlerts:
         first_node = min(live.view.online, default=self._node) if live.ready else self._node
         cluster = live.notes.names.get(CLUSTER) or live.name or f"cluster of {first_node}"
         self._state = replace(self._state, cluster=cluster, files=dict(live.files.contents))
+
+    def _copy_senders(self) -> None:
+        """Keep what all nodes need to send the same message about a failure of the store, and only one of them."""
+        if self._live.ready or self._is_large():
+            self._state = replace(self._state, senders=tuple(self._alerts.sender_names()))
+        if self._alerts.has_record:
+            self._state = replace(self._state, store_failures=self._alerts.record.outages)
 
     async def _read(self) -> None:
         """Read the routes after a change, and during an impact the cluster's alerts. Raises PathfleetError."""
@@ -321,6 +363,8 @@ class OwnAlerts:
         """Leave open alerts and waiting messages to the cluster, and list the deliveries. Raises StoreError."""
         given = self._state
         if not (given.record.alerts or given.record.messages or given.deliveries):
+            return
+        if self._alerts.later_senders():  # a write would drop what only their release knows
             return
         if self._sending and not given.deliveries:  # no route has the alert yet, and the cluster may be stuck
             return

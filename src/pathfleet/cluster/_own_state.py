@@ -41,6 +41,9 @@ class OwnState(Struct, frozen=True):
     #: By the id of the impact. They are valid only in this `boot`.
     unsent: dict[str, Unsent] = {}
     boot: str | None = None
+    #: The nodes that take turns to report a failure of the store, and how many of these the cluster has had.
+    senders: tuple[str, ...] = ()
+    store_failures: int = 0
 
     def restarted(self, boot: str | None) -> OwnState:
         """Return the state with which a new agent begins."""

@@ -17,8 +17,8 @@ from pathfleet.cluster.author import author
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.nodes import asked
 from pathfleet.core import typed
+from pathfleet.core._alerts.until_0_6.mixed import own_part
 from pathfleet.core.alerts import record
-from pathfleet.core.alerts.mixed import own_part
 from pathfleet.core.alerts.overview import without_problem
 from pathfleet.core.doctor import accepting, mutes
 from pathfleet.core.doctor.accepting import Action, How, Plan

@@ -8,12 +8,12 @@ from collections.abc import Callable, Collection, Sequence
 from msgspec.structs import replace
 
 from pathfleet.cluster.live import Live
-from pathfleet.core.alerts import mixed
+from pathfleet.core._alerts.until_0_6 import mixed
+from pathfleet.core._alerts.until_0_6.former import PREVIOUS, RELEASES, Former
 from pathfleet.core.alerts._deadline import ImpactClock
 from pathfleet.core.alerts._impact import LastMaps
 from pathfleet.core.alerts._outliers import report_lag
 from pathfleet.core.alerts.conditions import Condition, expected_of, harm_of, of_problems
-from pathfleet.core.alerts.former import PREVIOUS, RELEASES, Former
 from pathfleet.core.alerts.record import Expected, Item, Record
 from pathfleet.core.alerts.subjects import subjects
 from pathfleet.core.doctor.harm import Harm

@@ -8,6 +8,7 @@ before the first turn has no message.
 
 from __future__ import annotations
 
+import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from functools import partial
@@ -17,7 +18,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster.alert_routes import failing
-from pathfleet.core.alerts import record
+from pathfleet.core._alerts import outbox
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.follow import Now, follow, message_id
 from pathfleet.core.alerts.record import Message, Record, RouteState
@@ -68,6 +69,8 @@ class Outage:
         self._file = file
         self._since: int | None = None
         self._turn = -1
+        #: The record must not take the message over while this node sends it.
+        self._sending = asyncio.Lock()
         #: The alert, its message for the routes that have not accepted it, and the number of earlier outages.
         self._report = Record()
         try:
@@ -83,6 +86,10 @@ class Outage:
 
     async def step(self, why: str, now: Now, nodes: Sequence[str], known: Record) -> None:
         """Prepare the message if the failure lasts, and send it if it is the turn of this node."""
+        async with self._sending:
+            await self._step(why, now, nodes, known)
+
+    async def _step(self, why: str, now: Now, nodes: Sequence[str], known: Record) -> None:
         self._since = self._since or now.time
         turn = (now.time - self._since - OUTAGE_SECONDS) // TURN_SECONDS
         if turn < 0 or turn == self._turn or not now.routes:
@@ -97,11 +104,11 @@ class Outage:
         if not self._report.alerts:
             await self._keep(self._prepared(why, now, known))
         self._learn(other.accepted, now.time)
-        for route, message in record.due(self._report, now.time).items() if is_next else ():
+        for route, message in outbox.due(self._report, now.time).items() if is_next else ():
             if route not in now.routes:  # removed since the message was prepared
                 continue
             error = await self._deliver(now.routes[route], message)
-            done = partial(record.refused, error=error) if error else partial(record.accepted, message=message.id)
+            done = partial(outbox.refused, error=error) if error else partial(outbox.accepted, message=message.id)
             await self._keep(done(self._report, route, now=now.time))
 
     def condition(self, why: str) -> Condition:
@@ -127,7 +134,7 @@ class Outage:
         """Note what other nodes sent. They do not report when, so this uses the time of the message."""
         for message in self._report.messages:
             for route in {*accepted}.intersection(message.to):
-                self._report = record.accepted(self._report, route, message.id, min(message.time, now))
+                self._report = outbox.accepted(self._report, route, message.id, min(message.time, now))
 
     async def _keep(self, report: Record) -> None:
         self._report = report
@@ -153,17 +160,18 @@ class Outage:
         for name, state in self._report.routes.items():
             last = known.routes.get(name, RouteState()).accepted or 0
             if state.accepted and state.accepted > last:
-                known = record.accepted(known, name, "", state.accepted)
+                known = outbox.accepted(known, name, "", state.accepted)
             elif state.failing and state.failing > last:
                 known = failing(known, name, state.error, state.failing)
         return known
 
     async def back(self, known: Record) -> None:
         """Forget the failure after the store works again, unless the record still needs the report."""
-        if self._report.alerts and (known.outages != self._report.outages or await self._was_never_due()):
-            await self._keep(Record())
-        if not self._report.alerts:
-            self._since, self._turn = None, -1
+        async with self._sending:
+            if self._report.alerts and (known.outages != self._report.outages or await self._was_never_due()):
+                await self._keep(Record())
+            if not self._report.alerts:
+                self._since, self._turn = None, -1
 
     async def _was_never_due(self) -> bool:
         """Return whether the failure ended before the first turn, and no other node has sent its message."""

@@ -17,6 +17,7 @@ from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.old_releases import why_unread
 from pathfleet.cluster.platform import platform_of
 from pathfleet.core import typed
+from pathfleet.core._alerts import outbox
 from pathfleet.core.alerts import deliveries, record, routes
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.follow import message_id
@@ -145,7 +146,7 @@ async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
         await _keep_result(store, partial(failing, name=name, error=str(error), since=now), delivery)
         raise
     delivery = deliveries.of_message(message, name, "sent", now, targets=targets)
-    await _keep_result(store, partial(record.tested, route=name, now=now), delivery)
+    await _keep_result(store, partial(outbox.tested, route=name, now=now), delivery)
     return Sent(message.id, targets)
 
 

@@ -12,33 +12,36 @@ import time
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from functools import partial
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from pathfleet._released import names_of
+from pathfleet._version import __version__
 from pathfleet.cluster import alert_deliveries
 from pathfleet.cluster.alert_conditions import Conditions
-from pathfleet.cluster.alert_outage import Ask, Elsewhere, Outage
+from pathfleet.cluster.alert_outage import Outage
 from pathfleet.cluster.alert_routes import Deliver
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.platform import platform_of
-from pathfleet.core.alerts import _own_impact, deliveries, mixed, record, routes
-from pathfleet.core.alerts._beside_previous import to_store, without_holds
+from pathfleet.core._alerts import outbox, rows
+from pathfleet.core._alerts.later_release import has_running_agent, later_senders
+from pathfleet.core._alerts.until_0_6 import mixed
+from pathfleet.core._alerts.until_0_6.beside_previous import without_holds
+from pathfleet.core._alerts.until_0_6.upgrade import next_record
+from pathfleet.core.alerts import _own_impact, deliveries, record, routes
 from pathfleet.core.alerts._deadline import undelivered_outages
 from pathfleet.core.alerts._outliers import is_outlier
 from pathfleet.core.alerts.conditions import Condition, heir
 from pathfleet.core.alerts.follow import Now, follow
-from pathfleet.core.alerts.former import PREVIOUS
 from pathfleet.core.alerts.overview import UNREAD, Overview, overview
 from pathfleet.core.alerts.record import Alert, Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.wire import STALE
 from pathfleet.errors import Conflict, LockBusy, Malformed, PathfleetError, StoreError
 from pathfleet.store import Store, keep_aside
 from pathfleet.system.deliver import PartlyDelivered
-from pathfleet.system.state_file import StateFile
 
 log = logging.getLogger(__name__)
 
@@ -55,26 +58,19 @@ _WORK_SECONDS: Final = 25.0
 _FAILING_WORK_SECONDS: Final = 5.0
 
 
-async def _alone() -> Elsewhere:
-    return Elsewhere()
-
-
 def _waits(known: Record, route: str, message: str) -> bool:
     return any(left.id == message and route in left.to for left in known.messages)
 
 
 def _reports_no_daemon(column: Column, now: float) -> bool:
-    is_heard = bool(column.online) and not (column.is_unheard or column.has_stopped)
-    is_current = (info := column.published.info) is not None and abs(now - info.time) <= STALE
-    return (
-        is_heard and is_current and column.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
-    )
+    lacks_daemon = column.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
+    return lacks_daemon and has_running_agent(column, now)
 
 
-class Alerts:
+class ClusterSender:
     """The alerts of the cluster. `routes` and `record` are as last read from the store.
 
-    `ask` returns the answers of other nodes about a failure of the store, and `outage_file` has what this node sent.
+    `outage` has what this node has sent about a failure of the store, which the record continues.
     `senders` returns the nodes that send alerts, or None if all do.
     """
 
@@ -83,9 +79,8 @@ class Alerts:
         store: Store,
         live: Live,
         deliver: Deliver,
+        outage: Outage,
         *,
-        ask: Ask = _alone,
-        outage_file: StateFile[Record] | None = None,
         clock: Callable[[], float] = time.monotonic,
         wall_clock: Callable[[], float] = time.time,
         senders: Callable[[], list[str] | None] = lambda: None,
@@ -110,6 +105,8 @@ class Alerts:
         self._locked_out_since: float | None = None
         #: The waiting messages that this node could not deliver, by route and id.
         self._failed_here: set[tuple[str, str]] = set()
+        #: The same for those that it has delivered for a node with a later release, without a note in the record.
+        self._sent_for_later: set[tuple[str, str]] = set()
         #: When each condition was first seen. An older release drops those that it does not know from the record.
         self._began: dict[str, int] = {}
         #: What servers accepted, by route and message, until the store has it.
@@ -117,7 +114,7 @@ class Alerts:
         #: Finished deliveries that their list does not have yet.
         self._unlisted: list[deliveries.Delivery] = []
         self._writing = asyncio.Lock()
-        self.outage = Outage(store.node or "", self._try_without_store, ask, outage_file)
+        self.outage = outage
         self._trouble: str | None = None
         #: Without routes, the record that this node follows in memory once `reported` is asked for.
         self._unsent: Record | None = None
@@ -133,13 +130,9 @@ class Alerts:
         """Send what is due, if it is this node's turn. An error of the store is logged once."""
         trouble = None
         try:
-            if why := self._live.outage:
-                if self._read_at < 0 and not self._live.trouble:  # it has rejected writes from the start
-                    await self._read()
-                if not self._is_quorum_away():
-                    nodes = sorted({*(self._senders() or self._live.columns), self._store.node or ""})
-                    await self.outage.step(why, self._now(()), nodes, self.record)
-            if why or not self._live.ready:  # an earlier error is not over
+            if self._live.outage and self._read_at < 0 and not self._live.trouble:  # it rejects only writes
+                await self._read()
+            if self._live.outage or not self._live.ready:  # an earlier error is not over
                 return
             await self._follow()
         except LockBusy:  # another node sends
@@ -150,11 +143,26 @@ class Alerts:
             self._trouble = trouble
             log.warning("alerts-fail error=%s", trouble) if trouble else log.info("alerts-recovered")
 
-    def _is_quorum_away(self) -> bool:
-        """Return whether clean shutdowns have left no majority, as each reboot does in a cluster of two nodes."""
-        columns = self._live.columns.values()
-        away = sum(column.is_away for column in columns)
-        return away > 0 and 2 * away >= len(columns)
+    def sender_names(self) -> list[str]:
+        """Return the nodes that take turns to send, sorted. Before the store is read, they are unknown."""
+        names = self._senders()
+        return sorted(self._live.view.matrix.columns if names is None else names)
+
+    def later_senders(self) -> set[str]:
+        """Return the other senders with a later release. While there are any, this node leaves the record to them."""
+        if not self._live.has_view:
+            return set()
+        offsets = self._live.fabric.clock_offsets
+        return later_senders(__version__, self._sender_columns(), offsets, self._wall_clock()) - {self._store.node}
+
+    def _sender_columns(self) -> list[Column]:
+        columns = self._live.view.matrix.columns
+        return [columns[name] for name in self._senders() or columns if name in columns]
+
+    @property
+    def has_record(self) -> bool:
+        """Whether `record` has been read from the store."""
+        return self._read_at >= 0 or self._revision is not None
 
     def known_routes(self) -> Mapping[str, Route] | None:
         """Return the routes, None until they have been read."""
@@ -168,7 +176,10 @@ class Alerts:
         """Return by id the alerts that were announced and have not ended, or that would be if there were a route."""
         self._unsent = self._unsent or Record()
         known = self._unsent if self._is_unused() else mixed.own_part(self.record)
-        return {name: each for name, each in known.alerts.items() if each.message and not each.muted}
+        announced = {name: each for name, each in known.alerts.items() if each.message and not each.muted}
+        if not any(alert.part_of for alert in announced.values()):  # which saves the search for problems
+            return announced
+        return rows.visible(announced, self.conditions.agreed(known).conditions)
 
     def _is_unused(self) -> bool:
         return not self.routes and self.record == Record()
@@ -211,12 +222,15 @@ class Alerts:
             self._unsent = follow(self._unsent, self._present(self.conditions.current())) if is_unused else Record()
         if self._is_unused() or (self._is_later and self._place()) or self._has_wrong_clock():
             return
+        if later := self.later_senders():
+            await self._send_for(later)
+            return
         following = self._next()
         if self._has_untried_outage(following) or self._second_tries(following):
             await self._send_outage()
             return
         self._locked_out_since = None
-        if following == self.record and not (self._unlisted or record.due(following, int(self._wall_clock()))):
+        if following == self.record and not (self._unlisted or outbox.due(following, int(self._wall_clock()))):
             self._due_since = None
             return
         now = self._clock()
@@ -232,13 +246,24 @@ class Alerts:
 
     def _has_wrong_clock(self) -> bool:
         """Return whether this node leaves the alerts to the others, because it would keep contradicting them."""
-        columns = self._live.columns
-        senders = [columns[name] for name in self._senders() or columns if name in columns]
-        return is_outlier(self._store.node or "", senders, self._live.fabric.clock_offsets, self._wall_clock())
+        offsets = self._live.fabric.clock_offsets
+        return is_outlier(self._store.node or "", self._sender_columns(), offsets, self._wall_clock())
+
+    async def _send_for(self, later: set[str]) -> None:
+        """Deliver the outages of nodes with a later release if these cannot. Any other node sends its own."""
+        running = (column.node for column in self._sender_columns() if has_running_agent(column, self._wall_clock()))
+        if self._store.node != min(set(running) - later, default=None):
+            return
+        for outage in undelivered_outages(self.record, self.routes):
+            is_of_later = any(later.issuperset(item.nodes) for item in outage.alerts)
+            for route in outage.to if is_of_later else ():
+                if outbox.refusal_of(self.record, route, outage.id) and (route, outage.id) not in self._sent_for_later:
+                    self._sent_for_later.add((route, outage.id))
+                    await self.try_once(route, self.routes[route], outage)
 
     def _has_untried_outage(self, known: Record) -> bool:
         outages = undelivered_outages(known, self.routes)
-        return any(record.refusal_of(known, route, outage.id) is None for outage in outages for route in outage.to)
+        return any(outbox.refusal_of(known, route, outage.id) is None for outage in outages for route in outage.to)
 
     def _second_tries(self, known: Record) -> dict[str, Message]:
         """Return by route an outage that another node has just failed to deliver, perhaps by its own network."""
@@ -246,7 +271,7 @@ class Alerts:
         messages: dict[str, Message] = {}
         for outage in undelivered_outages(known, self.routes):
             for route in outage.to:
-                refusal = record.refusal_of(known, route, outage.id)
+                refusal = outbox.refusal_of(known, route, outage.id)
                 is_first_refusal = refusal is not None and refusal.tries == 1 and not refusal.reached
                 if is_first_refusal and (route, outage.id) not in self._failed_here:
                     messages.setdefault(route, outage)
@@ -290,16 +315,13 @@ class Alerts:
     def _next(self) -> Record:
         """Return the record with all messages that are due now."""
         agreed = self.conditions.agreed(self.record)
-        now = replace(self._present(agreed.conditions), is_mixed=self._is_mixed())
+        now = self._present(agreed.conditions)
         known = _own_impact.handed_over(self.outage.into(self.record), self.sent_alone())
-        known = record.of_routes(known, self.routes)
+        known = outbox.of_routes(known, self.routes)
         for (route, message), result in self._accepted.items():
             known = result(known) if _waits(known, route, message) else known
         known = _own_impact.adopted(known, now.conditions)
-        following = mixed.follow_shared(without_holds(known, now.time), now, agreed.withheld)
-        if mixed.older_release(self._live.view.matrix.columns.values(), [PREVIOUS]):
-            return to_store(following, self.record, agreed.renamed, now.time)
-        return following
+        return next_record(known, self.record, now, agreed, self._live.view.matrix.columns.values())
 
     def _is_mixed(self) -> bool:
         return mixed.older_release(self._live.view.matrix.columns.values()) is not None
@@ -334,9 +356,8 @@ class Alerts:
 
     def _place(self) -> int:
         """Return the number of nodes that send before this one. After a failure, another node is first."""
-        columns = self._live.columns
-        online = sorted(name for name in self._senders() or columns if name in columns and columns[name].online)
-        tries = record.tries(self.record, int(self._wall_clock()))
+        online = sorted(column.node for column in self._sender_columns() if column.online)
+        tries = outbox.tries(self.record, int(self._wall_clock()))
         place = (online.index(self._store.node) - tries) % len(online) if self._store.node in online else len(online)
         return min(place, _LAST_PLACE)
 
@@ -361,7 +382,7 @@ class Alerts:
         """Keep one delivery `running` for each route. While one hangs, the others go on, also with new messages."""
         began = self._clock()
         while True:
-            due = record.due(self.record, int(self._wall_clock()))
+            due = outbox.due(self.record, int(self._wall_clock()))
             for route, message in (self._second_tries(self.record) | due).items():
                 is_failing = route in self.record.routes and self.record.routes[route].failing
                 limit = _FAILING_WORK_SECONDS if is_failing else _WORK_SECONDS
@@ -398,9 +419,9 @@ class Alerts:
             if not (is_due or reached):  # a try in between must not postpone the next one
                 return
         if error is None:
-            result = partial(record.accepted, route=route, message=message.id, now=now)
+            result = partial(outbox.accepted, route=route, message=message.id, now=now)
         else:
-            result = partial(record.refused, route=route, error=error, now=now, message=message.id, reached=reached)
+            result = partial(outbox.refused, route=route, error=error, now=now, message=message.id, reached=reached)
         if error is None or reached:
             self._accepted[route, message.id] = result
         async with self._writing:
@@ -408,15 +429,15 @@ class Alerts:
                 await self._write(result(self.record))
             except Conflict:  # such as by a node that hands over its own alerts; another one would repeat the message
                 await self._read()
-                known = record.of_routes(self.record, self.routes)
+                known = outbox.of_routes(self.record, self.routes)
                 await self._write(result(known) if _waits(known, route, message.id) else known)
             self._accepted.pop((route, message.id), None)
         if error is not None and not _waits(self.record, route, message.id):
             last = deliveries.of_message(message, route, "partly" if reached else "waiting", message.time)
             self._unlisted.append(deliveries.given_up(last, error, now))
 
-    async def _try_without_store(self, route: Route, message: Message) -> str | None:
-        name = next((name for name, known in self.routes.items() if known is route), route.target)
+    async def try_once(self, name: str, route: Route, message: Message) -> str | None:
+        """Deliver a message that is not in the record. Return the reason if it needs another try."""
         error, _ = await self._tried(name, route, message, can_resume=False)
         return error
 
@@ -438,3 +459,7 @@ class Alerts:
             log.info("alert-delivered route=%s message=%s title=%r", route.target, message.id, message.title)
             self._unlisted.append(finished("sent", int(self._wall_clock()), targets=targets))
         return None, ()
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

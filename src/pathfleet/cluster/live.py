@@ -112,6 +112,11 @@ class Live:
         self._view = view
 
     @property
+    def has_view(self) -> bool:
+        """Whether this node follows the whole cluster."""
+        return self._has_view
+
+    @property
     def fabric(self) -> Fabric:
         """The SAN."""
         return self.view.fabric

@@ -15,7 +15,9 @@ ROUTES = {"mail": Route("mailto://mail.example.com")}
 
 
 class Story:
-    """A cluster over time. `sent` has the titles of all messages."""
+    """A cluster over time, with all its `messages`."""
+
+    has_older_member = False
 
     def __init__(self, routes: dict[str, Route] = ROUTES) -> None:
         self.record = Record()
@@ -27,6 +29,7 @@ class Story:
         """Return the titles of new messages after this time."""
         self.time += seconds
         known = {each.id for each in self.record.messages}
+        more = {"has_older_member": self.has_older_member} | more
         self.record = follow(self.record, Now(self.time, conditions, self._routes, **more))
         new = [each for each in self.record.messages if each.id not in known]
         self.messages += new

@@ -3,6 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core._alerts.outbox import due, refused
 from pathfleet.core.alerts._deadline import (
     ImpactClock,
     Paged,
@@ -15,7 +16,7 @@ from pathfleet.core.alerts._deadline import (
 from pathfleet.core.alerts._impact import Impact
 from pathfleet.core.alerts.conditions import Condition, while_rolling
 from pathfleet.core.alerts.follow import Now, follow
-from pathfleet.core.alerts.record import Alert, Item, Message, Record, due, refused
+from pathfleet.core.alerts.record import Alert, Item, Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.report.examination import mark, marks
 

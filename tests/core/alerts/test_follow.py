@@ -1,4 +1,4 @@
-"""When alerts are announced, taken over, resolved and withheld."""
+"""When alerts are announced, taken over, resolved and withheld, by the current rules and by those of 0.6."""
 
 from __future__ import annotations
 
@@ -11,6 +11,19 @@ from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.follow import OVER_SECONDS
 from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
+
+#: These stories need alerts that are absorbed. `test_rows.py` has their counterparts.
+only_by_0_6 = pytest.mark.parametrize("rules", ["0.6"], indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def rules(request, monkeypatch):
+    monkeypatch.setattr(Story, "has_older_member", request.param == "0.6")
+
+
+def pytest_generate_tests(metafunc):
+    if only_by_0_6.mark not in metafunc.definition.own_markers:
+        metafunc.parametrize("rules", ["rows", "0.6"], indirect=True)
 
 
 def heirs(**of: str) -> Callable[[str], str | None]:
@@ -65,7 +78,7 @@ def test_a_wider_problem_takes_over_what_it_includes() -> None:
     assert story.at(10, SWITCH, heir=included) == []
     assert story.at(120, SWITCH, heir=included) == ["Switch 1 is down"]
     assert "reported before:\nPort 1 on a is down" in story.messages[-1].text
-    assert set(story.record.alerts) == {SWITCH.id}
+    assert [name for name, alert in story.record.alerts.items() if not alert.part_of] == [SWITCH.id]
     story.at(10)
     assert story.at(OVER_SECONDS) == ["Resolved: Switch 1 is down"]
 
@@ -284,6 +297,7 @@ def test_an_error_that_eases_and_is_then_repaired_ends_at_its_repair() -> None:
     assert later == [[], [], ["Resolved: Switch 1 is down"]]
 
 
+@only_by_0_6
 def test_the_alert_that_a_port_comes_and_goes_ends_with_its_outage_and_not_with_another() -> None:
     shaky, port, switch = (
         replace(PORT, id=f"unsteady:{PORT.id}", delay=0),
@@ -303,6 +317,7 @@ def test_a_member_of_etcd_that_may_have_been_removed_is_not_said_to_work_again()
     assert [*story.at(1), *story.at(OVER_SECONDS)] == [f"Closed: {title}"]
 
 
+@only_by_0_6
 def test_the_replaced_alert_of_a_node_ends_when_only_others_have_its_problem() -> None:
     one = Condition("nvme-controller-gone:a", "nvme-controller-gone", "warning", "a", "", "", nodes=("a",), delay=0)
     all_ = replace(one, id="nvme-controller-gone:cluster", title="all", nodes=("a", "b", "c"))
@@ -546,6 +561,7 @@ def test_a_hidden_error_stays_while_its_luns_may_have_no_path(error, failed, is_
         pytest.param(PORT_ERROR, [PORT_ERROR], [SWITCH.id], id="the replaced error is open again"),
     ],
 )
+@only_by_0_6
 def test_an_error_that_becomes_a_warning_lowers_the_errors_that_it_replaced(port, beside, lowered):
     story = replaced_by(SWITCH_ERROR, port)
     for_a_minute(story, SWITCH_WARNING, *beside)
@@ -563,7 +579,7 @@ def test_a_warning_takes_over_the_warnings_that_it_includes_but_no_error():
     story, other = Story(), replace(PORT_WARNING, id="host-port:a/2")
     story.at(0, PORT_ERROR, other)
     assert for_a_minute(story, SWITCH_WARNING, heir=lambda _: SWITCH.id) == ["switch", "Downgraded to warning: port"]
-    assert set(story.record.alerts) == {SWITCH.id}
+    assert [name for name, alert in story.record.alerts.items() if not alert.part_of] == [SWITCH.id]
 
 
 @pytest.mark.parametrize(
@@ -591,6 +607,7 @@ def test_replacing_an_alert_is_left_to_an_older_release():
         pytest.param(True, PORT_ERROR, ["port"], id="it is an error now"),
     ],
 )
+@only_by_0_6
 def test_a_replaced_alert_that_is_back_is_sent_unless_an_older_release_would_replace_it_again(is_mixed, port, titles):
     assert replaced_by(SWITCH_WARNING, PORT_WARNING).at(1, SWITCH_WARNING, port, is_mixed=is_mixed) == titles
 
@@ -636,6 +653,7 @@ ON_OTHERS = replace(ON_A, id="stale-disks:cluster", title="on others", nodes=("b
         pytest.param({"cause": "x"}, "", [], id="it is about a cause"),
     ],
 )
+@only_by_0_6
 def test_a_replaced_alert_ends_early_only_if_its_node_is_known_to_be_free_of_it(changes, unknown, ends):
     story = replaced_by(ON_OTHERS, replace(ON_A, **changes), unknown=frozenset(unknown))
     for _ in range(3):
@@ -663,6 +681,7 @@ def test_a_replaced_alert_that_outlasts_the_wider_one_ends_on_its_own_routes(por
     assert (ended(story), story.messages[-1].to) == ([[SWITCH.id], [PORT.id]], receivers)
 
 
+@only_by_0_6
 def test_a_replaced_error_that_is_back_as_a_warning_has_its_own_end():
     story = replaced_by(SWITCH_ERROR, PORT_ERROR)
     story.at(1, SWITCH_ERROR, PORT_WARNING)
@@ -672,6 +691,7 @@ def test_a_replaced_error_that_is_back_as_a_warning_has_its_own_end():
     assert ended(story) == [[PORT.id], [SWITCH.id]]
 
 
+@only_by_0_6
 def test_a_replaced_alert_that_was_muted_for_a_while_ends_with_the_wider_one():
     story = replaced_by(SWITCH_WARNING, PORT_WARNING)
     story.at(1, SWITCH_WARNING, replace(PORT_WARNING, muted=True))
@@ -735,6 +755,7 @@ def test_an_alert_is_sent_once_when_proxmox_has_not_shown_it_for_25_s(settled, t
         pytest.param(SWITCH_WARNING, FLAPPING, [PORT_WARNING], [PORT.id, FLAPPING.id], id="the port stays down"),
     ],
 )
+@only_by_0_6
 def test_a_wider_alert_keeps_its_own_end_when_a_replaced_one_leaves_it(wider, narrower, beside, ends):
     story = replaced_by(wider, narrower)
     for conditions in ([wider, *beside], [wider], []):
@@ -742,6 +763,7 @@ def test_a_wider_alert_keeps_its_own_end_when_a_replaced_one_leaves_it(wider, na
     assert ended(story) == [ends, [wider.id]]
 
 
+@only_by_0_6
 def test_a_muted_problem_that_outlasts_the_wider_one_keeps_its_start():
     story = replaced_by(SWITCH_WARNING, PORT_WARNING)
     for_a_minute(story, replace(PORT_WARNING, muted=True, since=story.time - 540))

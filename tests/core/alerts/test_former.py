@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core._alerts.until_0_6.former import Former
 from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.former import Former
 from pathfleet.core.boot import left_out
 from pathfleet.core.boot.facts import Session
 from pathfleet.core.boot.outlook import Fate, Fault

@@ -3,10 +3,12 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import mixed, record
+from pathfleet.core._alerts import outbox
+from pathfleet.core._alerts.until_0_6 import mixed
+from pathfleet.core._alerts.until_0_6.former import RELEASES, Former
+from pathfleet.core.alerts import record
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.follow import Now
-from pathfleet.core.alerts.former import RELEASES, Former
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.matrix.column import Column, Published
@@ -75,7 +77,7 @@ def test_muted_problems_of_many_nodes_leave_room_for_a_message():
 def test_a_shortened_message_keeps_the_text_of_an_incident_that_still_fits():
     pager = Pager()
     pager.gets(0, PORT, replace(PORT, id="port:b", title="port:b", remedy="long " * 200))
-    first, second = _events(record._brief(pager.record.messages[0]))
+    first, second = _events(outbox._brief(pager.record.messages[0]))
     assert ("remedy" in first.text, second.text) == (True, "port:b.")
 
 

@@ -3,10 +3,11 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import mixed, older
+from pathfleet.core._alerts.until_0_6 import mixed
+from pathfleet.core._alerts.until_0_6.former import Former
+from pathfleet.core.alerts import older
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.follow import OVER_SECONDS
-from pathfleet.core.alerts.former import Former
 from pathfleet.core.alerts.length import Outline
 from pathfleet.core.alerts.overview import Overview
 from pathfleet.core.alerts.record import Item, Message, Record

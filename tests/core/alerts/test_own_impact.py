@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core._alerts.until_0_6.mixed import follow_shared
 from pathfleet.core.alerts import _own_impact
 from pathfleet.core.alerts._impact import Impact
 from pathfleet.core.alerts.conditions import Condition, of_problems
-from pathfleet.core.alerts.mixed import follow_shared
 from pathfleet.core.alerts.now import Now
 from pathfleet.core.alerts.record import Alert, Item, Message, Record, RouteState
 from pathfleet.core.alerts.routes import PROXMOX, Route
@@ -223,8 +223,9 @@ def test_an_unannounced_problem_takes_over_the_message_and_incident_of_the_node(
 @pytest.mark.parametrize(("before", "after"), [(VM1, VM1 + VM2), ("", "")], ids=["known users", "unknown users"])
 def test_an_announced_problem_also_gets_the_incident_and_routes_of_the_node(before, after):
     shared = Record({ARRAY.id: replace(ALERT, impact=before), OWN.id: replace(OWN_ALERT, impact=VM2)})
-    (alert,) = _own_impact.adopted(shared, [ARRAY]).alerts.values()
-    assert (alert.message, alert.items, alert.impact) == ("<cluster>", (ITEM, OWN_ITEM), after)
+    alert, own = _own_impact.adopted(shared, [ARRAY]).alerts.values()
+    assert (alert.message, alert.items, alert.impact) == ("<cluster>", (ITEM,), after)
+    assert (own.part_of, own.items) == (ARRAY.id, (OWN_ITEM,))
     assert (alert.nodes, alert.to) == (("a", "b"), ("hook", "mail", "pager"))
 
 
@@ -258,4 +259,4 @@ def test_an_earlier_alert_pages_again_only_for_further_guests(earlier, is_report
         shared = followed(shared, replace(FAILED, muted=True), NOW + 30)
     after = followed(shared, replace(FAILED, marks=(serial,), impact=hitting(*users, overdue=users)), NOW + 60)
     assert [message.event for message in after.messages] == ["begin"] * (VM2 in users)
-    assert [*after.alerts] == [FAILED.id]
+    assert [name for name, alert in after.alerts.items() if not alert.part_of] == [FAILED.id]

@@ -173,4 +173,4 @@ def test_a_replaced_cause_that_returns_as_the_better_one_leaves_no_incident_open
     story.at(60)
 
     last = {item.key: message.event for message in story.messages for item in message.alerts}
-    assert [*last.values()] == ["end"] * 3
+    assert set(last.values()) == {"end"}

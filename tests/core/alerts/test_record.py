@@ -9,12 +9,13 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core._alerts import outbox
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.follow import Now, follow
 from pathfleet.core.alerts.length import Outline
 from pathfleet.core.alerts.overview import overview
-from pathfleet.core.alerts.record import RETRY_SECONDS, Alert, Item, Message, Record, Refusal, RouteState
+from pathfleet.core.alerts.record import Alert, Item, Message, Record, Refusal, RouteState
 from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
 from pathfleet.errors import Malformed
 from pathfleet.store import FILE_LIMIT
@@ -25,28 +26,28 @@ SECOND = replace(FIRST, id="<2>", event="end", about="<1>")
 
 def test_each_route_gets_its_messages_in_order() -> None:
     known = Record(messages=(FIRST, SECOND))
-    assert record.due(known, 1000) == {"a": FIRST, "b": FIRST}
-    known = record.accepted(known, "a", "<1>", 1001)
-    assert {route: each.id for route, each in record.due(known, 1001).items()} == {"a": "<2>", "b": "<1>"}
+    assert outbox.due(known, 1000) == {"a": FIRST, "b": FIRST}
+    known = outbox.accepted(known, "a", "<1>", 1001)
+    assert {route: each.id for route, each in outbox.due(known, 1001).items()} == {"a": "<2>", "b": "<1>"}
     for route, message in (("a", "<2>"), ("b", "<1>"), ("b", "<2>")):
-        known = record.accepted(known, route, message, 1002)
+        known = outbox.accepted(known, route, message, 1002)
     assert known.messages == ()
 
 
 def test_a_route_that_fails_is_tried_for_a_day_with_growing_intervals() -> None:
     known, now, tries = Record(messages=(replace(FIRST, to=("a",)),)), 1000, []
     while known.messages:
-        if "a" in record.due(known, now):
+        if "a" in outbox.due(known, now):
             tries.append(now)
-            known = record.refused(known, "a", "refused", now)
+            known = outbox.refused(known, "a", "refused", now)
         now += 10
     pauses = [later - earlier for earlier, later in pairwise(tries)]
     assert pauses == sorted(pauses)
     assert (pauses[0], pauses[-1]) == (30, 1800)
-    assert RETRY_SECONDS <= tries[-1] - 1000 <= RETRY_SECONDS + 1800
+    assert outbox.RETRY_SECONDS <= tries[-1] - 1000 <= outbox.RETRY_SECONDS + 1800
     state = known.routes["a"]
     assert (state.failing, state.error, state.lost) == (1000, "refused", 1)
-    assert record.accepted(known, "a", "<1>", now).routes["a"].failing is None
+    assert outbox.accepted(known, "a", "<1>", now).routes["a"].failing is None
 
 
 def told(name, event, time, *keys):
@@ -55,33 +56,33 @@ def told(name, event, time, *keys):
 
 
 def test_a_refused_message_holds_back_no_other() -> None:
-    known = record.refused(Record(messages=(told("1", "begin", 10, "x"),)), "a", "too long", 10, "1")
-    assert record.due(known, 11) == {}
+    known = outbox.refused(Record(messages=(told("1", "begin", 10, "x"),)), "a", "too long", 10, "1")
+    assert outbox.due(known, 11) == {}
     known = replace(known, messages=(*known.messages, told("2", "begin", 11, "y")))
-    assert record.due(known, 11)["a"].id == "2"
-    known = record.accepted(known, "a", "2", 11)
+    assert outbox.due(known, 11)["a"].id == "2"
+    known = outbox.accepted(known, "a", "2", 11)
     (entry,) = overview((), known, {"a": Route("x://y")}).routes
     assert (entry.failing, entry.error, entry.waiting) == (10, "too long", 1)
 
 
 def test_a_route_that_works_again_gets_a_beginning_before_its_end() -> None:
-    known = record.refused(Record(messages=(told("1", "begin", 10, "x"),)), "a", "down", 10, "1")
+    known = outbox.refused(Record(messages=(told("1", "begin", 10, "x"),)), "a", "down", 10, "1")
     known = replace(known, messages=(*known.messages, told("2", "end", 20, "x")))
-    assert record.due(known, 20)["a"].id == "1"
-    assert record.due(record.refused(known, "a", "down", 20, "1"), 20)["a"].id == "2"
+    assert outbox.due(known, 20)["a"].id == "1"
+    assert outbox.due(outbox.refused(known, "a", "down", 20, "1"), 20)["a"].id == "2"
 
 
 def test_a_beginning_that_its_end_passed_tells_its_harm_and_opens_nothing() -> None:
     both = replace(told("1", "begin", 10, "x", "y"), to=("a", "b"))
     known = Record(messages=(both, told("2", "end", 20, "x"), told("3", "end", 30, "y")))
-    known = record.accepted(known, "a", "2", 30)
-    late = record.due(known, 30)["a"]
+    known = outbox.accepted(known, "a", "2", 30)
+    late = outbox.due(known, 30)["a"]
     assert (late.event, late.title, late.key, len(late.alerts)) == ("begin", "[c] error: y is down", "y", 1)
-    known = record.accepted(known, "a", "3", 30)
-    late = record.due(known, 30)["a"]
+    known = outbox.accepted(known, "a", "3", 30)
+    late = outbox.due(known, 30)["a"]
     assert (late.event, late.title, late.key, late.alerts) == ("end", "[c] Outdated: y is down", "", ())
     assert late.text.endswith("VM 1")
-    assert record.due(known, 30)["b"] == replace(both, to=("b",))
+    assert outbox.due(known, 30)["b"] == replace(both, to=("b",))
 
 
 @pytest.mark.parametrize("seed", range(100))
@@ -93,11 +94,11 @@ def test_whatever_a_route_refuses_its_reader_ends_with_the_open_alerts(seed) -> 
             if keys := [key for key in "wxyz" if (key in is_open) == (event == "end") and random.random() < 0.6]:
                 is_open ^= {*keys}
                 known = replace(known, messages=(*known.messages, told(str(now), event, now, *keys)))
-        while message := record.due(known, now).get("a"):
+        while message := outbox.due(known, now).get("a"):
             if now < 3000 and random.random() < 0.7:
-                known = record.refused(known, "a", "no", now, message.id)
+                known = outbox.refused(known, "a", "no", now, message.id)
                 continue
-            known = record.accepted(known, "a", message.id, now)
+            known = outbox.accepted(known, "a", message.id, now)
             for item in message.alerts:
                 assert last.get(item.key, 0) < message.time
                 last[item.key] = message.time
@@ -108,22 +109,22 @@ def test_whatever_a_route_refuses_its_reader_ends_with_the_open_alerts(seed) -> 
 def test_a_route_is_a_problem_after_three_minutes_and_a_loss_until_a_test() -> None:
     known = Record(messages=(told("1", "begin", 10, "x"),))
     for now in (10, 40, 100):
-        known = record.refused(known, "a", "no", now)
+        known = outbox.refused(known, "a", "no", now)
         assert record.failing_routes(known) == ()
-    known = record.refused(known, "a", "no", 220)
+    known = outbox.refused(known, "a", "no", 220)
     assert record.failing_routes(known) == (("a", "its last refusal: no"),)
-    known = record.accepted(record.refused(known, "a", "no", 90_000), "a", "2", 90_001)
+    known = outbox.accepted(outbox.refused(known, "a", "no", 90_000), "a", "2", 90_001)
     assert record.failing_routes(known) == (("a", "it lost 1 message"),)
-    assert record.failing_routes(record.tested(known, "a", 90_002)) == ()
+    assert record.failing_routes(outbox.tested(known, "a", 90_002)) == ()
 
 
 def test_a_message_that_a_working_route_keeps_refusing_becomes_brief() -> None:
     long = replace(told("1", "begin", 10, "x"), text="error: VM 1\n\nDetails:\n\n" + "x" * 900)
-    known = record.accepted(record.refused(Record(messages=(long,)), "a", "no", 10), "a", "2", 11)
+    known = outbox.accepted(outbox.refused(Record(messages=(long,)), "a", "no", 10), "a", "2", 11)
     for now in range(2000, 10_000, 2000):
-        assert record.due(known, now)["a"] == long
-        known = record.refused(known, "a", "no", now)
-    assert record.due(known, 12_000)["a"].text == "error: VM 1\nShortened; see `pathfleet alerts list`."
+        assert outbox.due(known, now)["a"] == long
+        known = outbox.refused(known, "a", "no", now)
+    assert outbox.due(known, 12_000)["a"].text == "error: VM 1\nShortened; see `pathfleet alerts list`."
 
 
 def test_a_thousand_silent_nodes_fit_and_keep_their_keys() -> None:
@@ -172,14 +173,14 @@ def test_more_problems_than_the_record_holds_are_still_sent_and_end() -> None:
 
 
 def test_a_removed_route_leaves_nothing_behind() -> None:
-    known = record.refused(Record(messages=(FIRST,)), "a", "refused", 1000)
-    left = record.of_routes(known, {"b": Route("x://y")})
+    known = outbox.refused(Record(messages=(FIRST,)), "a", "refused", 1000)
+    left = outbox.of_routes(known, {"b": Route("x://y")})
     assert (left.messages[0].to, left.routes) == (("b",), {})
-    assert record.of_routes(left, {}).messages == ()
+    assert outbox.of_routes(left, {}).messages == ()
 
 
 def test_the_record_survives_encoding_and_garbage_is_an_empty_one() -> None:
-    known = record.refused(Record(messages=(FIRST,), outages=2), "a", "refused", 1000)
+    known = outbox.refused(Record(messages=(FIRST,), outages=2), "a", "refused", 1000)
     assert record.decode(record.encode(known)) == known
     assert record.decode(None) == record.decode(b"[") == Record()
 
@@ -222,7 +223,7 @@ def test_invalid_routes_are_an_error_without_their_content() -> None:
 def after_refusals(message, *times, error="no"):
     known = Record(messages=(message,))
     for now in times:
-        known = record.refused(known, "a", error, now)
+        known = outbox.refused(known, "a", error, now)
     return known
 
 
@@ -233,7 +234,7 @@ def after_refusals(message, *times, error="no"):
 )
 def test_a_refused_message_waits_unless_a_wrong_clock_has_set_its_time(wait, is_due):
     state = RouteState(refused={FIRST.id: Refusal(1000, 1000, 9, next_try=2000 + wait)})
-    assert ("a" in record.due(Record(messages=(FIRST,), routes={"a": state}), 2000)) is is_due
+    assert ("a" in outbox.due(Record(messages=(FIRST,), routes={"a": state}), 2000)) is is_due
 
 
 @pytest.mark.parametrize(
@@ -250,37 +251,37 @@ def test_a_refused_message_waits_unless_a_wrong_clock_has_set_its_time(wait, is_
 )
 def test_a_message_that_is_too_long_is_sent_again_in_brief(error, tries, length, is_due_at_once, is_brief):
     known = after_refusals(replace(FIRST, text="x" * length), *[1000] * tries, error=error)
-    assert ("a" in record.due(known, 1000)) is is_due_at_once
-    assert ("Shortened" in record.due(known, 9000)["a"].text) is is_brief
+    assert ("a" in outbox.due(known, 1000)) is is_due_at_once
+    assert ("Shortened" in outbox.due(known, 9000)["a"].text) is is_brief
 
 
 def test_a_brief_message_uses_all_500_characters():
     message = replace(FIRST, text=f"{'x' * 460}\n\nDetails:\n\n{'y' * 99}")
-    assert len(record.due(after_refusals(message, 1000, error="413"), 1000)["a"].text) == 500
+    assert len(outbox.due(after_refusals(message, 1000, error="413"), 1000)["a"].text) == 500
 
 
 def test_a_further_try_leaves_out_all_receivers_that_have_the_message():
     known = Record(messages=(FIRST,))
     for receiver in ("ann", "bob"):
-        known = record.refused(known, "a", "no", 1000, reached=[receiver])
-    assert {route: due.reached for route, due in record.due(known, 2000).items()} == {"a": ("ann", "bob"), "b": ()}
+        known = outbox.refused(known, "a", "no", 1000, reached=[receiver])
+    assert {route: due.reached for route, due in outbox.due(known, 2000).items()} == {"a": ("ann", "bob"), "b": ()}
 
 
 def test_only_the_tries_of_messages_that_are_due_count():
     known = after_refusals(FIRST, 1000, 1030)
-    assert (record.tries(known, 1089), record.tries(known, 1090)) == (0, 2)
+    assert (outbox.tries(known, 1089), outbox.tries(known, 1090)) == (0, 2)
 
 
 def test_a_refused_message_is_tried_at_once_only_after_the_first_success_of_its_route():
-    known = record.accepted(after_refusals(FIRST, 1000), "a", "other", 1001)
-    assert "a" in record.due(known, 1001)
-    known = record.accepted(record.refused(known, "a", "no", 1001), "a", "third", 1002)
-    assert "a" not in record.due(known, 1002)
+    known = outbox.accepted(after_refusals(FIRST, 1000), "a", "other", 1001)
+    assert "a" in outbox.due(known, 1001)
+    known = outbox.accepted(outbox.refused(known, "a", "no", 1001), "a", "third", 1002)
+    assert "a" not in outbox.due(known, 1002)
 
 
 def test_a_successful_test_sends_the_waiting_messages_at_once():
-    known = record.tested(after_refusals(FIRST, 1000), "a", 1001)
-    assert (record.due(known, 1001)["a"], known.routes["a"].error) == (FIRST, "no")
+    known = outbox.tested(after_refusals(FIRST, 1000), "a", 1001)
+    assert (outbox.due(known, 1001)["a"], known.routes["a"].error) == (FIRST, "no")
 
 
 @pytest.mark.parametrize(
@@ -292,7 +293,7 @@ def test_a_successful_test_sends_the_waiting_messages_at_once():
 )
 def test_the_tries_of_an_older_release_count_and_it_learns_of_the_next(refused, counted):
     known = Record(messages=(FIRST, SECOND), routes={"a": RouteState(failing=500, tries=2, refused=refused)})
-    state = record.refused(known, "a", "no", 1000).routes["a"]
+    state = outbox.refused(known, "a", "no", 1000).routes["a"]
     own = state.refused[FIRST.id]
     assert (own.since, own.tries, own.next_try) == counted
     assert (state.tries, state.next_try) == (3, own.next_try)
@@ -305,7 +306,7 @@ def test_a_message_is_lost_after_a_day(age, lost):
 
 @pytest.mark.parametrize(("route", "message"), [("a", "other"), ("c", FIRST.id)], ids=["message", "route"])
 def test_a_refusal_does_not_count_for_another_message_or_route(route, message):
-    known = record.refused(Record(messages=(FIRST,)), route, "413", 99_999, message)
+    known = outbox.refused(Record(messages=(FIRST,)), route, "413", 99_999, message)
     assert (known.messages, known.routes[route].lost) == ((FIRST,), 0)
 
 
@@ -325,7 +326,7 @@ def test_the_warning_about_a_route_has_its_reasons(state, why):
 
 def overtaken(earlier, later):
     """Return what a route still gets of a message after it has accepted a later one."""
-    return record.due(record.accepted(Record(messages=(earlier, later)), "a", later.id, 2000), 2000).get("a")
+    return outbox.due(outbox.accepted(Record(messages=(earlier, later)), "a", later.id, 2000), 2000).get("a")
 
 
 BEGIN, REMINDER, END = (told(event, event, 10, "x") for event in ("begin", "reminder", "end"))
@@ -401,3 +402,15 @@ def test_a_full_record_with_few_messages_loses_only_one():
 def test_an_alert_without_the_newer_fields_is_neither_slow_nor_left_to_proxmox():
     alert = record.decode(b'{"alerts":{"p":{"title":"t","kind":"port","severity":"error","since":1}}}').alerts["p"]
     assert (alert.is_slow, alert.is_left) == (False, False)
+
+
+@pytest.mark.parametrize(
+    ("severity", "is_over", "longest_pause"), [("error", False, 45), ("error", True, 1800), ("warning", False, 1800)]
+)
+def test_a_page_about_a_lasting_error_is_tried_each_minute(severity, is_over, longest_pause):
+    item = Item("key", "array:1", "array", severity, "title")
+    page = Message("page", "begin", severity, 0, "title", "text", ("mail",), alerts=(item,))
+    known = Record(messages=(page, replace(page, id="end", event="end"))[: 1 + is_over])
+    for _ in range(10):
+        known = outbox.refused(known, "mail", "503", 100, page.id)
+    assert known.routes["mail"].refused[page.id].next_try == 100 + longest_pause

@@ -175,6 +175,22 @@ async def old_victim(scene, release):
     await _with_release(scene, scene.victim, release)
 
 
+async def hanging_later_node(scene):
+    """Let the only node with a later release stop deciding, while it still reports."""
+    host = scene.random.choice([scene.victim, scene.bystander()])
+    scene.fleet.later_hosts = {host}
+    await scene.start()
+    scene.fleet.note(f"{host} runs a later release, and its sender hangs")
+    scene.fleet.stores[host].hangs_on_locks = True
+
+
+async def later_node_without_route(scene):
+    host = scene.random.choice([scene.victim, scene.bystander()])
+    scene.fleet.later_hosts = scene.fleet.without_route = {host}
+    scene.fleet.note(f"{host} runs a later release, and the route does not respond to it")
+    await scene.start()
+
+
 async def during(scene, act, seconds):
     """Begin routine work in the `seconds` before the outage, or just after its start."""
     lead_seconds = scene.random.uniform(-10, seconds)
@@ -236,4 +252,6 @@ BACKGROUNDS = {
     "restarted-controller": partial(during, act=acts.restart_controller, seconds=40),
     "sender-shut-down": sender_shut_down,
     "rebooted-victim": rebooted_victim,
+    "hanging-later-node": hanging_later_node,
+    "later-node-without-route": later_node_without_route,
 }

@@ -36,16 +36,18 @@ _current_host = ContextVar("current_host")
 
 @dataclass(frozen=True)
 class Received:
-    """A message that the working route accepted."""
+    """A message that a working route accepted."""
 
     time: float
     message: Message
+    only_errors: bool = False
 
 
 class Fleet(Demo):
     """Set `versions` and `route_urls` before the agents start. A change of `clock_offsets` steps a clock.
 
     `before_delivery` is called with the sender and the message. `killed` has the time at which each agent died.
+    The `later_hosts` claim to run the next release.
     `faulty_parts` are the components of the lab that have had a fault. The hosts `without_route` reach no route.
     """
 
@@ -56,8 +58,10 @@ class Fleet(Demo):
         self.groups = self.impacts.groups
         self.hosts = [*self.san.nodes]
         self.versions = {}
+        self.later_hosts = set()
         self.clock_offsets = {}
         self.route_urls = {"pager": WORKING}
+        self.only_errors = set()
         self.before_delivery = lambda _sender, _message: None
         self.without_route = set()
         self.stores = {}
@@ -93,7 +97,8 @@ class Fleet(Demo):
         return open_store(self._settings(self.hosts[0]).store_url, node=self.hosts[0])
 
     async def add_routes(self):
-        content = routes.encode({name: routes.Route(url) for name, url in self.route_urls.items()})
+        urls = self.route_urls.items()
+        content = routes.encode({name: routes.Route(url, only_errors=name in self.only_errors) for name, url in urls})
         async with self.open_store() as store:
             await store.swap(routes.FILE, content, None)
 
@@ -131,6 +136,8 @@ class Fleet(Demo):
             users=module("lab.storage").Tools(self.groups, node.kernel).users,
             tidy=lambda: None,
         )
+        if node.name in self.later_hosts:
+            member.agent._introduce = partial(_as_later_release, member.agent._introduce)
         await member.agent.serve()
 
     def _connect_to_lab(self, module):
@@ -200,7 +207,8 @@ class Fleet(Demo):
         await asyncio.sleep(_DELIVERY_SECONDS)
         if route.url == REFUSING:
             return result("status code 503")
-        self.received.append(Received(true_time(), msgspec.json.decode(msgspec.json.encode(message), type=Message)))
+        as_stored = msgspec.json.decode(msgspec.json.encode(message), type=Message)
+        self.received.append(Received(true_time(), as_stored, route.only_errors))
         alerts = "; ".join(f"{alert.id} on {','.join(alert.nodes)}" for alert in message.alerts)
         self.note(f"{sender} sends {message.event}: {message.title} ({alerts})")
         return result()
@@ -225,6 +233,11 @@ class Fleet(Demo):
         lines = [line for line in response.splitlines() if line.startswith("pathfleet_alert{")]
         families = text_string_to_metric_families("\n".join(lines))
         return [sample.labels for family in families for sample in family.samples]
+
+
+def _as_later_release(introduce, info):
+    versions = msgspec.structs.replace(info.versions, pathfleet="99.0.0")
+    return introduce(msgspec.structs.replace(info, versions=versions))
 
 
 def true_time():

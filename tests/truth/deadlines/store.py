@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from contextlib import asynccontextmanager
 from enum import Enum
 
 from tests.upgrade.released import old
@@ -23,6 +24,7 @@ class _Faults:
         super().__init__(*arguments, **options)
         self.failure = None
         self.delay_seconds = 0
+        self.hangs_on_locks = False
         self._own_values = {}
         self._late_writes = asyncio.Queue()
         self._release_lock = self._worker.finish
@@ -47,6 +49,13 @@ class _Faults:
         if self.failure:
             await self._fail()
         return await super()._write(work, **options)
+
+    @asynccontextmanager
+    async def lock(self, *arguments, **options):
+        if self.hangs_on_locks:
+            await asyncio.Event().wait()
+        async with super().lock(*arguments, **options) as held:
+            yield held
 
     async def put(self, key, value):
         await self._report(super().put, key, value)

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import Condition, is_of_paths
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message, Record
-from pathfleet.core.alerts.state import OVER_SECONDS, State, entered, state_of
+from pathfleet.core.alerts.state import OVER_SECONDS, State, entered, is_dormant, state_of
 from pathfleet.core.alerts.wording import UNPAGED
 from pathfleet.core.doctor._silent_guests import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
@@ -57,6 +57,7 @@ class Paged:
         self._gathering = {name for name, alert in alerts.items() if _is_just_acknowledged(alert, now)}
         self._by_node: dict[str, set[str]] = {}
         self._errors = {name: alert for name, alert in alerts.items() if _is_open_error(alert, now)}
+        self._dormant = {name for name, alert in self._errors.items() if is_dormant(alert, alerts)}
         self._marks = {name: frozenset(split(alert.impact)) for name, alert in self._errors.items()}
         for name, alert in self._errors.items():
             for node in alert.nodes:
@@ -69,7 +70,7 @@ class Paged:
         lacking = condition.impact.users if condition.id in self._errors else condition.impact.marks
         for name in {name for node in condition.nodes for name in self._by_node.get(node, ())}:
             alert = self._errors[name]
-            if name != condition.id and _was_over_before(alert, condition):
+            if name != condition.id and (name in self._dormant or _was_over_before(alert, condition)):
                 continue
             if not alert.impact and _seems_to_cover(name, alert, condition):
                 return frozenset()

@@ -16,7 +16,7 @@ from pathfleet.core.alerts._impact import Impact
 from pathfleet.core.alerts.conditions import Condition, harm_of, makes_luns_unusable, problems_of
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Record
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.alerts.state import CLOSING, State, state_of
+from pathfleet.core.alerts.state import CLOSING, State, is_dormant, state_of
 from pathfleet.core.alerts.subjects import subjects
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import headline
@@ -116,7 +116,7 @@ def waiting_routes(shared: Record, own: Condition) -> set[str]:
 def announcements(shared: Record, own: Condition) -> list[Alert]:
     """Return the cluster's announced errors about a node's impact, or none if they lack a part of it."""
     errors = (alert for alert in shared.alerts.values() if alert.message and alert.severity == "error")
-    lasting = (alert for alert in errors if state_of(alert) not in CLOSING)
+    lasting = (alert for alert in errors if state_of(alert) not in CLOSING and not is_dormant(alert, shared.alerts))
     alerts = [alert for alert in lasting if any(_is_about(item, own) for item in alert.items)]
     if own.kind == IO_FAILED:  # an acknowledged alert covers no later failure
         alerts = [alert for alert in alerts if not alert.muted or {*alert.marks}.issuperset(own.marks)]
@@ -180,7 +180,7 @@ def adopted(shared: Record, conditions: Sequence[Condition]) -> Record:
     """
     alerts = dict(shared.alerts)
     for name, own in shared.alerts.items():
-        if not name.startswith((_PATHS, _FAILED_IO)):
+        if not name.startswith((_PATHS, _FAILED_IO)) or own.part_of:
             continue
         node = name.partition(":")[2]
         candidates = [condition for condition in conditions if own_id(condition, node) == name]
@@ -190,7 +190,7 @@ def adopted(shared: Record, conditions: Sequence[Condition]) -> Record:
         ]
         if settled and not _predates(settled[0], own, alerts.get(settled[0].id)):
             del alerts[name]
-            alerts[settled[0].id] = _continued(own, settled[0], alerts.get(settled[0].id))
+            alerts |= _continued(name, own, settled[0], alerts.get(settled[0].id))
         elif heirs:
             alerts[name] = replace(own, over=None)
     return replace(shared, alerts=alerts)
@@ -208,34 +208,39 @@ def _predates(heir: Condition, own: Alert, alert: Alert | None) -> bool:
     return {*alert.marks}.issuperset(heir.marks) and not {*alert.marks}.issuperset(own.marks)
 
 
-def _continued(own: Alert, heir: Condition, alert: Alert | None) -> Alert:
-    """Return the `alert` of a problem after it has taken over the alert of a node."""
+def _continued(name: str, own: Alert, heir: Condition, alert: Alert | None) -> dict[str, Alert]:
+    """Return the `alert` of a problem after it has taken over the alert of a node. With two keys, both stay."""
     if alert is None or not alert.message:
         items = tuple(replace(item, id=heir.id, kind=heir.kind, cause=heir.cause) for item in own.items)
-        return replace(own, kind=heir.kind, title=heir.title, down=heir.down, items=items, over=None)
+        return {heir.id: replace(own, kind=heir.kind, title=heir.title, down=heir.down, items=items, over=None)}
     if alert.severity != "error" or state_of(alert) is not State.OPEN:
         alert = _reopened(alert, own, heir)
-    keys = {item.key for item in alert.items}
-    return replace(
+    wider = replace(
         alert,
-        items=(*alert.items, *(item for item in own.items if item.key not in keys)),
         nodes=_union((alert.nodes, own.nodes)),
         marks=_union((alert.marks, own.marks)),
         marked=alert.marked and max(alert.marked, own.marked or 0),
         impact=alert.impact and packed({*split(alert.impact), *split(own.impact)}),
         to=_union((alert.to, own.to)),
     )
+    has_own_key = {item.key for item in own.items} <= {item.key for item in alert.items}
+    if has_own_key:
+        return {heir.id: wider}
+    return {heir.id: wider, name: replace(own, part_of=heir.id)}
 
 
 def _reopened(alert: Alert, own: Alert, heir: Condition) -> Alert:
     """Return a muted, milder or ending alert as an open error. Only the node's impact counts as announced."""
-    as_error = [replace(item, severity="error", title=heir.title) for item in alert.items[:1]]
+
+    def as_error(item: Item) -> Item:
+        return replace(item, severity="error", title=heir.title) if item.id == heir.id else item
+
     return replace(
         alert,
         title=heir.title,
         severity="error",
         since=own.since if heir.kind == IO_FAILED else alert.since,
-        items=(*as_error, *alert.items[1:]),
+        items=tuple(map(as_error, alert.items)),
         impact=own.impact,
         marked=own.marked or alert.marked,
         muted=None,

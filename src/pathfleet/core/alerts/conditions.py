@@ -9,10 +9,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._released import names_of
+from pathfleet.core._alerts.until_0_6.former_errors import as_all_nodes_judge
 from pathfleet.core._unchecked import has_older_member, may_alert
 from pathfleet.core._use.reports import active_users, last_reported
 from pathfleet.core.alerts import by_proxmox, older
-from pathfleet.core.alerts._former_errors import as_all_nodes_judge
 from pathfleet.core.alerts._impact import Impact, Impacts
 from pathfleet.core.alerts.record import Expected, Item
 from pathfleet.core.doctor._silent_guests import LAST_REPORT_FAILED, guests_sentence

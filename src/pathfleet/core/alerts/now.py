@@ -47,6 +47,7 @@ class Now(Struct, frozen=True):
     returns whether a former condition is a slow part that no I/O has shown to be fast again.
     `is_mixed`: nodes with an older release also decide. `notifying`: nodes on which Proxmox VE reports LUNs.
     `subjects` returns those of some conditions by id, the worst first.
+    `has_older_member`: a node has release 0.6 or older. With `is_mixed`, it has 0.4 or older.
     """
 
     time: int
@@ -65,6 +66,7 @@ class Now(Struct, frozen=True):
     is_mixed: bool = False
     notifying: frozenset[str] = frozenset()
     subjects: Callable[[Sequence[Condition]], Mapping[str, str]] = _plain_subjects
+    has_older_member: bool = False
 
 
 class Ending(Enum):
@@ -83,7 +85,7 @@ class Ending(Enum):
 
 
 def items_of(name: str, alert: Alert, now: Now) -> tuple[Item, ...]:
-    """Return the item of an alert, then those of the alerts that it replaced."""
+    """Return the item of an alert. By the rules of 0.6, those of the alerts that it replaced follow."""
     added = min((route.added for route in now.routes.values()), default=0)  # two clusters can have one name
     key = hashlib.sha256(f"{now.cluster}\n{added}\n{name}".encode()).hexdigest()[:32]
     return alert.items or (Item(key, name, alert.kind, alert.severity, alert.title, alert.nodes),)

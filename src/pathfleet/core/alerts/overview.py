@@ -120,7 +120,7 @@ def _alerts(conditions: Iterable[Condition], record: Record) -> Iterator[AlertEn
         told = each.severity, each.title, each.effect, each.remedy
         yield AlertEntry(each.id, state, *told, since, each.nodes, known.to if known else ())
     for name, alert in left.items():
-        if alert.message:
+        if alert.message and not alert.part_of:
             yield AlertEntry(
                 name, "ending", alert.severity, alert.title, since=alert.since, nodes=alert.nodes, to=alert.to
             )

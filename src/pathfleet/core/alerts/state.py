@@ -76,6 +76,12 @@ def entered(alert: Alert) -> int:
     return alert.over or alert.eased or alert.muted or alert.since
 
 
+def is_dormant(alert: Alert, alerts: Mapping[str, Alert]) -> bool:
+    """Return whether an alert is part of one that is muted or about to end. It then covers no further outage."""
+    wider = alerts.get(alert.part_of or "")
+    return wider is not None and state_of(wider) is not _OPEN
+
+
 def in_state(alert: Alert, state: State, since: int) -> Alert:
     """Return an alert in a state. One that was muted falls back to that state until it is announced again."""
     return replace(

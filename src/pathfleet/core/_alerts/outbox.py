@@ -1,0 +1,197 @@
+"""The messages that wait in the record: which one a route gets next, and when a refused one is tried again."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.length import shortened_to
+from pathfleet.core.alerts.record import FAILING_TRIES, Message, Record, Refusal, RouteState, still_waiting
+from pathfleet.core.wire import STALE
+
+#: A route that fails is tried again for this time.
+RETRY_SECONDS: Final = 86_400
+#: The delay after the first failure. It doubles up to the last one.
+_FIRST_RETRY_SECONDS: Final = 30
+_LAST_RETRY_SECONDS: Final = 1800
+#: The longest delay for a page about an error that goes on. The sender needs the rest of the minute.
+_PAGE_RETRY_SECONDS: Final = 45
+#: The length of a message that a route keeps refusing, although it accepts others.
+_BRIEF: Final = 500
+#: How HTTP and SMTP say that a message is too long. The second is the enhanced status code of RFC 3463.
+_TOO_LONG: Final = re.compile(r"(^|error=|status: |status code )413\b|\b552\b.*\b5\.3\.4\b")
+#: Many services say it this way. It can have other reasons, so it counts from the second try on.
+_INVALID: Final = re.compile(r"(^|error=|status: |status code )(400|422)\b")
+
+
+def due(record: Record, now: int) -> dict[str, Message]:
+    """Return the next message of each route that has one to try. Each message has its own times for that.
+
+    Earlier messages about the same alerts get one more try first, so that a route that works again gets them in order.
+    """
+    found: dict[str, Message] = {}
+    for route in dict.fromkeys(route for message in record.messages for route in message.to):
+        waiting = [each for each in record.messages if route in each.to]
+        refusals = record.routes.get(route, RouteState()).refused
+        if message := _next(waiting, refusals, now):
+            refusal = refusals.get(message.id)
+            if refusal and (refusal.is_too_long or 0 < refusal.passed <= refusal.tries - FAILING_TRIES):
+                message = _brief(message)
+            found[route] = replace(message, reached=refusal.reached) if refusal else message
+    return found
+
+
+def _brief(message: Message) -> Message:
+    text = shortened_to(message.text, lambda text: len(text) <= _BRIEF, message.outline)
+    if message.outline is None:
+        return replace(message, text=text)
+    before, after = dict(enumerate(message.text.split("\n\n"))), text.split("\n\n")
+    places = {key: after.index(before[n]) for key, n in message.outline.places.items() if before.get(n) in after}
+    # the users to check are now in its summary
+    return replace(message, text=text, outline=replace(message.outline, checks=(), places=places))
+
+
+def _next(waiting: Sequence[Message], refusals: Mapping[str, Refusal], now: int) -> Message | None:
+    for place, message in enumerate(waiting):
+        own = refusals.get(message.id)
+        # a longer wait was written by a clock that is ahead
+        if own is None or not 0 < own.next_try - now <= _LAST_RETRY_SECONDS + STALE:
+            time = min(own.next_try if own else message.time, now)
+            earlier = (each for each in waiting[:place] if refusals[each.id].last < time)
+            return next((each for each in earlier if _is_continued(each, message)), message)
+    return None
+
+
+def refusal_of(record: Record, route: str, message: str) -> Refusal | None:
+    """Return how a route has refused a waiting message, None if it has not."""
+    return record.routes.get(route, RouteState()).refused.get(message)
+
+
+def tries(record: Record, now: int) -> int:
+    """Return how often a message that is due has been refused, at most."""
+    found = (refusal_of(record, route, each.id) for route, each in due(record, now).items())
+    return max((each.tries for each in found if each), default=0)
+
+
+def accepted(record: Record, route: str, message: str, now: int) -> Record:
+    """Return the record after a route accepted a message. Those that it passed are tried at once, the first time."""
+    before = record.routes.get(route, RouteState())
+    messages = _without(_passed(record.messages, route, message), route, {message})
+    refusals = {
+        name: each if each.passed else replace(each, next_try=now, passed=each.tries)
+        for name, each in still_waiting(before.refused, messages, route).items()
+    }
+    state = RouteState(accepted=now, error=before.error if refusals else None, lost=before.lost, refused=refusals)
+    return replace(record, messages=messages, routes={**record.routes, route: state})
+
+
+def tested(record: Record, route: str, now: int) -> Record:
+    """Return the record after a route accepted a test: its losses are known, and all that waits is tried at once."""
+    before = record.routes.get(route, RouteState())
+    refusals = {name: replace(each, next_try=now) for name, each in before.refused.items()}
+    state = RouteState(accepted=now, error=before.error if refusals else None, refused=refusals)
+    return replace(record, routes={**record.routes, route: state})
+
+
+def refused(
+    record: Record, route: str, error: str, now: int, message: str | None = None, *, reached: Iterable[str] = ()
+) -> Record:
+    """Return the record after a route refused a message, by default its first. After a day, it loses the message."""
+    before = record.routes.get(route, RouteState())
+    tried = next((each for each in record.messages if route in each.to and message in (None, each.id)), None)
+    # an earlier release may have tried it
+    first = Refusal(before.failing, now, before.tries) if before.failing and not before.refused else Refusal(now, now)
+    refusal = before.refused.get(tried.id, first) if tried else first
+    longest_pause = _PAGE_RETRY_SECONDS if tried and _is_open_page(tried, record, route) else _LAST_RETRY_SECONDS
+    pause = min(_FIRST_RETRY_SECONDS << min(refusal.tries, 16), longest_pause)
+    refusal = replace(refusal, last=now, tries=refusal.tries + 1, next_try=now + pause)
+    refusal = replace(refusal, reached=tuple(sorted({*refusal.reached, *reached})))
+    is_too_long = _TOO_LONG.search(error) or (refusal.tries > 1 and _INVALID.search(error))
+    if tried and is_too_long and not refusal.is_too_long and len(tried.text) > _BRIEF:
+        refusal = replace(refusal, is_too_long=True, next_try=now)
+    old = {tried.id} if tried and now - tried.time >= RETRY_SECONDS else set()
+    messages = _without(record.messages, route, old)
+    refusals = still_waiting(before.refused | ({tried.id: refusal} if tried else {}), messages, route)
+    failing, lost = before.failing or now, before.lost + len(old)
+    state = RouteState(before.accepted, failing, before.tries + 1, now + pause, error, lost, refusals)
+    return replace(record, messages=messages, routes={**record.routes, route: state})
+
+
+def _is_open_page(message: Message, record: Record, route: str) -> bool:
+    """Return whether a message announces an error whose end does not wait behind it."""
+    if message.event != "begin":
+        return False
+    later = record.messages[record.messages.index(message) :]
+    ends = (end for end in later if end.event == "end" and route in end.to)
+    ended = {item.key for end in ends for item in end.alerts}
+    return any(item.severity == "error" and item.key not in ended for item in message.alerts)
+
+
+def _is_continued(earlier: Message, later: Message) -> bool:
+    """Return whether two messages have an alert in common. Release 0.2 lists none, and names the first message."""
+    if earlier.alerts and later.alerts:
+        return not {each.key for each in earlier.alerts}.isdisjoint(each.key for each in later.alerts)
+    return later.about is not None and later.about in (earlier.id, earlier.about)
+
+
+def _passed(messages: Sequence[Message], route: str, taken: str) -> Iterator[Message]:
+    """Yield the messages after a route took one. For this route, earlier ones no longer contradict it."""
+    place = next((place for place, each in enumerate(messages) if each.id == taken and route in each.to), 0)
+    for each in messages[:place]:
+        later = messages[place]
+        is_still_true = (each.event, later.event) == ("begin", "reminder")
+        if route in each.to and _is_continued(each, later) and not is_still_true:
+            yield from _without([each], route, {each.id})
+            yield from _outdated(replace(each.with_topic(), to=(route,)), later)
+        else:
+            yield each
+    yield from messages[place:]
+
+
+def _outdated(message: Message, later: Message) -> Iterator[Message]:
+    """Yield a message without the alerts of a `later` one. Without any, it is still sent for its harm."""
+    keys = {each.key for each in later.alerts}
+    left = tuple(each for each in message.alerts if keys and each.key not in keys)
+    tag = f"[{message.cluster}] " if message.cluster else ""
+    if left:
+        gone = "; ".join(each.title for each in message.alerts if each.key in keys)
+        first, more = left[0], f", and {len(left) - 1} more" if left[1:] else ""
+        ended = "Resolved" if message.is_resolved else "Closed"
+        state = {"end": ended, "reminder": "Still open"}.get(message.event, first.severity)
+        text = f"This message is late. A newer one has replaced what it says about: {gone}.\n{message.text}"
+        title = f"{state}: {first.title}{more}"
+        topic = first.title + more if message.event == "begin" or message.is_resolved else title
+        if outline := message.outline:  # the first paragraph now also names other alerts
+            outline = replace(outline, places={key: place for key, place in outline.places.items() if place})
+        message = replace(message, title=tag + title, topic=topic, outline=outline)
+        yield replace(message, text=text, severity=first.severity, key=first.key, alerts=left)
+    elif message.event != "reminder":
+        topic = f"Outdated: {message.topic}"
+        text = f"This message is late. A newer one has replaced it.\n{message.text}"
+        yield replace(message, event="end", title=tag + topic, topic=topic, text=text, about=None, key="", alerts=())
+
+
+def of_routes(record: Record, routes: Mapping[str, object]) -> Record:
+    """Return the record without routes that were removed."""
+    gone = {each for message in record.messages for each in message.to} | record.routes.keys()
+    gone -= routes.keys()
+    if not gone:
+        return record
+    messages = record.messages
+    for route in gone:
+        messages = _without(messages, route, {each.id for each in messages})
+    return replace(
+        record, messages=messages, routes={name: each for name, each in record.routes.items() if name not in gone}
+    )
+
+
+def _without(messages: Iterable[Message], route: str, ids: set[str]) -> tuple[Message, ...]:
+    """Return the messages that routes still have to accept, without `ids` for this route."""
+    left = (
+        replace(each, to=tuple(name for name in each.to if name != route)) if each.id in ids else each
+        for each in messages
+    )
+    return tuple(each for each in left if each.to)
