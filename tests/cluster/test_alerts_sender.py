@@ -307,8 +307,9 @@ async def test_a_message_has_the_name_of_the_cluster_and_a_link_to_its_sender(ap
     node.live.name = name
     await steps(node, 0, 30)
     ((_, message),) = node.tries
-    links = [word for word in message.text.split() if "/#/problems" in word]
-    assert (message.cluster, links) == (cluster, ["https://a.example/#/problems"] if api else [])
+    links = [word.partition("&")[0] for word in message.text.split() if "/#/" in word]
+    incident = f"https://a.example/#/history?id=luns-failed%3A{ERP}"
+    assert (message.cluster, links) == (cluster, [incident] if api else [])
 
 
 @in_simulated_time

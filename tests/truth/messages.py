@@ -266,6 +266,8 @@ class Reader:
         if message:
             (service,) = (each for each in self._services if route.url.endswith(each.name))
             error = service.take(message)
+            if service is self.mail and "None failed on the host" in message.text:
+                self._check_relief(message)
             if service is self.mail and message.event == "reminder":
                 self._pager.continues(message)
             if error or service.name != "chat":
@@ -275,6 +277,18 @@ class Reader:
                 )
             if error:
                 raise NotDelivered(error)
+
+    def _check_relief(self, end):
+        """No I/O may have failed on the nodes and LUNs of a message since the page that began their error."""
+        for item in end.alerts:
+            paged_at = math.inf
+            for message in self.mail.told[:-1]:
+                for earlier in (earlier for earlier in message.alerts if earlier.key == item.key):
+                    is_error = message.event != "end" and earlier.severity == "error"
+                    paged_at = min(paged_at, message.time) if is_error else math.inf
+            for outage in self._guests.failures:
+                if outage.host in item.nodes and outage.wwid in item.luns and (outage.over or math.inf) > paged_at:
+                    self._watcher.violated("false relief", f"I/O of {outage.user} failed, despite {end.title}")
 
     async def _read(self):
         self._guests.look(is_reading=True)

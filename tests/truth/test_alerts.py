@@ -28,16 +28,16 @@ async def test_a_failed_switch_does_not_repeat_the_message_about_a_port_that_com
 
 
 @in_lab()
-async def test_a_message_states_the_harm_then_one_line_for_each_cause(site):
+async def test_a_message_states_the_harm_then_each_cause_with_its_first_step(site):
     for name in ("switch-a", "cable:pve3-hba1"):
         inflict(site.cluster.san, "break", name)
     await site.cluster.after(1, 1, 11)
     (message,) = follow(Record(), replace(now(site), harm=Conditions(site.store, site.live).harm)).messages
-    error, warning, switch, port, *_ = message.text.splitlines()
-    assert error.startswith("error: pve3 has no path to 2 LUNs")
-    assert warning.startswith("warning: pve1 and pve2 run on half their paths")
-    assert switch == "  y5c  Switch 1 of fabric A is down: check its power and its log"
-    assert port.endswith(" pve3 host2 (fabric B): link is down: check cable and SFP")
+    error, *_, switch, step, port, warning = message.text.partition("\n\n")[0].splitlines()
+    assert error.startswith("pve3 has no path to 2 LUNs")
+    assert (switch, step) == ("Cause: Switch 1 of fabric A is down (y5c).", "First step: check its power and its log.")
+    assert port == "Also: pve3 host2 (fabric B): link is down (m6p): check cable and SFP."
+    assert warning.startswith("Warning: pve1 and pve2 run on half their paths")
 
 
 @in_lab((ISCSI,))

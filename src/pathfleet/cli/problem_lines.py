@@ -116,18 +116,8 @@ def _impact_texts(impact: ProblemImpact, short_ids: Mapping[str, str], *, detail
         is_outage = harm.kind == "no-path"
         end = f" (together with {partners})" if is_outage and partners else ""
         yield _harm_text(harm, details=details) + end, STYLES["error"] if harm.severity == "error" else ""
-        if is_outage and (queue := _queue_text(impact)):
+        if is_outage and (queue := impact.queue_text(int(time.time()))):
             yield queue, ""
-
-
-def _queue_text(impact: ProblemImpact) -> str:
-    if impact.queued_indefinitely:
-        return "I/O is queued until a path returns"
-    if impact.queued_until is None:
-        return "I/O fails now" if impact.io_fails else ""
-    seconds = impact.queued_until - int(time.time())
-    countdown = f"queued I/O can fail in about {seconds} s" if seconds > 0 else "queued I/O can fail at any moment"
-    return f"some I/O fails now; {countdown}" if impact.io_fails else countdown
 
 
 def unexamined_lines(found: Sequence[Unchecked], width: int | None, *, details: bool = False) -> Iterator[Line]:

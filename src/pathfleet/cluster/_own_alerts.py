@@ -26,6 +26,7 @@ from pathfleet.cluster.alert_routes import change_record
 from pathfleet.cluster.alerts import ClusterSender
 from pathfleet.cluster.live import Live
 from pathfleet.core._alerts import outbox
+from pathfleet.core._alerts.aftermath import aftermath_of
 from pathfleet.core.alerts import _own_impact, deliveries, record, routes
 from pathfleet.core.alerts._permits import Permit, Permits
 from pathfleet.core.alerts.conditions import Condition, expected_of
@@ -222,6 +223,9 @@ class OwnAlerts:
             self._now((*lasting, *new)),
             unknown=frozenset(own.view.fabric.unknown),
             expected=partial(expected_of, examined=own.view.examined(time.time())),
+            harm=partial(own.harm, now=time.time()),
+            queue=partial(own.queue, now=time.time()),
+            aftermath=partial(aftermath_of, columns=own.view.matrix.columns, offsets={}),
         )
         self._state = replace(self._state, record=follow(before, now))
 

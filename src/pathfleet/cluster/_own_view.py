@@ -11,9 +11,11 @@ from msgspec.structs import replace
 from pathfleet.cluster._own_state import Unsent
 from pathfleet.core.alerts import _own_impact
 from pathfleet.core.alerts._impact import LastMaps
-from pathfleet.core.alerts.conditions import Condition, of_problems
+from pathfleet.core.alerts.conditions import Condition, harm_of, of_problems, problems_of
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.doctor._impacts import queue_of
+from pathfleet.core.doctor.harm import Harm, ProblemImpact
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.view import Source, Status, View
 
@@ -173,6 +175,19 @@ class OwnView:
             _own_impact.joined(group, self._node, self.view.problems(now), examined, has_store=has_store)
             for group in groups.values()
         ]
+
+    def harm(self, impacts: Collection[Condition], now: float) -> tuple[Harm, ...]:
+        """Return the harm of the conditions of some `impacts`."""
+        examined = replace(self.view.examined(now), noticed=self.view.noticed)
+        return harm_of(self._behind(impacts), self.view.problems(now), examined)
+
+    def queue(self, impacts: Collection[Condition], now: float) -> ProblemImpact:
+        """Return what happens to the I/O of the conditions of some `impacts`."""
+        return queue_of(problems_of(self._behind(impacts), self.view.problems(now)), self.view.examined(now))
+
+    def _behind(self, impacts: Collection[Condition]) -> list[Condition]:
+        names = {impact.id for impact in impacts}
+        return [condition for condition in self.conditions if _own_impact.own_id(condition, self._node) in names]
 
     def unannounced(self, routes: Mapping[str, Route], now: float) -> set[str]:
         """Return the ids of the current impacts that the cluster is not known to have sent, even if none is due."""

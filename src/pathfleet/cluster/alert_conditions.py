@@ -8,15 +8,17 @@ from collections.abc import Callable, Collection, Sequence
 from msgspec.structs import replace
 
 from pathfleet.cluster.live import Live
+from pathfleet.core._alerts.aftermath import Aftermath, aftermath_of
 from pathfleet.core._alerts.until_0_6 import mixed
 from pathfleet.core._alerts.until_0_6.former import PREVIOUS, RELEASES, Former
 from pathfleet.core.alerts._deadline import ImpactClock
 from pathfleet.core.alerts._impact import LastMaps
 from pathfleet.core.alerts._outliers import report_lag
-from pathfleet.core.alerts.conditions import Condition, expected_of, harm_of, of_problems
-from pathfleet.core.alerts.record import Expected, Item, Record
+from pathfleet.core.alerts.conditions import Condition, expected_of, harm_of, of_problems, problems_of
+from pathfleet.core.alerts.record import Expected, Interruption, Item, Record
 from pathfleet.core.alerts.subjects import subjects
-from pathfleet.core.doctor.harm import Harm
+from pathfleet.core.doctor._impacts import queue_of
+from pathfleet.core.doctor.harm import Harm, ProblemImpact
 from pathfleet.core.wire import REFRESH
 from pathfleet.store import Store
 
@@ -68,6 +70,16 @@ class Conditions:
         """Return the harm of some of the `current` problems."""
         view, now = self._live.view, self._wall_clock()
         return harm_of(conditions, view.problems(now), replace(view.examined(now), noticed=view.noticed))
+
+    def queue(self, conditions: Collection[Condition]) -> ProblemImpact:
+        """Return what happens to the I/O of some of the `current` problems."""
+        view, now = self._live.view, self._wall_clock()
+        return queue_of(problems_of(conditions, view.problems(now)), view.examined(now))
+
+    def aftermath(self, interruption: Interruption) -> Aftermath:
+        """Return what the nodes have reported about the I/O of an outage that is over."""
+        view = self._live.view
+        return aftermath_of(interruption, view.matrix.columns, view.fabric.clock_offsets)
 
     def subjects(self, conditions: Sequence[Condition]) -> dict[str, str]:
         """Return by id the subjects of some of the `current` problems, the worst first."""

@@ -35,10 +35,7 @@ OUTAGE_SECONDS: Final = 90
 #: nodes do not notice the failure at the same time.
 TURN_SECONDS: Final = 30
 _ID: Final = "store"
-_REMEDY: Final = (
-    "Run `pathfleet store check` there. Until the cluster store works, each node reports only its own lost LUNs, "
-    "stalls and failed I/O."
-)
+_MEANWHILE: Final = "Until the cluster store works, each node reports only its own lost LUNs, stalls and failed I/O."
 
 
 class Elsewhere(Struct, frozen=True):
@@ -113,7 +110,9 @@ class Outage:
 
     def condition(self, why: str) -> Condition:
         """Return the failure as a problem."""
-        return Condition(_ID, _ID, "error", STORE_TITLE, f"{self._node} cannot use it: {why}.", _REMEDY, self._since)
+        effect = f"{self._node} cannot use it: {why}."
+        remedy = f"Run `pathfleet store check` there. {_MEANWHILE}"
+        return Condition(_ID, _ID, "error", STORE_TITLE, effect, remedy, self._since)
 
     def _prepared(self, why: str, now: Now, known: Record) -> Record:
         """Return the alert and its message. Its id is the same on all nodes, and in no other cluster.
@@ -121,7 +120,8 @@ class Outage:
         It has no link, because the web UI needs the store to check a token.
         """
         condition = self.condition(f"{why}. No other node responded with a working cluster store")
-        found = follow(Record(), replace(now, conditions=(condition,), page=None))
+        condition = replace(condition, action=f"run `pathfleet store check` on {self._node}", remedy=_MEANWHILE)
+        found = follow(Record(), replace(now, conditions=(condition,), page=None, history_page=None))
         cluster = sorted(f"{name} {route.added}" for name, route in now.routes.items())
         name = message_id("begin", _ID, str(known.outages), *cluster)
         return Record(

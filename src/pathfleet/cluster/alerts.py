@@ -336,7 +336,7 @@ class ClusterSender:
                 node for node in self._live.fabric.unknown if columns[node].doubt or columns[node].published.fabric
             ),
             lambda former: heir(former, conditions, self._live.fabric.successor, nodes.get(former, ())),
-            self._page(),
+            self._page("problems"),
             datetime.now().astimezone().tzinfo or UTC,
             self._live.name or f"cluster of {min(columns, default=self._store.node)}",
             self.conditions.harm,
@@ -346,13 +346,16 @@ class ClusterSender:
             self._live.fabric.is_unmeasured,
             notifying=frozenset(node for node, column in columns.items() if column.published.proxmox),
             subjects=self.conditions.subjects,
+            history_page=self._page("history"),
+            queue=self.conditions.queue,
+            aftermath=self.conditions.aftermath,
         )
 
-    def _page(self) -> str | None:
-        """Return the address of the problems in this node's web UI, None if other machines cannot reach it."""
+    def _page(self, name: str) -> str | None:
+        """Return the address of a page in this node's web UI, None if other machines cannot reach it."""
         column = self._live.columns.get(self._store.node or "")
         info = column.published.info if column else None
-        return f"{info.api}/#/problems" if info and info.api else None
+        return f"{info.api}/#/{name}" if info and info.api else None
 
     def _place(self) -> int:
         """Return the number of nodes that send before this one. After a failure, another node is first."""

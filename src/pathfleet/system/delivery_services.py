@@ -112,6 +112,7 @@ def _to_webhook(url: str, message: Message, progress: Progress) -> bool:
     more = {
         "key": message.key,
         "cluster": message.cluster,
+        "quiet": message.is_quiet if isinstance(service, NotifyJSON) else str(message.is_quiet).lower(),
         "alerts": msgspec.to_builtins(message.alerts) if isinstance(service, NotifyJSON) else alerts,
     }
     # a field that the URL sets keeps its value
@@ -147,6 +148,8 @@ def _events(message: Message) -> list[Message]:
     link = [last for last in paragraphs[-1:] if last.startswith(("http://", "https://"))]
     own = {key: paragraph for key, place in places.items() for paragraph in paragraphs[place : place + 1]}
     outline = message.outline or Outline()
+    if outline.summary and message.key in own:  # it describes the first alert
+        own[message.key] = "\n\n".join((*paragraphs[: outline.summary], own[message.key]))
     subjects = {item.key: item.title for item in message.alerts} | outline.subjects
     return [
         replace(

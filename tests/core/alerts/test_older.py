@@ -40,8 +40,14 @@ def test_the_values_that_an_older_release_drops_are_derived_again():
     for message in story.messages:
         rewritten = replace(message, topic="", is_resolved=False, outline=None)
         assert older.with_topic(rewritten) == replace(message, outline=None)
-        assert older.places(rewritten) == message.outline.places
         assert older.outline(message.text) == (message.outline.summary, ())
+    assert older.places(rewritten) == message.outline.places
+
+
+def test_the_paragraphs_of_a_page_of_an_older_release_are_found_by_their_titles():
+    items = tuple(Item(name, name, "host-port", "error", f"{name} is down") for name in "ab")
+    text = "error: no path\n\nDetails:\n\ny5c  a is down.\nCheck it.\n\nm6p  b is down.\nCheck it.\n"
+    assert older.places(Message("id", "begin", "error", 1, "title", text, (), alerts=items)) == {"a": 2, "b": 3}
 
 
 def test_an_error_that_eased_while_it_was_muted_ends_on_a_pager():

@@ -16,7 +16,7 @@ OVER = replace(NEW, message="<1>", over=90)
 EASED = replace(NEW, message="<1>", eased=90)
 NOW = Now(200, (PORT,), {})
 SINCE = "Since 1970-01-01 00:01:00 UTC."
-DETAILS = f"Port 1 is down.\nVM 1 has no path.\nCheck it.\n{SINCE}\n"
+DETAILS = f"Port 1 is down.\nVM 1 has no path.\n\nDetails:\n\n{SINCE}\nCheck it.\n"
 END = "1970-01-01 00:01:30 UTC"
 
 
@@ -33,16 +33,34 @@ def test_a_message_has_the_harm_the_first_step_the_details_and_the_link():
     message = beginning(port, harm=harm, cluster="prod", page="https://ui.example.com")
     assert (message.title, message.outline.summary) == ("[prod] error: Port 1 is down", 1)
     assert message.text.split("\n\n") == [
-        "error: a has no path: VM 1\n  y5c  Port 1 is down: check the cable",
+        "a has no path: VM 1.\nProblem: Port 1 is down (y5c).\nFirst step: check the cable.",
         "Details:",
-        f"y5c  Port 1 is down.\nNo path.\nGuests: VM 1.\nCheck it.\nNote: ticket 7\n{SINCE}",
+        f"y5c  {SINCE}\nNo path.\nGuests: VM 1.\nCheck it.\nNote: ticket 7",
         "https://ui.example.com\n",
     ]
 
 
-def test_without_a_summary_the_details_name_the_users():
+def test_without_harm_the_effect_names_the_users():
     message = beginning(PORT)
-    assert (message.title, message.text, message.outline.summary) == (PORT.title, DETAILS, 0)
+    assert (message.title, message.text) == (PORT.title, DETAILS)
+
+
+@pytest.mark.parametrize(("guest", "is_listed"), [("VM 1", False), ("VM", False), ("VM 10", True), ("V", True)])
+def test_the_details_list_the_guests_unless_the_summary_names_them(guest, is_listed):
+    text = beginning(replace(PORT, guests="All guests.", guest_names=(guest,)), harm=harm).text
+    assert ("All guests." in text) == is_listed
+
+
+def test_the_fault_that_took_the_last_path_leads_and_shared_advice_stands_once():
+    switch = replace(PORT, id="s", title="Switch 1 is down", remedy="Start it. Check it.", is_background=True)
+    message = beginning(switch, PORT, harm=harm)
+    assert (message.title, [item.id for item in message.alerts]) == (PORT.title, ["p", "s"])
+    assert (message.text.count("Check it."), message.text.count("Start it.")) == (1, 1)
+
+
+def test_the_link_leads_to_the_incident():
+    text = beginning(replace(PORT, id="lun:a/b&c"), history_page="https://ui/#/history").text
+    assert text.endswith("\nhttps://ui/#/history?id=lun%3Aa%2Fb%26c&at=60\n")
 
 
 def test_a_cause_that_has_not_settled_is_called_uncertain():
@@ -61,7 +79,7 @@ def test_the_warning_after_an_error_says_so_in_its_subject():
 @pytest.mark.parametrize(
     ("count", "more", "last_line", "own_subjects"),
     [
-        (1, "", SINCE, 0),
+        (1, "", "Check it.", 0),
         (2, ", and 1 more", SINCE, 2),
         (20, ", and 19 more", SINCE, 20),
         (21, ", and 20 more", "And 1 more.", 20),
@@ -75,10 +93,10 @@ def test_a_message_describes_twenty_alerts_and_counts_the_others(count, more, la
 
 
 def test_each_incident_finds_its_paragraph_although_a_note_has_an_empty_line():
-    other = replace(PORT, id="q", title="I/O failed", check="Check VM 1.")
+    other = replace(PORT, id="q", short_id="a4s", title="I/O failed", check="Check VM 1.")
     message = beginning(replace(PORT, note="one\n\ntwo"), other, harm=harm)
     starts = [message.text.split("\n\n")[message.outline.places[item.key]] for item in message.alerts]
-    assert [start.splitlines()[0] for start in starts] == ["Port 1 is down.", "I/O failed."]
+    assert [start.splitlines()[0] for start in starts] == [SINCE, f"a4s  {SINCE}"]
     assert message.outline.checks == ("Check VM 1.",)
 
 

@@ -40,7 +40,7 @@ class Received:
 
     time: float
     message: Message
-    only_errors: bool = False
+    route: str = ""
 
 
 class Fleet(Demo):
@@ -208,7 +208,8 @@ class Fleet(Demo):
         if route.url == REFUSING:
             return result("status code 503")
         as_stored = msgspec.json.decode(msgspec.json.encode(message), type=Message)
-        self.received.append(Received(true_time(), as_stored, route.only_errors))
+        name = next(name for name, url in self.route_urls.items() if url == route.url)
+        self.received.append(Received(true_time(), as_stored, name))
         alerts = "; ".join(f"{alert.id} on {','.join(alert.nodes)}" for alert in message.alerts)
         self.note(f"{sender} sends {message.event}: {message.title} ({alerts})")
         return result()

@@ -16,6 +16,7 @@ from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.now import Ending, Now, ending_of
 from pathfleet.core.alerts.record import Alert, Message
 from pathfleet.core.alerts.state import CLOSING, NO_ERROR, OVER_SECONDS, State, entered, in_state, state_of
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.report.examination import split
 
 
@@ -30,16 +31,18 @@ def ended(rows: Rows, now: Now) -> tuple[Rows, list[Message]]:
     pagers = grouping.pagers(now.routes)
     routes_by_row: dict[str, Collection[str]] = {name: rows[name].to for name in closed}
     routes_by_row |= {name: pagers.intersection(rows[name].to) for name in lowered}
-    messages = [*_ends(routes_by_row, rows, now), *_downgrades(lowered, now)]
+    eased = {name: rows[name] for name in lowered if not rows[name].part_of}
+    ends = [*_ends(routes_by_row, rows, eased, now)]
+    downgrades = [*_downgrades(lowered, {name: rows[name] for name in closed}, now)]
 
     after = {name: row for name, row in rows.items() if name not in closed}
     for name, row in lowered.items():
         # `spread` gives the message about a further error an id of its own
-        after[name] = replace(in_state(row, State.OPEN, now.time), spread=now.time)
+        after[name] = replace(in_state(row, State.OPEN, now.time), spread=now.time, interruption=None)
     for name, row in after.items():
         if row.part_of in closed or (row.part_of in lowered and row.severity == "error"):
             after[name] = _released(name, row, now)
-    return after, messages
+    return after, [message for message in (*ends, *downgrades) if message.to]
 
 
 def _due(rows: Rows, now: Now) -> set[str]:
@@ -58,7 +61,7 @@ def _belonging_to(leading: Mapping[str, Alert], others: Mapping[str, Alert]) -> 
 
 def _outage_marks(row: Alert) -> set[str]:
     """Return the marks of the nodes, LUNs and users for which a row has paged."""
-    if row.severity != "error":
+    if row.severity != "error" and state_of(row) is not State.EASING:
         return set()
     return set(split(row.impact)) - {_deadline.NO_IMPACT}
 
@@ -85,32 +88,50 @@ def _as_warning(row: Alert, condition: Condition, now: Now) -> Alert:
     return replace(titled(row, condition), items=(item,), muted=None, outlasted=None, part_of=None)
 
 
-def _ends(routes_by_row: Mapping[str, Collection[str]], rows: Rows, now: Now) -> Iterator[Message]:
+def _ends(routes_by_row: Mapping[str, Collection[str]], rows: Rows, eased: Rows, now: Now) -> Iterator[Message]:
     """Yield the ends. Repairs have their own message, because only its subject may say "Resolved"."""
     for batch in grouping.batches(routes_by_row, rows, now.routes):
-        independent = _without_parts(batch.rows)
-        repairs = {name: row for name, row in independent.items() if _is_repaired(row, now)}
+        repairs = {name: row for name, row in _without_parts(batch.rows).items() if _is_repaired(row, now)}
         with_repairs = repairs.keys() | _belonging_to(repairs, batch.rows)
         for names in (with_repairs, batch.rows.keys() - with_repairs):
             if names:
-                yield _end({name: row for name, row in batch.rows.items() if name in names}, batch.to, now)
+                yield _end({name: row for name, row in batch.rows.items() if name in names}, eased, batch.to, now)
 
 
 def _is_repaired(row: Alert, now: Now) -> bool:
     return state_of(row) not in NO_ERROR and ending_of(row, now) is Ending.REPAIRED
 
 
-def _end(rows: Rows, to: tuple[str, ...], now: Now) -> Message:
-    return _with_keys(wording.end(_without_parts(rows), to, now), rows, now)
+def _end(rows: Rows, eased: Rows, to: tuple[str, ...], now: Now) -> Message:
+    """Return the end of some rows. It also names the causes of their outage that go on as warnings."""
+    lasting = [eased[name] for name in sorted(_belonging_to(rows, eased) - rows.keys())]
+    message = _with_keys(wording.end(_without_parts(rows), to, now, lasting), rows, now)
+    return _quiet(message, now) if all(map(_has_only_aged, _without_parts(rows).values())) else message
 
 
-def _downgrades(lowered: Rows, now: Now) -> Iterator[Message]:
-    """Yield the messages that turn errors into warnings for the routes that get both."""
+def _downgrades(lowered: Rows, ending: Rows, now: Now) -> Iterator[Message]:
+    """Yield the messages that turn errors into warnings. The message about the `ending` rows may have that news."""
     routes_by_row = {name: row.to for name, row in lowered.items()}
     for batch in grouping.batches(routes_by_row, lowered, now.routes):
-        visible = {name: row for name, row in batch.rows.items() if not row.part_of}
-        if visible:
-            yield _with_keys(wording.beginning(visible, batch.to, now), batch.rows, now)
+        described = {name: row for name, row in batch.rows.items() if not row.part_of}
+        if not described:
+            continue
+        message = _with_keys(wording.beginning(described, batch.to, now), batch.rows, now)
+        ending_there = {name: row for name, row in ending.items() if set(row.to).issuperset(batch.to)}
+        named_in_end = _belonging_to(ending_there, described)
+        has_news = any(name not in named_in_end and not _has_only_aged(row) for name, row in described.items())
+        yield message if has_news else _quiet(message, now)
+
+
+def _has_only_aged(row: Alert) -> bool:
+    """Return whether failed I/O becomes a warning, which it does after a fixed time."""
+    return row.kind == IO_FAILED and state_of(row) is State.EASING
+
+
+def _quiet(message: Message, now: Now) -> Message:
+    """Return a message without news for people. Only routes that may keep the state of alerts get it."""
+    to = tuple(route for route in message.to if not now.routes[route].is_only_for_people)
+    return replace(message, to=to, is_quiet=True)
 
 
 def _without_parts(rows: Rows) -> Rows:

@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import grouping
+from pathfleet.core._alerts import grouping, outcome
 from pathfleet.core._alerts.rows import Rows, heirs, item_of, titled, visible
 from pathfleet.core.alerts import _deadline, _provisional, failed_io, wording
 from pathfleet.core.alerts.conditions import Condition
@@ -165,6 +165,7 @@ def _as_sent(row: Alert, condition: Condition, rows: Rows, now: Now) -> Alert:
         items=(item,),
         expected=now.expected(item),
         impact=_deadline.announced_impact(row, condition),
+        interruption=outcome.interruption_of(condition, row, now),
         is_left=condition.by_proxmox and any(route.is_proxmox for route in now.routes.values()),
         spread=now.time if is_repeated or _has_spread(condition, row) else row.spread,
         marks=condition.marks,

@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import grouping
+from pathfleet.core._alerts import grouping, outcome
 from pathfleet.core.alerts import _deadline, failed_io
 from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming, makes_luns_unusable
 from pathfleet.core.alerts.now import Now, given_up, items_of, unknown_for
@@ -99,7 +99,7 @@ def observed(rows: Mapping[str, Alert], now: Now) -> Rows:
     for name, row in rows.items():
         if name not in after:
             after[name] = _while_absent(name, row, rows, now)
-    return {name: row for name, row in after.items() if row}
+    return {name: outcome.followed(row, now) for name, row in after.items() if row}
 
 
 def _while_present(row: Alert | None, condition: Condition, now: Now) -> Alert | None:

@@ -31,12 +31,15 @@ _STARTING_SECONDS: Final = 15
 class Impact(Struct, frozen=True):
     """The marks of the nodes and LUNs of an outage (`places`), and of all that runs on them (`users`).
 
-    `overdue`: those marks that have waited long enough for a diagnosis.
+    `overdue`: those marks that have waited long enough for a diagnosis. `nodes`: those with users, by name, and their
+    `guests`.
     """
 
     places: frozenset[str]
     users: frozenset[str] = frozenset()
     overdue: frozenset[str] = frozenset()
+    nodes: frozenset[str] = frozenset()
+    guests: frozenset[str] = frozenset()
 
     @property
     def marks(self) -> frozenset[str]:
@@ -85,18 +88,21 @@ class Impacts:
             return None
         if problem.code == IO_FAILED:
             return self._of_failed_io()
-        places, users = set[str](), set[str]()
+        places, users, nodes, guests = set[str](), set[str](), set[str](), set[str]()
         for effect in (_NO_PATH, _STALLED):
             lost = self._lost(problem, luns, effect)
             places.update(mark(f"{effect} {name}") for name in set(lost).union(*lost.values()))
             for node, wwids in lost.items():
                 for user in self._users_of(node, wwids):
                     users.add(mark(node))  # stands for those that it cannot name
+                    nodes.add(node)
                     if user.kind != UNNAMED:
                         users.add(mark(f"{node} {user.name}"))
+                    if user.kind == GUEST:
+                        guests.add(user.name)
         users.update(self._on_bare_disks(problem))
         if users or (places and problem.cause):
-            return Impact(frozenset(places), frozenset(users))
+            return Impact(frozenset(places), frozenset(users), nodes=frozenset(nodes), guests=frozenset(guests))
         return None
 
     def awaits_use(self, problem: Problem, luns: Collection[str]) -> bool:
@@ -109,12 +115,13 @@ class Impacts:
         uses = (use_of(wwid, node, evidence) for node, wwids in lost.items() for wwid in wwids)
         return bool(lost) and not any(use.needs or any(user.kind != GROUP for user in use.users) for use in uses)
 
-    def guests(self, problem: Problem, luns: Collection[str]) -> list[str]:
-        """Return the last known guests of an outage, each with its node."""
+    def guests(self, problem: Problem, luns: Collection[str], *, besides: Collection[str] = ()) -> list[str]:
+        """Return the last known guests of an outage, each with its node, `besides` those on some nodes."""
         names = []
         for effect in (_NO_PATH, _STALLED):
             for node, wwids in self._lost(problem, luns, effect).items():
-                names += [f"{user.name} on {node}" for user in self._users_of(node, wwids) if user.kind == GUEST]
+                users = () if node in besides else self._users_of(node, wwids)
+                names += [f"{user.name} on {node}" for user in users if user.kind == GUEST]
         return list(dict.fromkeys(names))
 
     def idle_sentence(self, problem: Problem, luns: Collection[str]) -> str:

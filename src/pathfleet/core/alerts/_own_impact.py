@@ -1,7 +1,7 @@
 """The alerts that a node sends about itself without the store, and how the cluster continues them.
 
-A node has at most two: one about LUNs that it cannot use, and one about failed I/O. They name no cause, because one
-node cannot tell its own cables from the array.
+A node has at most two: one about LUNs that it cannot use, and one about failed I/O. They have no `cause`, because
+one node cannot tell its own cables from the array.
 """
 
 from __future__ import annotations
@@ -23,7 +23,8 @@ from pathfleet.core.doctor.harm import headline
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.fabric._model.ids import Mode, mode_of
+from pathfleet.core.fabric._model.ids import CauseId, Mode, mode_of
+from pathfleet.core.fabric._model.parts import AT_NODE
 from pathfleet.core.report.examination import split
 
 _PATHS: Final = "own-paths:"
@@ -32,6 +33,8 @@ _CAUSES_OF_OUTAGES: Final = ("part-down", "lun-not-served", "not-logged-in", "io
 _ALONE: Final = "{node} cannot alert through the cluster store, so it reports only itself. Others may be affected."
 _LATE: Final = "The cluster has not sent this in time, so {node} reports only itself. Others may be affected."
 _REMEDY: Final = "Run `pathfleet status` and `pathfleet store check` on {node}."
+_UNKNOWN_ACTION: Final = "check the array, then the connections of {node} to it"
+_CAUSES_NAMED: Final = 3
 
 
 def paths_id(node: str) -> str:
@@ -84,17 +87,23 @@ def joined(
         sentences = []
     elif worst := headline(problems_of(conditions, problems), examined):
         title = f"{worst.text}: {worst.guests}" if worst.guests else worst.text
-    explained = (problem for problem in problems_of(conditions, problems) if problem.events)
-    first_step = next((f"First {problem.action}. " for problem in explained if problem.action), "")
-    places = frozenset(_union(condition.impact.places for condition in conditions if condition.impact))
-    users = frozenset(_union(map(users_of, conditions)))
-    return Condition(
+    impacts = [condition.impact for condition in conditions if condition.impact]
+    users = frozenset(_union(impact.users for impact in impacts))
+    impact = Impact(
+        places=frozenset(_union(impact.places for impact in impacts)),
+        users=users,
+        overdue=users,
+        nodes=frozenset(_union(impact.nodes for impact in impacts)),
+        guests=frozenset(_union(impact.guests for impact in impacts)),
+    )
+    alone = (_LATE if has_store else _ALONE).format(node=node)
+    own = Condition(
         id=own_id(first, node) or first.id,
         kind=IO_FAILED if first.kind == IO_FAILED else "luns-failed",
         severity="error",
         title=title,
         effect=" ".join(sentences) or first.effect,
-        remedy=first_step + f"{_LATE if has_store else _ALONE} {_REMEDY}".format(node=node),
+        remedy=f"{alone} {_REMEDY.format(node=node)}",
         nodes=(node,),
         luns=_union(condition.luns for condition in conditions),
         marks=_union(condition.marks for condition in conditions),
@@ -102,8 +111,31 @@ def joined(
         down="",
         lost="",
         check=first.check,
-        impact=Impact(places, users, overdue=users),
+        impact=impact,
+        action=first.action,
     )
+    if first.kind == IO_FAILED:
+        return own
+    certain = [problem for problem in problems_of(conditions, problems) if _is_certain(problem)]
+    return replace(
+        own,
+        beside_harm="",
+        guest_names=tuple(impact.guests),
+        diagnosis=_diagnosis(certain, node),
+        action=certain[0].action if certain else _UNKNOWN_ACTION.format(node=node),
+    )
+
+
+def _is_certain(problem: Problem) -> bool:
+    """Return whether one node alone can know this: its own link is down, or its log has the reason."""
+    is_at_node = problem.cause is not None and CauseId.parse(problem.cause).kind in AT_NODE
+    return is_at_node or bool(problem.events) or problem.cause is None
+
+
+def _diagnosis(certain: Sequence[Problem], node: str) -> str:
+    if not certain:
+        return f"The cause is unknown, because {node} alone cannot tell its own connections from the array"
+    return f"Seen from {node} alone: {'; '.join(problem.title for problem in certain[:_CAUSES_NAMED])}"
 
 
 def waiting_routes(shared: Record, own: Condition) -> set[str]:

@@ -15,7 +15,7 @@ from pathfleet.core._use.reports import active_users, last_reported
 from pathfleet.core.alerts import by_proxmox, older
 from pathfleet.core.alerts._impact import Impact, Impacts
 from pathfleet.core.alerts.record import Expected, Item
-from pathfleet.core.doctor._silent_guests import LAST_REPORT_FAILED, guests_sentence
+from pathfleet.core.doctor._silent_guests import LAST_REPORT_FAILED, guests_sentence, probably_hit
 from pathfleet.core.doctor.broken import NOT_MAPPED
 from pathfleet.core.doctor.findings import PATHS, Examined, Match, Severity
 from pathfleet.core.doctor.harm import Harm, harm
@@ -33,7 +33,7 @@ from pathfleet.core.doctor.rules.failed_io import (
 from pathfleet.core.fabric._causes.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric._causes.users import LISTED, affected_users
 from pathfleet.core.fabric._maintenance.window_status import STOP_REMEDY
-from pathfleet.core.fabric._model.ids import CauseId, Mode, mode_of
+from pathfleet.core.fabric._model.ids import LOGIN, CauseId, Mode, mode_of
 from pathfleet.core.fabric.report import DOWN, GONE
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.reason import shortened
@@ -85,6 +85,10 @@ class Condition(Struct, frozen=True):
     `lag`: the seconds by which the view can be behind the state of some node.
     `_deadline.scheduled` sets the rest. `is_overdue`: it is sent now, whatever its delay. `is_provisional`: its cause
     has not settled by then. `not_before`: the earliest time for its message. `is_postponed`: it is routine work.
+
+    These are for its message. `is_background`: that of its cause. `beside_harm`: what its `evidence` adds to its
+    harm, None for all of it. `guest_names`: all that `guests` lists, if known. `diagnosis`: the line about its cause,
+    if that is not its title.
     """
 
     id: str
@@ -119,6 +123,10 @@ class Condition(Struct, frozen=True):
     is_provisional: bool = False
     not_before: int = 0
     is_postponed: bool = False
+    is_background: bool = False
+    beside_harm: str | None = None
+    guest_names: tuple[str, ...] = ()
+    diagnosis: str = ""
 
     @property
     def part_down(self) -> str:
@@ -282,15 +290,23 @@ def of_problems(
             down=cause.down if cause else "",
             lost=cause.lost if cause else "",
             is_slow=bool(cause and cause.slowness and not cause.slowness.counters),
+            is_background=bool(cause and cause.background),
+            beside_harm=cause.doubts if cause and _only_lacks_paths(cause) else None,
         )
         whole = _of_failed_io(whole, problem.meaning, examined) if kind == IO_FAILED else whole
         if problem.code == LAST_REPORT_FAILED:
             whole = replace(whole, luns=tuple(sorted(lost_by_last_report(examined.columns[problem.nodes[0]]))))
         for each in _lun_by_lun(whole, problem, own, examined) if problem.is_by_lun else [whole]:
             named = _with_unsafe_work(_with_guests(each, problem, examined), examined)
-            found.setdefault(each.id, _during_routine(_with_impact(named, problem, impacts), problem, examined))
+            named = _with_impact(named, problem, impacts, examined)
+            found.setdefault(each.id, _during_routine(named, problem, examined))
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())
+
+
+def _only_lacks_paths(cause: CauseEntry) -> bool:
+    """Return whether the harm of a cause is all its evidence. Others also have measurements or a reason."""
+    return bool(cause.cells) and cause.state != "unsteady" and cause.kind not in (*OF_UNKNOWN, LOGIN)
 
 
 def _as_after_routine(problem: Problem, more: ForAlerts | None) -> Problem:
@@ -328,7 +344,7 @@ def _with_unsafe_work(condition: Condition, examined: Examined) -> Condition:
     return replace(condition, remedy=f"Maintenance of {subjects} is not safe now. {STOP_REMEDY} {condition.remedy}")
 
 
-def _with_impact(condition: Condition, problem: Problem, impacts: Impacts) -> Condition:
+def _with_impact(condition: Condition, problem: Problem, impacts: Impacts, examined: Examined) -> Condition:
     if condition.severity != "error":
         return condition
     impact = impacts.of(problem, condition.luns)
@@ -336,18 +352,24 @@ def _with_impact(condition: Condition, problem: Problem, impacts: Impacts) -> Co
         condition = replace(condition, settled=False)
     if not condition.guests:
         condition = replace(condition, guests=impacts.idle_sentence(problem, condition.luns))
-    if impact and not condition.guests and (guests := impacts.guests(problem, condition.luns)):
-        is_past = problem.code == LAST_REPORT_FAILED
+    if impact is None or not impact.guests:
+        return replace(condition, impact=impact)
+    is_past = problem.code == LAST_REPORT_FAILED
+    probable = "" if is_past else guests_sentence(problem, examined)
+    if not condition.marks:  # else it lists its guests without a path
+        silent = probably_hit(problem, examined) if probable else ()
+        guests = listed(impacts.guests(problem, condition.luns, besides=silent), LISTED)
         label = "Last known guests on these LUNs" if is_past else "Guests on these LUNs"
-        condition = replace(condition, guests=f"{label}: {listed(guests, LISTED)}.")
-    return replace(condition, impact=impact)
+        condition = replace(condition, guests=f"{label}: {guests}. {probable}".strip() if guests else probable)
+    return replace(condition, impact=impact, guest_names=() if probable else tuple(impact.guests))
 
 
 def _with_guests(condition: Condition, problem: Problem, examined: Examined) -> Condition:
     if problem.silent:
         last = last_reported(examined.columns.get(problem.nodes[0]))
-        guests = listed((user.name for user in last.users if user.kind == GUEST), LISTED)
-        return replace(condition, guests=guests and f"Guests in its last report: {guests}.")
+        last_guests = tuple(user.name for user in last.users if user.kind == GUEST)
+        sentence = f"Guests in its last report: {listed(last_guests, LISTED)}." if last_guests else ""
+        return replace(condition, guests=sentence, guest_names=last_guests)
     if condition.kind == IO_FAILED:
         return replace(condition, guests=guests_sentence(problem, examined))
     if condition.severity != "error" or not is_of_paths(condition):

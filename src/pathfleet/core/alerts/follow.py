@@ -28,15 +28,18 @@ def follow(record: Record, now: Now) -> Record:
 
     alerts = rows.observed(alerts, now)
     alerts, updates = news.with_better_causes(alerts, paged, now)
+    alerts, endings = ends.ended(alerts, now)
     alerts, beginnings = news.announced(alerts, now)
     alerts = rows.with_parts(alerts, now)
-    alerts, endings = ends.ended(alerts, now)
     reminders = news.reminders(alerts, record.reminded, now)
 
+    # pages must not wait, and a warning that goes on must be the last word
+    pages = [message for message in beginnings if message.severity == "error"]
+    warnings = [message for message in beginnings if message.severity != "error"]
     following = replace(
         record,
         alerts=alerts,
-        messages=(*record.messages, *updates, *beginnings, *endings, *reminders.values()),
+        messages=(*record.messages, *updates, *pages, *endings, *warnings, *reminders.values()),
         reminded=record.reminded | dict.fromkeys(reminders, now.time),
     )
     return with_failovers(record.alerts, following, now)

@@ -10,11 +10,12 @@ from typing import Final
 
 from msgspec import Struct
 
+from pathfleet.core._alerts.aftermath import Aftermath
 from pathfleet.core.alerts.conditions import NVME_GONE, Condition, makes_luns_unusable
-from pathfleet.core.alerts.record import Alert, Expected, Item
+from pathfleet.core.alerts.record import Alert, Expected, Interruption, Item
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import SILENCE
-from pathfleet.core.doctor.harm import Harm
+from pathfleet.core.doctor.harm import Harm, ProblemImpact
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
 from pathfleet.core.fabric._model.ids import LOGIN, Mode, mode_of
@@ -48,6 +49,8 @@ class Now(Struct, frozen=True):
     `is_mixed`: nodes with an older release also decide. `notifying`: nodes on which Proxmox VE reports LUNs.
     `subjects` returns those of some conditions by id, the worst first.
     `has_older_member`: a node has release 0.6 or older. With `is_mixed`, it has 0.4 or older.
+    `history_page`: the address of the incidents in the web UI. `queue` returns what happens to the I/O of some
+    conditions, and `aftermath` what is known of the I/O of an interruption.
     """
 
     time: int
@@ -67,6 +70,9 @@ class Now(Struct, frozen=True):
     notifying: frozenset[str] = frozenset()
     subjects: Callable[[Sequence[Condition]], Mapping[str, str]] = _plain_subjects
     has_older_member: bool = False
+    history_page: str | None = None
+    queue: Callable[[Collection[Condition]], ProblemImpact] = lambda _: ProblemImpact("", ())
+    aftermath: Callable[[Interruption], Aftermath] = lambda interruption: Aftermath(unwatched=interruption.nodes)
 
 
 class Ending(Enum):

@@ -54,6 +54,20 @@ class Item(Struct, frozen=True):
     cause: str | None = None
 
 
+class Interruption(Struct, frozen=True, omit_defaults=True):
+    """The time for which the users of an outage on some `nodes` were without I/O. `guests`: the first few of them.
+
+    `was_queued`: the nodes were known to hold that I/O, and kept reporting. `is_background`: that of its cause.
+    """
+
+    start: Time
+    nodes: tuple[str, ...]
+    guests: tuple[str, ...] = ()
+    end: Time | None = None
+    was_queued: bool = False
+    is_background: bool = False
+
+
 class Alert(Struct, frozen=True, omit_defaults=True):
     """A problem. `since`: epoch seconds. `message`: the id of the message that announced it, to the routes `to`.
 
@@ -71,8 +85,8 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     the ids of the replaced alerts that were seen to be over. `is_narrowed`: it closes because only a smaller part
     is still blamed. Releases up to 0.5 drop these five.
 
-    `part_of`: the wider alert that includes it. Releases up to 0.6 drop that, and keep such alerts in the wider one's
-    `items` and `repaired` instead.
+    `part_of`: the wider alert that includes it. `interruption`: that of its outage, until its outcome is sent.
+    Releases up to 0.6 drop both, and keep included alerts in the wider one's `items` and `repaired` instead.
     """
 
     title: str
@@ -102,6 +116,7 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     repaired: tuple[str, ...] = ()
     is_narrowed: bool = False
     part_of: str | None = None
+    interruption: Interruption | None = None
 
     @property
     def part_down(self) -> str:
@@ -128,7 +143,7 @@ class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
 
     `alerts` has the worst first, and `key` is that of the first. `topic`: the title without the cluster, the severity
     and the word for `is_resolved`. Older releases drop these two and `outline`. `reached`: that of its `Refusal`,
-    while it is tried again.
+    while it is tried again. `is_quiet`: it changes the state of alerts for programs, but has no news for a person.
     """
 
     id: str
@@ -146,6 +161,7 @@ class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     is_resolved: bool = False
     outline: Outline | None = None
     reached: tuple[str, ...] = ()
+    is_quiet: bool = False
 
     @property
     def paragraph_numbers(self) -> dict[str, int]:
@@ -247,7 +263,7 @@ def encode(record: Record) -> bytes:
     """
     if len(msgspec.json.encode(record)) > _SIZE_LIMIT:
         alerts = {
-            name: replace(each, items=_bare(each.items), expected=(), impact="")
+            name: replace(each, items=_bare(each.items), expected=(), impact="", interruption=None)
             for name, each in record.alerts.items()
         }
         messages = tuple(replace(each, alerts=_bare(each.alerts[:_ITEMS_KEPT])) for each in record.messages)

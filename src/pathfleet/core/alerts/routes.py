@@ -29,6 +29,11 @@ _WITH_SERVER: Final = re.compile(
     r"(mailto|json|xml|form|ntfy|gotify|matrix|mmost|rocket|nctalk|hassio|synology|workflow|apprise|signal|xmpp)s?",
     re.IGNORECASE,
 )
+#: These services only show messages to people. Any other one may keep the state of each alert.
+_FOR_PEOPLE: Final = re.compile(
+    r"(mailto|ntfy|gotify|matrix|mmost|rocket|nctalk|workflow|signal|xmpp|slack|discord|tgram|gchat|zulip|pover|twilio)s?",
+    re.IGNORECASE,
+)
 _SERVER: Final = re.compile(r"localhost|[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)+|\[[0-9a-f:]+\]", re.IGNORECASE)
 
 
@@ -47,6 +52,11 @@ class Route(Struct, frozen=True, rename="kebab", omit_defaults=True):
     def is_proxmox(self) -> bool:
         """Whether Proxmox VE, if it runs here, delivers the messages as its own notifications."""
         return self.url in (LOCAL_ROOT, PROXMOX)
+
+    @property
+    def is_only_for_people(self) -> bool:
+        """Whether it is known to be a mailbox, a chat or a phone."""
+        return self.is_proxmox or bool(_FOR_PEOPLE.fullmatch(self.url.partition(":")[0]))
 
     @property
     def target(self) -> str:

@@ -26,7 +26,7 @@ def subjects(
     for told in conditions:
         harm = headline(problems_of([told], problems), examined)
         other = _alternative(causes[told.cause], parts, names) if told.cause in causes else ""
-        rank = SEVERITIES.index(told.severity), harm.rank if harm else math.inf
+        rank = SEVERITIES.index(told.severity), told.is_background, harm.rank if harm else math.inf
         found.append((rank, told.id, _subject(told, harm, other)))
     return {name: subject for _, name, subject in sorted(found, key=lambda ranked: ranked[0])}
 

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterator, Mapping, Sequence
-from datetime import datetime, tzinfo
 from itertools import accumulate
 from typing import Final
+from urllib.parse import urlencode
 
 from msgspec.structs import replace
 
 from pathfleet.core import words
+from pathfleet.core._alerts import outcome, page
+from pathfleet.core._alerts.page import moment
 from pathfleet.core.alerts import failed_io
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.length import Outline
@@ -23,7 +25,6 @@ from pathfleet.core.words import listed
 
 _SHOWN: Final = 20
 _EASED: Final = "Downgraded to warning: "
-_PROVISIONAL: Final = "The cause is not certain yet, because reports still arrive. `pathfleet status` has the latest."
 _STAYS_A_WARNING: Final = (
     "It has not happened again. It stays a warning until its guests were restarted and its file "
     "systems mounted again, or you acknowledge it."
@@ -56,23 +57,38 @@ _ENDINGS: Final = {
 
 
 def beginning(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now, included: Sequence[Alert] = ()) -> Message:
-    """Return the message about current problems: their harm with one line for each, then their details."""
+    """Return the message about current problems: what a phone must show, and then the details of each."""
     by_id = {condition.id: condition for condition in now.conditions}
-    conditions = [replace(by_id[name], since=alert.since) for name, alert in alerts.items()]
-    harms, shown, first = now.harm(conditions), conditions[:_SHOWN], conditions[0]
-    lines = [f"{harm.severity}: {harm.text}" for harm in harms]
-    lines += [f"  {told.short_id}  {told.title}: {told.action}" for told in shown if told.action]
-    parts = [_paragraph(told, now.zone, with_users=not harms) for told in shown]
+    conditions = {name: replace(by_id[name], since=alert.since) for name, alert in alerts.items()}
+    foreground_first = sorted(conditions.values(), key=lambda condition: condition.is_background)
+    subjects = _subjects(foreground_first[:_SHOWN], alerts, now)
+    alerts = {name: alerts[name] for name in dict.fromkeys((*subjects, *alerts))}
+    shown = [conditions[name] for name in subjects]
+
+    eased = [alert for alert in alerts.values() if state_of(alert) in NO_ERROR]
+    summary, details = page.sections(shown, now, outcome.of(eased, now).sentences)
+    head = ["\n".join(summary), "Details:"]
     if included:
-        parts.append("\n".join(("This includes what was reported before:", *(old.title for old in included[:_SHOWN]))))
-    is_eased = state_of(alerts[first.id]) in NO_ERROR
-    subjects = {first.id: _EASED + first.title} if is_eased else now.subjects(shown)
-    head = ["\n".join(lines), "Details:"] if lines else []
-    message = _message("begin", alerts, next(iter(subjects.values())), head + parts, now)
-    own = {item.key: _clean(subjects[item.id]) for item in message.alerts if len(subjects) > 1 and item.id in subjects}
-    checks = tuple(_clean(told.check) for told in shown if told.check)
-    outline = Outline(1 if lines else 0, checks, _places(message.alerts, head, parts), own)
+        titles = (alert.title for alert in included[:_SHOWN])
+        details.append("\n".join(("This includes what was reported before:", *titles)))
+    count = sum(not condition.is_background for condition in conditions.values())
+    message = _message("begin", alerts, _topic(subjects[shown[0].id], count), head + details, now)
+
+    own_subjects = {item.key: _clean(subjects[item.id]) for item in message.alerts if item.id in subjects}
+    outline = Outline(
+        summary=1,
+        checks=tuple(_clean(condition.check) for condition in shown if condition.check),
+        places=_places(message.alerts, head, details),
+        subjects=own_subjects if len(subjects) > 1 else {},
+    )
     return replace(message, to=to, outline=outline)
+
+
+def _subjects(conditions: Sequence[Condition], alerts: Mapping[str, Alert], now: Now) -> Mapping[str, str]:
+    """Return the subject of each condition by id, the most urgent first."""
+    if state_of(alerts[conditions[0].id]) in NO_ERROR:
+        return {condition.id: _EASED + condition.title for condition in conditions}
+    return now.subjects(conditions)
 
 
 def update(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now) -> Message:
@@ -89,7 +105,7 @@ def summary(failovers: Sequence[Failover], to: tuple[str, ...], now: Now) -> Mes
     lines = ["These failed, and were back before an alert was due:"]
     for failover in failovers:
         duration = duration_text(failover.end - failover.start)
-        lines.append(f"  {_moment(failover.start, now.zone)}  {failover.name}, for {duration}")
+        lines.append(f"  {moment(failover.start, now.zone)}  {failover.name}, for {duration}")
     lines.append("Check their logs, unless you know the reason.")
     return Message(
         id=message_id("summary", failovers[0].part, str(failovers[0].start)),
@@ -107,23 +123,41 @@ def summary(failovers: Sequence[Failover], to: tuple[str, ...], now: Now) -> Mes
 def reminder(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now) -> Message:
     """Return the message about alerts that are still open."""
     shown = [*alerts.values()][:_SHOWN]
-    parts = [f"{alert.title}.\nSince {_moment(alert.since, now.zone)}." for alert in shown]
-    message = _message("reminder", alerts, f"Still open: {shown[0].title}", parts, now)
+    parts = [f"{alert.title}.\nSince {moment(alert.since, now.zone)}." for alert in shown]
+    message = _message("reminder", alerts, _topic(f"Still open: {shown[0].title}", len(alerts)), parts, now)
     return replace(message, to=to, id=message_id("reminder", *_about("reminder", alerts, f"{now.time} {to}")))
 
 
-def end(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now) -> Message:
-    """Return the message about alerts that are over, or no longer errors."""
-    shown, endings = [*alerts.values()][:_SHOWN], {ending_of(alert, now) for alert in alerts.values()}
-    if endings == {Ending.GIVEN_UP, Ending.REMOVED}:
-        endings = {Ending.GIVEN_UP}
-    ending = endings.pop() if len(endings) == 1 else Ending.UNSURE
-    is_eased = state_of(shown[0]) in NO_ERROR
-    prefix = _EASED if is_eased else _ENDINGS[ending][0]
-    message = _message("end", alerts, prefix + shown[0].title, [_end(alert, now) for alert in shown], now)
-    if ending is Ending.REPAIRED and not is_eased:
-        message = replace(message, topic=_topic(shown[0].title, len(alerts)), is_resolved=True)
+def end(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now, lasting: Sequence[Alert] = ()) -> Message:
+    """Return the message about alerts that are over, or no longer errors. It begins with the outcome of their outage.
+
+    `lasting`: the further causes of that outage, which stay open as warnings.
+    """
+    alerts = dict(sorted(alerts.items(), key=lambda named: _place_in_end(named[1])))
+    over = [alert for alert in alerts.values() if state_of(alert) not in NO_ERROR]
+    ending = _common_ending(over, now) if over else None
+    result = outcome.of([*alerts.values(), *lasting], now)
+    first = next(iter(alerts.values()))
+    topic = _topic(first.title, len(over or alerts)) + _clean(f". {result.headline}" if result.headline else "")
+
+    parts = [_end(alert, now) for alert in (*[*alerts.values()][:_SHOWN], *lasting[:_SHOWN])]
+    parts[0] = "\n".join((*result.sentences, parts[0]))
+    message = _message("end", alerts, (_ENDINGS[ending][0] if ending else _EASED) + topic, parts, now)
+    if ending is Ending.REPAIRED:
+        message = replace(message, topic=topic, is_resolved=True)
     return replace(message, to=to)
+
+
+def _place_in_end(alert: Alert) -> tuple[bool, bool]:
+    """Return a sort key that begins with what is over, and of that with the cause that led its page."""
+    return state_of(alert) in NO_ERROR, bool(alert.interruption and alert.interruption.is_background)
+
+
+def _common_ending(alerts: Sequence[Alert], now: Now) -> Ending:
+    endings = {ending_of(alert, now) for alert in alerts}
+    if endings == {Ending.GIVEN_UP, Ending.REMOVED}:
+        return Ending.GIVEN_UP
+    return endings.pop() if len(endings) == 1 else Ending.UNSURE
 
 
 def message_id(event: str, *about: str) -> str:
@@ -149,11 +183,14 @@ def _about(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iterato
         yield "worse"
 
 
-def _message(event: Event, alerts: Mapping[str, Alert], title: str, parts: list[str], now: Now) -> Message:
-    first, more, topic = next(iter(alerts.values())), len(alerts) - _SHOWN, _topic(title, len(alerts))
-    parts += [f"And {more} more."] if more > 0 else []
-    parts += [now.page] if now.page else []
+def _message(event: Event, alerts: Mapping[str, Alert], topic: str, parts: list[str], now: Now) -> Message:
+    """Return a message without routes. `parts`: its paragraphs."""
+    first = next(iter(alerts.values()))
     items = tuple(items_of(name, alert, now)[0] for name, alert in alerts.items())
+    if len(alerts) > _SHOWN:
+        parts = [*parts, f"And {len(alerts) - _SHOWN} more."]
+    if link := _link(items[0], first, now):
+        parts = [*parts, link]
     severity = "" if event == "end" else f"{first.severity}: "
     tag = f"[{now.cluster}] {severity}" if now.cluster else ""
     return Message(
@@ -173,6 +210,13 @@ def _message(event: Event, alerts: Mapping[str, Alert], title: str, parts: list[
     )
 
 
+def _link(item: Item, alert: Alert, now: Now) -> str | None:
+    """Return the address of an alert's incident, which still works after its end."""
+    if now.history_page is None:
+        return now.page
+    return f"{now.history_page}?{urlencode({'id': item.id, 'at': alert.marked or alert.since})}"
+
+
 def _places(items: Sequence[Item], head: Sequence[str], parts: Sequence[str]) -> dict[str, int]:
     """Return by key the number of the paragraph with which the part of each alert begins."""
     starts = [0, *accumulate(part.count("\n\n") + 1 for part in (*head, *parts))]
@@ -188,37 +232,20 @@ def _clean(line: str) -> str:
     return "".join(each if each.isprintable() else "\N{REPLACEMENT CHARACTER}" for each in line)
 
 
-def _paragraph(condition: Condition, zone: tzinfo, *, with_users: bool) -> str:
-    lines = (
-        f"{condition.short_id}  {condition.title}.".lstrip(),
-        condition.effect if with_users else condition.evidence or condition.effect,
-        condition.guests,
-        _PROVISIONAL if condition.is_provisional else "",
-        condition.remedy,
-        condition.note and f"Note: {condition.note}",
-        f"Since {_moment(condition.since or 0, zone)}.",
-    )
-    return "\n".join(filter(None, lines))
-
-
 def _end(alert: Alert, now: Now) -> str:
-    ending, moment = ending_of(alert, now), _moment(entered(alert), now.zone)
+    ending, time = ending_of(alert, now), moment(entered(alert), now.zone)
     text = _ENDINGS[ending][1].format(title=alert.title, nodes=listed(alert.nodes, _SHOWN))
     if ending is Ending.NOT_REPEATED:
         return f"{alert.title}.\n{_STAYS_A_WARNING}" if state_of(alert) in NO_ERROR else text
     if state_of(alert) in NO_ERROR:
         if any(mode_of(item.id) is Mode.STALLED for item in alert.items[:1]):
-            return f"{alert.title}.\nThe component still fails. No stall has been seen since {moment}."
-        return f"{alert.title}.\nThis goes on, but has not been an error since {moment}."
+            return f"{alert.title}.\nThe component still fails. No stall has been seen since {time}."
+        return f"{alert.title}.\nThis goes on, but has not been an error since {time}."
     if ending is Ending.REPAIRED and alert.part_down:
         text = f"{alert.part_down} works again"
     if alert.kind == "last-report-failed":
         text += ".\nI/O may have failed while the state was unknown. Check the guests and mounts on these LUNs"
     word = "Resolved" if ending is Ending.REPAIRED else "Closed"
     if alert.is_narrowed:  # its start was lost when it was replaced
-        return f"{text}.\n{word} at {moment}."
-    return f"{text}.\n{word} at {moment}, after {duration_text(entered(alert) - alert.since)}."
-
-
-def _moment(time: int, zone: tzinfo) -> str:
-    return f"{datetime.fromtimestamp(time, zone):%Y-%m-%d %H:%M:%S %Z}"
+        return f"{text}.\n{word} at {time}."
+    return f"{text}.\n{word} at {time}, after {duration_text(entered(alert) - alert.since)}."

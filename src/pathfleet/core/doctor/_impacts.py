@@ -7,6 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.core._use.reports import active_users
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import Harm, ProblemImpact, needs_impact, outage_cells, own_harm
 from pathfleet.core.matrix._hold import hold_of
@@ -35,6 +36,18 @@ def impacts(
         impact = ProblemImpact(problem.id, tuple(lines), together_with=tuple(sorted(partners)))
         result.append(_with_queue(impact, {*_holds(cells, examined)}, examined.now))
     return tuple(sorted(result, key=lambda impact: impact.problem))
+
+
+def queue_of(problems: Collection[Problem], examined: Examined) -> ProblemImpact:
+    """Return how long the LUNs in use that some problems leave without a path still queue their I/O."""
+    outage = [cells for problem in problems for cells in outage_cells(problem, None)]
+    lost = _luns_by_node(outage)
+    users = active_users(examined.columns[node] for node in lost if node in examined.columns)
+    in_use = []
+    for node, report in users.items():
+        luns = lost[node].intersection(wwid for user in report.users for wwid in user.luns)
+        in_use.append(Concerned((node,), tuple(luns), ""))
+    return _with_queue(ProblemImpact("", ()), {*_holds(in_use, examined)}, examined.now)
 
 
 def _luns_by_node(outage: Sequence[Concerned]) -> dict[str, frozenset[str]]:

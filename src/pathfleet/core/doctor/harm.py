@@ -104,6 +104,16 @@ class ProblemImpact(Struct, frozen=True, rename="kebab"):
     queued_until: int | None = None
     queued_indefinitely: bool = False
 
+    def queue_text(self, now: int) -> str:
+        """Return what happens to the I/O of its LUNs without a path, empty if that is unknown."""
+        if self.queued_indefinitely:
+            return "I/O is queued until a path returns"
+        if self.queued_until is None:
+            return "I/O fails now" if self.io_fails else ""
+        seconds = self.queued_until - now
+        moment = f"in about {seconds} s" if seconds > 0 else "at any moment"
+        return f"{'some I/O fails now; ' if self.io_fails else ''}queued I/O can fail {moment}"
+
 
 class Headline(Struct, frozen=True):
     """A harm in few words. `rank`: lower is worse. `guests`: the name of the only running one, or their number."""

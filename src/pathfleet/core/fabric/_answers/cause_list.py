@@ -11,6 +11,7 @@ from pathfleet.core.fabric._answers import guest_moves
 from pathfleet.core.fabric._answers.cause_reasons import with_reason
 from pathfleet.core.fabric._answers.questions import Questions
 from pathfleet.core.fabric._causes import entries, successor
+from pathfleet.core.fabric._causes.background import with_backgrounds
 from pathfleet.core.fabric._causes.document import CauseEntry, CausesDocument
 from pathfleet.core.fabric._causes.on_demand import with_demand
 from pathfleet.core.fabric._causes.successor import CLOSED, GIVEN_UP
@@ -24,8 +25,8 @@ def causes(san: Snapshot, fabric: Questions, now: float) -> CausesDocument:
     """Return the current causes, the worst first."""
     observed = [*_failures_in_san(san, fabric, now), *_failures_of_reporting(san)]
     further = [with_reason(entry, None, san, fabric.names, now) for entry in san.further_causes]
-    all_entries = [*_marked_as_planned(san, fabric, observed), *further]
-    all_entries.sort(key=lambda entry: SEVERITIES.index(entry.severity))
+    all_entries = with_backgrounds([*_marked_as_planned(san, fabric, observed), *further])
+    all_entries.sort(key=lambda entry: (SEVERITIES.index(entry.severity), entry.background))
     return CausesDocument(tuple(all_entries), fabric.unknown)
 
 

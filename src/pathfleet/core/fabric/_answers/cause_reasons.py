@@ -17,7 +17,7 @@ from pathfleet.core.fabric._causes import remedies, titles
 from pathfleet.core.fabric._causes.causes import Cause
 from pathfleet.core.fabric._causes.document import CauseEntry
 from pathfleet.core.fabric._causes.users import name_or_count
-from pathfleet.core.fabric._model.ids import LOGIN, LUN_KINDS
+from pathfleet.core.fabric._model.ids import LOGIN, LUN_KINDS, Mode
 from pathfleet.core.fabric._model.naming import Names
 from pathfleet.core.fabric._state.snapshot import Snapshot
 from pathfleet.core.fabric.notes import port_name
@@ -45,6 +45,7 @@ def with_reason(entry: CauseEntry, cause: Cause | None, san: Snapshot, names: Na
     if not any(columns[node].published.log for node in entry.nodes if node in columns):
         return entry
     if cause and (cause.hangs or cause.kind not in LUN_KINDS):
+        cause = _without_other_failures(cause, san, now)
         failures = list(failed_connections(cause, san, now))
     else:
         failures = list(failed_luns(entry, cause, san, now))
@@ -76,6 +77,21 @@ def with_reason(entry: CauseEntry, cause: Cause | None, san: Snapshot, names: Na
     best = groups[0].reason
     action = kind_of(best).action if is_explained else entry.action
     return replace(entry, remedy=" ".join(steps), action=action, reason=best.kind)
+
+
+def _without_other_failures(cause: Cause, san: Snapshot, now: float) -> Cause:
+    """Return a cause without the connections that another failed part has too, if the logs explain all the rest.
+
+    For example, one controller is down, and the other one rejects the login of a node.
+    """
+    own = cause.through
+    for other in san.seen.causes:
+        if other is not cause and other.mode is Mode.DOWN and not other.luns:
+            own &= ~other.through
+    if own in (0, cause.through) or cause.mode is not Mode.DOWN:
+        return cause
+    narrowed = replace(cause, through=own)
+    return narrowed if all(failure.reason for failure in failed_connections(narrowed, san, now)) else cause
 
 
 def _grouped(failures: Iterable[Failure]) -> list[_Group]:

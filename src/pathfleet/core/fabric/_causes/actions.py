@@ -67,6 +67,8 @@ def action_of(cause: CauseEntry) -> str:
         return "do the work, then end its window"
     if cause.action:
         return cause.action
+    if mode_of(cause.id) is Mode.STALLED and cause.kind in ("array-port", "host-port"):
+        return "if other paths work, disable the port at the switch"
     if mode_of(cause.id) is Mode.STALLED and cause.kind != "lun":
         return "check the array and the switch"
     if cause.slowness:

@@ -66,6 +66,9 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     `silence`: why one node does not report, such as `offline`.
     `not_back`: the component of its window has returned, but this has not. `events`: the messages with its reason.
     `reason`: the kind of the event that explains it best, or empty. `action`: its first step, if not the usual one.
+    `doubts`: the sentences of its `effect` about storage whose paths are unknown.
+    `in_window`: its component is in maintenance, but it is an error.
+    `background`: it shares an outage with a cause that came later, or with an unplanned one while it is `in_window`.
     """
 
     id: str
@@ -100,6 +103,9 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     events: tuple[LogEvent, ...] = ()
     reason: str = ""
     action: str = ""
+    doubts: str = ""
+    background: bool = False
+    in_window: bool = False
 
     def __post_init__(self) -> None:
         if not self.evidence:

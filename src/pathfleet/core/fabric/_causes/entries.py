@@ -116,6 +116,7 @@ def _entry(cause: Cause, affected: Affected, seen: Seen, graph: Graph, names: Na
         lost=texts.no_path_clause(affected, names),
         action=remedies.special_action(cause, graph),
         down=titles.down_part(cause, graph, names),
+        doubts=texts.doubts(affected, names),
     )
 
 

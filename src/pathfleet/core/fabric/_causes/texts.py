@@ -52,6 +52,11 @@ def effect(cause: Cause, affected: Affected, names: Names) -> str:
     return "No LUN is known to use it."
 
 
+def doubts(affected: Affected, names: Names) -> str:
+    """Return the part of the effect that is about storage whose paths are unknown."""
+    return " ".join(_gap_sentences(affected, names))
+
+
 def no_path_clause(affected: Affected, names: Names) -> str:
     """Return the first clause such as `LUN db on pve1 has no path`, or an empty text if every LUN has a path."""
     first = next(_no_path_sentences(affected, names), None)

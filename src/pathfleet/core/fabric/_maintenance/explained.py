@@ -15,7 +15,7 @@ from pathfleet.core.fabric._causes.causes import Cause
 from pathfleet.core.fabric._causes.document import CauseEntry, Cells
 from pathfleet.core.fabric._maintenance import records
 from pathfleet.core.fabric._maintenance.placement import PlacedWindow, Placement
-from pathfleet.core.fabric._maintenance.window_status import PLANNED
+from pathfleet.core.fabric._maintenance.window_status import PLANNED, STOP_ACTION, STOP_REMEDY
 from pathfleet.core.fabric._model import path_states
 from pathfleet.core.fabric._model.graph import Graph, Outage
 from pathfleet.core.fabric._model.ids import LOGIN
@@ -94,7 +94,8 @@ def mark_cause(entry: CauseEntry, cause: Cause, placement: Placement, parts_seen
         return _as_planned(entry, explaining.window)
     window = _window_for_part(cause, placement)
     if window and entry.severity == "error":
-        return replace(entry, remedy=f"It is in maintenance. {entry.remedy}", note=records.entry(window).purpose)
+        remedy = f"It is in maintenance. {STOP_REMEDY} {entry.remedy}"
+        return replace(entry, action=STOP_ACTION, remedy=remedy, note=records.entry(window).purpose, in_window=True)
     return entry
 
 

@@ -1,0 +1,45 @@
+"""Whether I/O has failed during an outage, as far as its nodes can know."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.alerts.record import Interruption
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.report.failed_io import FailedIo
+
+#: A node can notice failed I/O this long before the cluster has its cause.
+_EARLY_SECONDS: Final = 15
+
+
+class Aftermath(Struct, frozen=True):
+    """The I/O that has `failed` by node, and the nodes that are `unwatched`, because they could have missed some."""
+
+    failed: Mapping[str, FailedIo] = {}
+    unwatched: tuple[str, ...] = ()
+
+
+def aftermath_of(interruption: Interruption, columns: Mapping[str, Column], offsets: Mapping[str, int]) -> Aftermath:
+    """Return what the nodes of an interruption have reported since its start. `offsets`: those of their clocks."""
+    failed = {}
+    unwatched = []
+    for node in interruption.nodes:
+        column = columns.get(node)
+        start = interruption.start + offsets.get(node, 0)
+        failure = column.published.failed_io if column else None
+        if failure and failure.latest >= start - _EARLY_SECONDS:
+            failed[node] = failure
+        elif column is None or not _has_watched_since(column, start):
+            unwatched.append(node)
+    return Aftermath(failed, tuple(unwatched))
+
+
+def _has_watched_since(column: Column, start: int) -> bool:
+    """Return whether a node reports now, and one agent has read its maps and its kernel's messages all the time."""
+    info, log = column.published.info, column.published.log
+    if column.doubt or info is None or info.start > start:
+        return False
+    return log is None or log.unread is None

@@ -1,0 +1,109 @@
+"""In a bad night, each message is needed, a page leads with what to do, and its end has the outcome."""
+
+import re
+from collections import Counter
+
+import pytest
+
+from tests.truth.night import fleet_after
+
+pytestmark = pytest.mark.system
+
+QUEUED = r"Queued I/O can fail in about \d\d s, at "
+NONE_FAILED = r"I/O (of VM .*|on .*) waited for up to (4|5)\d s\. None failed on the hosts?\.$"
+#: The events that a mailbox gets, the first lines of the last page about paths, and the first line of its end.
+NIGHT = {
+    "wrong-cable": (
+        ["error", "end"],
+        [
+            r"pve2 has no path to 3 LUNs: VM 104 \(erp\), VM 105 \(web\)",
+            QUEUED,
+            r"Cause: pve2 host2 \(fabric B\): link is down",
+            "First step: check cable and SFP",
+            r"Also: Switch 1 of fabric A is down \(...\): stop the work",
+        ],
+        NONE_FAILED,
+    ),
+    "array-off": (
+        ["warning", "error", "end"],
+        ["4 nodes have no path to 3 LUNs: 8 VMs", QUEUED, "Cause: Array .* is down", "First step: check the log"],
+        NONE_FAILED,
+    ),
+    "crashed-sender": (
+        ["warning", "error", "end", "end"],
+        [
+            "pve2 has no path to LUN vm1: VM 104",
+            QUEUED,
+            "Cause: LUN vm1 is not presented",
+            "First step: check the LUN",
+        ],
+        NONE_FAILED,
+    ),
+    "failed-store": (
+        ["error", "error", "end", "end"],
+        ["pve2 has no path to 3 LUNs: VM 104", QUEUED, "Seen from pve2 alone", "First step: check its adapters"],
+        NONE_FAILED,
+    ),
+    "other-nic": (
+        ["error", "error", "end"],
+        ["pve3 has no path to 3 LUNs: VM 107", QUEUED, "Cause: pve3 hba1 .* link is down", "First step: check cable"],
+        r"I/O of VM 107 \(wiki\) and VM 108 \(erp\) was interrupted for up to 10\d s",
+    ),
+    "dropped-frames": (
+        ["error", "warning", "end"],
+        ["4 nodes have stalled I/O", "I/O waits", "Cause: Target port", "First step: if other paths work, disable"],
+        r"I/O on .* for up to 1\d\d s",
+    ),
+    "wrong-secret": (
+        ["warning", "error", "end"],
+        ["pve2 has no path to 3 LUNs: VM 104", QUEUED, "Cause: .* rejects the CHAP", "First step: compare the CHAP"],
+        NONE_FAILED,
+    ),
+}
+
+
+def messages(fleet, route):
+    return [arrival.message for arrival in fleet.received if arrival.route == route]
+
+
+def events(sent):
+    return [message.severity if message.event == "begin" else message.event for message in sent]
+
+
+def open_alerts(sent):
+    last = {item.key: (message.event, item) for message in sent for item in message.alerts}
+    return [(item.severity, item.kind) for event, item in last.values() if event != "end"]
+
+
+def assert_nothing_is_said_twice(sent):
+    for message in sent:
+        sentences = Counter(re.split(r"(?<=\.)\s+", message.text.strip()))
+        assert [sentence for sentence, count in sentences.items() if count > 1 and "Resolved at" not in sentence] == []
+
+
+@pytest.mark.parametrize("name", NIGHT)
+def test_a_page_has_the_first_step_in_five_lines_and_one_end_with_the_outcome(name):
+    expected_events, lines, outcome = NIGHT[name]
+    sent = messages(fleet_after(name, morning_seconds=100), "mail")
+    assert events(sent) == expected_events, [message.title for message in sent]
+    assert_nothing_is_said_twice(sent)
+
+    *_, page = (
+        message for message in sent if events([message]) == ["error"] and message.alerts[0].kind != "io-failed"
+    )
+    assert "more" not in page.title
+    for pattern, line in zip(lines, page.text.splitlines(), strict=False):
+        assert re.match(pattern, line), page.text
+    (end,) = (message for message in sent if message.event == "end" and message.key == page.key)
+    assert re.match(outcome, end.text.splitlines()[0]), end.text
+    assert ("I/O failed" in end.title) == ("Check VM 107 (wiki) on pve3" in end.text) == (name == "other-nic")
+
+
+def test_failed_io_that_becomes_a_warning_wakes_no_one_but_reaches_programs():
+    fleet = fleet_after("full-pool")
+    assert events(messages(fleet, "mail")) == ["error", "warning", "end"]
+    assert events(messages(fleet, "pager")) == ["error"]
+    webhook = messages(fleet, "webhook")
+    assert [message.is_quiet for message in webhook] == [False, False, False, True]
+    assert open_alerts(webhook) == [("warning", "io-failed")]
+    assert "First step: add space" in "\n".join(webhook[0].text.splitlines()[:5])
