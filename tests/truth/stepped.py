@@ -56,7 +56,7 @@ class Stepped:
         """Return what the agent of a node replies to the doctor."""
         return facts_of(node, now)
 
-    async def accept(self, host, wwids):
+    async def accept(self, host, wwids, **_options):
         """Let an agent accept the state of LUNs, and publish that."""
         agent, _, store, _ = self._agents[host]
         async with store:
