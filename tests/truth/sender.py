@@ -12,7 +12,7 @@ from pathfleet.core.alerts.routes import Route
 from pathfleet.core.report.users import GUEST, MOUNT, User, Users
 from pathfleet.lab.faults import inflict, relieve
 
-MAIL = {"mail": Route("mailto://mail.example.com")}
+MAIL = {"mail": Route("json://mail.example.com")}
 ROUTES = MAIL | {"pager": Route("json://pager.example.com", only_errors=True)}
 FAILS, QUEUES, RUNS_OUT = (f"[defaults]\nno_path_retry = {each}" for each in ('"fail"', '"queue"', 2))
 
@@ -45,7 +45,7 @@ class Reader:
             conditions = tuple(replace(each, since=each.since or self.began[each.id]) for each in found.conditions)
             view = Conditions(self.site.store, self.site.live)
             found = replace(found, conditions=conditions, routes=ROUTES, harm=view.harm, expected=view.expected)
-            self.record = follow(self.record, replace(found, subjects=view.subjects))
+            self.record = follow(self.record, replace(found, subjects=view.subjects, queue=view.queue))
 
     def breaks(self, *names):
         for name in names:

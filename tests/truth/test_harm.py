@@ -118,7 +118,7 @@ async def test_an_error_ends_when_the_luns_have_a_path_again(site):
     reader = Reader(site)
     reader.breaks("switch-a", "cable:pve3-hba1")
     await reader.passes(40)
-    assert "Guests without a path: VM 103 (web) on pve3." in reader.messages()[0].text
+    assert reader.messages()[0].text.startswith("pve3 has no path to 2 LUNs: VM 103 (web), /srv.\nI/O is queued")
     for subject in (reader.titles()[0], *reader.messages()[0].outline.subjects.values()):
         assert subject.startswith("pve3 has no path to 2 LUNs: VM 103 (web). ")
     reader.repairs("cable:pve3-hba1")

@@ -551,12 +551,12 @@ def test_a_switch_stays_open_if_it_fails_right_after_the_other_nodes_return(run)
     run(story)
 
 
-def test_a_switch_is_sent_again_if_it_flaps_right_after_the_other_nodes_return(run):
+def test_a_switch_stays_open_if_it_flaps_right_after_the_other_nodes_return(run):
     async def story(night):
         switch = await flapping_switch_narrows_to_a_port(night)
         await night.flaps("switch-a", 4, 5, 5)
         await night.passes(200, 20)
-        assert night.events_of(switch) == ["begin", "begin"]
+        assert night.events_of(switch) == ["begin"]
 
     run(story)
 

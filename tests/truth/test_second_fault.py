@@ -32,7 +32,8 @@ def test_a_boot_without_logins_is_sent_at_once_and_resolved_beside_other_faults(
 
         await admin.repairs("pve2", "disabled", "open-iscsi", wait=45)
         await admin.breaks("switch-b", wait=30)
-        assert "Resolved: pve2 has not logged in" in receivers.accepted[PAGER][-1].title
+        end = receivers.accepted[PAGER][-1]
+        assert (end.is_resolved, [item.id for item in end.alerts]) == (True, ["fabric:C", "login:pve2"])
         assert not receivers.open_incidents()
 
     rehearse(SAN, work)
