@@ -8,12 +8,15 @@ import json
 import time
 from collections.abc import AsyncIterator
 
+import msgspec
 import pytest
 
 from pathfleet.cluster import config
 from pathfleet.cluster.author import written_by
 from pathfleet.core import quantities
 from pathfleet.core.config import configuration, record
+from pathfleet.core.outages import of_episode
+from tests.agent import outages
 from tests.api.site import LUN1, LUN2, Site, Speech, site
 from tests.cli.api import answering
 from tests.cli.commands import Ran, run_beside
@@ -149,3 +152,23 @@ async def test_without_an_agent_the_command_says_how_to_start_it(tmp_path: objec
 async def test_an_argument_that_is_not_text_is_a_usage_error(cluster):
     ran = await ask(cluster, "--lun", "a\udcff")
     assert (ran.code, "'a\\xff' is not valid UTF-8" in ran.err) == (64, True)
+
+
+async def test_a_filter_or_a_range_does_not_hide_the_failed_io_of_an_incident(tmp_path):
+    now = int(time.time())
+    with outages.opened(tmp_path) as file:
+        file.write(lambda db: outages.night(db, now - 7200, now))
+    port = now - 7200 - 720
+    async with site(directory=tmp_path) as served:
+        for options in (f"--cause host-port:1 --since @{port}", f"--since @{port} --until @{port + 5}"):
+            rows = (await ask(served, "--outages", *options.split())).out.splitlines()
+            assert "; failed I/O on pve3: VM 103 (wiki); no path for 540 s on pve3: VM 103" in rows[-1]
+
+
+async def test_the_faults_of_an_agent_of_release_0_6_are_grouped_too(tmp_path):
+    faults = [of_episode(outages.episode(name, f"Port {name} is down", 100, 161, harm="no-path")) for name in "ab"]
+    body = msgspec.json.encode({"data": {"since": 1, "until": 900, "outages": faults}})
+    async with answering(tmp_path / "api", body):
+        ran = await run_beside("history", "--outages", api_socket=str(tmp_path / "api"))
+    (row,) = ran.out.splitlines()
+    assert "Port a is down, for 61 s; also: Port b is down; no path for 61 s on 4 nodes" in row

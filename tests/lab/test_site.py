@@ -58,7 +58,7 @@ def test_every_node_has_the_past_once_and_it_leaves_the_present_alone(tmp_path, 
             lines = (await admin.types("history --until 20min --each", on=host)).out.splitlines()
             assert len(lines) == len({*lines})
             assert all("(simulated)" in line for line in lines)
-        assert "no path: 2 LUNs on pve3" in (await admin.types("history --guest wiki")).out
+        assert "no path: 2 LUNs on pve3" in (await admin.types("history -v --guest wiki")).out
         for outage in past["outages"]:
             assert (await admin.types(f"impact {outage['id'].removeprefix('unsteady:')}", code=None)).code <= 2
         await admin.types("impact fabric:A", code=1)

@@ -413,7 +413,7 @@ async def test_paths_without_a_named_connection_are_counted(site):
 async def test_a_window_that_outlasts_the_timer_warns_and_its_nodes_are_one_problem(site):
     assert maintenance.preview(site.live.fabric, ["fabric:A"], 30).warnings == ()
     (warning,) = maintenance.preview(site.live.fabric, ["fabric:A"], 7200).warnings
-    assert "outlasts `ctrl_loss_tmo` on pve1, pve2 and pve3: after an outage of 40 s" in warning
+    assert "outlasts `ctrl_loss_tmo` on pve1, pve2 and pve3: after a downtime of 40 s" in warning
     await site.breaks("array1-ct0")
     await site.repairs("array1-ct0")
     found = site.live.document().problems

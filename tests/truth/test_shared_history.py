@@ -56,7 +56,7 @@ def test_a_node_that_was_off_has_the_history_of_its_peers_and_its_reboot():
             text = (await admin.types(f"history {form} {since}", on="pve2")).out
             assert sorted(text.splitlines()) == sorted((await admin.types(f"history {form} {since}")).out.splitlines())
             assert text.count("node pve2  rebooted\n") == 1
-        assert "no path: 3 LUNs on pve1" in text
+        assert "no path: 3 LUNs on pve1" in (await admin.types(f"history -v {since}", on="pve2")).out
         assert "for 0 s" not in text
         await admin.restarts("pve2")
         await asyncio.sleep(20)

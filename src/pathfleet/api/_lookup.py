@@ -7,6 +7,7 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
+from pathfleet.api._incidents.lookup import with_incidents
 from pathfleet.api.cluster import ready
 from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
@@ -26,9 +27,12 @@ class LookupQuery(Struct, frozen=True):
 
 @operation("GET", "/cluster/multipath/lookup", needs=Role.AUDITOR, summary="Look up any name", tag="cluster")
 async def lookup(call: Call, query: LookupQuery) -> NameMatches:
-    """Return the objects with a name, each with its LUNs, guests and ports. Up to 16 nodes are queried for devices."""
+    """Return the objects with a name, each with its LUNs, guests and ports. Up to 16 nodes are queried for devices.
+
+    An id, a component or a dated line of a log also leads to its `incidents`.
+    """
     ready(call.service.live)
-    return await search(call, query)
+    return await with_incidents(call.service, query.name, await search(call, query))
 
 
 @operation(

@@ -12,6 +12,7 @@ from typing import Annotated, Final
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from pathfleet.api._incidents.reading import ALL, by_id, errors_since, incidents_in
 from pathfleet.api._lookup import LookupQuery, search
 from pathfleet.api.forward import Peers
 from pathfleet.api.operation import Call, operation
@@ -21,7 +22,6 @@ from pathfleet.cluster.holders import Holders
 from pathfleet.cluster.live import Live
 from pathfleet.core import quantities, typed
 from pathfleet.core.answers import LastOutage
-from pathfleet.core.doctor.rules.failed_io import marked_failures
 from pathfleet.core.evidence import Grounds
 from pathfleet.core.fabric._answers.lookup import by_label
 from pathfleet.core.fabric._maintenance.window_status import MaintenanceWindow
@@ -35,8 +35,6 @@ from pathfleet.errors import BadRequest, Malformed, NotFound, StoreError, Unreac
 from pathfleet.store import Store
 
 _Moment = Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None
-#: More outages, LUNs or guests than one answer has.
-_ALL: Final = 10_000
 #: A peer that does not hang responds within the first time, and has read a page of its history within the second.
 _PROBE_SECONDS: Final = 10.0
 _COPY_SECONDS: Final = 120.0
@@ -62,9 +60,9 @@ class HistoryQuery(Struct, frozen=True):
 
 
 class OutagesQuery(Struct, frozen=True):
-    """The outages to return. `since`, `until`, `lun`, `node` and `cause` are as in the history.
+    """The faults to return. `since`, `until`, `lun`, `node` and `cause` are as in the history.
 
-    `guest`: a name or an ID; outages whose guests are not recorded stay in the list. `id`: that of an outage, in the
+    `guest`: a name or an ID; faults whose guests are not recorded stay in the list. `id`: that of a fault, in the
     place of `cause`. `named`: the number of LUNs and guests to list for each harm.
     """
 
@@ -136,11 +134,11 @@ def _counted_losses(live: Live, names: Iterable[str], since: int, until: int | N
     "GET",
     "/cluster/multipath/history/outages",
     needs=Role.AUDITOR,
-    summary="Problems of a time range with their impact and their alerts",
+    summary="Incidents of a time range with their faults, impact and alerts",
     tag="cluster",
 )
 async def outages(call: Call, query: OutagesQuery) -> Outages:
-    """Return the outages that reach into a range, with windows, reboots, configuration changes and sent alerts."""
+    """Return the faults that reach into a range, with windows, reboots, configuration changes and sent alerts."""
     live, (since, until), now = _recording(call), _range(query), int(time.time())
     if since > now:
         return Outages(since, until or since, gaps=((since, until or since),))
@@ -150,24 +148,52 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
     node, lun = meant.node(query.node) if query.node else None, await _lun(call, meant, query)
     causes = (query.id,) if query.id else meant.causes(query.cause) if query.cause else ()
     wanted = Wanted(
-        since, until, node, lun, query.guest, causes, query.limit, query.named, errors_since=_errors_since(live)
+        since, until, node, lun, query.guest, causes, query.limit, query.named, errors_since=errors_since(live)
     )
     found = await call.service.history.outages(wanted)
     harms = [harm for outage in found.outages for harm in outage.harm or ()]
     if query.guest and not any(harm.guests for harm in harms) and not (await live.find_guests(query.guest)).guests:
-        meant.unknown["guest"] = f"the cluster and these outages have no guest {query.guest[:127]!r}"
+        meant.unknown["guest"] = f"the cluster and these incidents have no guest {query.guest[:127]!r}"
     changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, since)
     windows = _windows(live, since, {*causes, f"node:{node}"} if is_narrow else None)
-    labels, held = live.labels, found.unseen if until >= now - 2 * HELD_SECONDS else ()
+    held = found.unseen if until >= now - 2 * HELD_SECONDS else ()
     reboots = await _reboots(call, wanted) if node or not is_narrow else []
     return replace(
         await _with_alerts(call, found, now, only_theirs=is_narrow),
         events=tuple(_until((*map(of_window, windows), *changes, *reboots), until)),
-        names={wwid: labels[wwid] for harm in harms for wwid in harm.luns if wwid in labels},
+        incidents=await incidents_in(call.service, found, wanted, now),
+        names=_labels(found, live),
         trouble="; ".join(filter(None, (found.trouble, trouble, live.fabric.windows_trouble))) or None,
         unknown=meant.unknown,
         unseen=(*found.unseen, *_silent(live, [node] if node else ())) if until >= now else held,
     )
+
+
+class IncidentsQuery(Struct, frozen=True):
+    """`id`: the short or full id of a problem or an alert. `at`: epoch seconds within 15 minutes of its fault."""
+
+    id: Annotated[str, Meta(min_length=1, max_length=1000)]
+    at: Time | None = None
+
+
+@operation(
+    "GET",
+    "/cluster/multipath/history/incidents",
+    needs=Role.AUDITOR,
+    summary="The incidents of a problem or an alert",
+    tag="cluster",
+)
+async def _incidents(call: Call, query: IncidentsQuery) -> Outages:
+    """Return the latest incidents with an id, or the one `at` a time. The list is empty if the history has none."""
+    live, now = _recording(call), int(time.time())
+    found = await by_id(call.service, query.id, query.at, now)
+    return replace(await _with_alerts(call, found, now, only_theirs=True), names=_labels(found, live))
+
+
+def _labels(found: Outages, live: Live) -> dict[str, str]:
+    wwids = (wwid for fault in found.outages for harm in fault.harm or () for wwid in harm.luns)
+    labels = live.labels
+    return {wwid: labels[wwid] for wwid in wwids if wwid in labels}
 
 
 class LastOutageQuery(Struct, frozen=True):
@@ -187,14 +213,9 @@ async def last_outage(call: Call, query: LastOutageQuery) -> LastOutage | None:
     """Return what `pathfleet status` mentions of the last 24 hours. Null does not prove that there was no outage."""
     live = _recording(call)
     since, _ = _range(OutagesQuery())
-    wanted = Wanted(since, int(time.time()), guest=query.guest, errors_since=_errors_since(live))
+    wanted = Wanted(since, int(time.time()), guest=query.guest, errors_since=errors_since(live))
     recent = await call.service.history.outages(wanted)
     return last_ended(recent.outages, since, needs_guest=bool(query.guest))
-
-
-def _errors_since(live: Live) -> dict[str, int]:
-    failures = marked_failures(live.columns, live.files.mutes, time.time()) if live.ready else {}
-    return {node: failure.start for node, failure in failures.items()}
 
 
 async def _with_alerts(call: Call, found: Outages, now: int, *, only_theirs: bool) -> Outages:
@@ -202,7 +223,7 @@ async def _with_alerts(call: Call, found: Outages, now: int, *, only_theirs: boo
     context = Outages(found.since, found.until)
     if spans := unannounced(found, deliveries, now):
         since = min(start for start, _ in spans)
-        context = await call.service.history.outages(Wanted(since, now, limit=_ALL, named=_ALL, during=spans))
+        context = await call.service.history.outages(Wanted(since, now, limit=ALL, named=ALL, during=spans))
     return with_deliveries(found, deliveries, now, only_theirs=only_theirs, context=context.outages)
 
 
@@ -372,4 +393,4 @@ class _Meant:
         self.unknown[parameter] = f"the cluster and its history have no {what}"
 
 
-OPERATIONS = (history, outages, last_outage, copy)
+OPERATIONS = (history, outages, _incidents, last_outage, copy)

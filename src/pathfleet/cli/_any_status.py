@@ -46,7 +46,8 @@ def show_other(
         raise NotFound(without_map or lookup.why_not_found(answer) or why)
 
     try:
-        answer = of_agent if of_agent and len(of_agent.matches) == 1 else asker.of_store(of_store)
+        is_answered = of_agent and (len(of_agent.matches) == 1 or of_agent.incidents)
+        answer = of_agent if of_agent and is_answered else asker.of_store(of_store)
     except (NotFound, StoreError) as error:
         if _shows_disk(current, lookup.own_name(), output):
             return None
@@ -55,9 +56,23 @@ def show_other(
         raise
     if not isinstance(answer, NameMatches):
         return answer
-    if node or not _shows_disk(current, name, output, answer):
-        _show_matches(current, answer, output)
+    if node or answer.logged or not _shows_disk(current, name, output, answer):
+        _show_with_incidents(current, asker, name, answer, output)
     return None
+
+
+def _show_with_incidents(current: Settings, asker: Asker, name: str, answer: NameMatches, output: str) -> None:
+    if output != "table" or not (answer.logged or answer.incidents):
+        _show_matches(current, answer, output)
+        return
+    from pathfleet.cli._incidents import lookup
+
+    if answer.logged:
+        lookup.print_of_line(answer, answer.logged)
+    if answer.matches:
+        _show_matches(current, answer, output)
+    if not answer.logged:
+        lookup.print_of_name(asker, name, answer)
 
 
 async def _lun_or_guests(view: Live, name: str) -> LunStatus | FoundGuests:
@@ -83,7 +98,7 @@ def _shows_disk(current: Settings, name: str | None, output: str, answer: NameMa
 def _show_matches(current: Settings, answer: NameMatches, output: str) -> None:
     if [match.kind for match in answer.matches] != ["node"]:
         _lookup.show(answer, output)
-        if output == "table" and answer.matches[0].kind == "component":
+        if output == "table" and answer.matches and answer.matches[0].kind == "component":
             from pathfleet.cli._latency import print_latency
 
             print_latency(current, answer.matches[0].ports)

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from pathfleet.api.ask import Asker
 from pathfleet.cli import local, render
+from pathfleet.cli._incidents import rows as incident_rows
 from pathfleet.cli.connections import unknown_node
 from pathfleet.cli.diagnosis import diagnosis_lines, rule_lines
 from pathfleet.cli.node import complete_node
@@ -89,11 +90,12 @@ def doctor(ctx: click.Context, output: str, *, node: str | None, fresh: bool = F
 @click.argument("code", metavar="[ID|CODE]", required=False)
 @render.output_option()
 def explain_(code: str | None, output: str) -> None:
-    """Explain a problem by its ID or CODE. Without either, list all codes."""
+    """Explain a problem by its ID or CODE. Without either, list all codes.
+
+    If the problem is over, show its incident. With JSON or YAML, exit with 69 instead.
+    """
     if code and _ID.fullmatch(code):
-        found = _problem(local.settings(click.get_current_context()), code)
-        width = render.terminal_width()
-        render.show(found, output, lambda: render.print_lines(problem_lines([found], (), width, details=True)))
+        _explain_id(local.settings(click.get_current_context()), code, output)
         return
     code = code and finding_of(code)
     if code is not None and code not in BY_CODE:
@@ -155,6 +157,21 @@ def mutes_(ctx: click.Context, output: str) -> None:
     ]
     columns = ("CODE", "SUBJECT", "UNTIL", "KIND", "AUTHOR", "REASON")
     render.show(found, output, lambda: render.print_table(None, columns, rows))
+
+
+def _explain_id(current: Settings, name: str, output: str) -> None:
+    """Print a current problem, or else its incidents. Raises NotFound, BadRequest."""
+    try:
+        found = _problem(current, name)
+    except NotFound as error:
+        past = incident_rows.find(Asker(current), name) if output == "table" else None
+        if past is None:
+            raise
+        render.say(f"note: {error}", err=True)
+        incident_rows.print_details(past)
+        return
+    width = render.terminal_width()
+    render.show(found, output, lambda: render.print_lines(problem_lines([found], (), width, details=True)))
 
 
 def _problem(current: Settings, name: str) -> Problem:

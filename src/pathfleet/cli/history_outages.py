@@ -1,4 +1,4 @@
-"""The words of `pathfleet history` for outages: their harm, their guests, and who was told."""
+"""The words of `pathfleet history` for faults: their harm, their guests, and who was told."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from pathfleet.agent.history_tables import duration
 from pathfleet.cli.problem_lines import event_text
 from pathfleet.cli.render import STYLES
+from pathfleet.core._logs.events import LogEvent
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.episodes import HARMS
 from pathfleet.core.history import Entry
@@ -28,7 +29,7 @@ _REASONS = {
     "advice": "it was only advice",
     "no-route": "the cluster had no notification target",
     "only-errors": "all notification targets took only errors",
-    "part-of-another": "it became part of another outage",
+    "part-of-another": "it became part of another fault",
     "short": "it ended too soon",
     "not-due": "it is not due yet",
 }
@@ -45,10 +46,13 @@ def is_in(outage: Outage, incident: Entry) -> bool:
 def title(outage: Outage) -> str:
     """Return an outage with its duration."""
     length = "ongoing" if outage.end is None else f"for {duration(outage.end - outage.start)}"
-    if outage.end is not None and outage.is_logged_failure:
-        length += " up to the last known error"
-    ending = f", then {outage.unresolved.replace('-', ' ')}" if outage.unresolved else ""
-    return f"{outage.kind}  {outage.title}, {length}{ending}"
+    return f"{outage.kind}  {outage.title}, {length}{ending(outage)}"
+
+
+def ending(outage: Outage) -> str:
+    """Return the words after a duration whose end is no known repair."""
+    text = " up to the last known error" if outage.end is not None and outage.is_logged_failure else ""
+    return f"{text}, then {outage.unresolved.replace('-', ' ')}" if outage.unresolved else text
 
 
 def notes(outages: Sequence[Outage], past: Outages, *, is_whole: bool) -> list[tuple[str, str]]:
@@ -61,13 +65,21 @@ def notes(outages: Sequence[Outage], past: Outages, *, is_whole: bool) -> list[t
     found += ((_harm(harm, past), STYLES["failed"] if harm.severity == "error" else "") for harm in shown)
     if worst.guests_unknown:
         found.append((f"not all guests on {listed(worst.guests_unknown)} are recorded", "dim"))
-    found += ((f"log of {event_text(event)}", "") for event in worst.events[: None if is_whole else 1])
+    by_kind: dict[str, LogEvent] = {}
+    for event in worst.events[: None if is_whole else 1]:
+        by_kind.setdefault(event.kind, event)
+    found += ((f"log of {event_text(event)}", "") for event in by_kind.values())
+    return [*found, (alerts_text(worst, outages, past), "dim")]
+
+
+def alerts_text(worst: Outage, outages: Sequence[Outage], past: Outages) -> str:
+    """Return when each notification target first got an alert about some faults, or why the worst had none."""
     first: dict[tuple[str, str], Delivery] = {}
     for sent in (past.deliveries[place] for outage in (worst, *outages) for place in outage.deliveries):
         if sent.event != "end":
             first.setdefault((sent.route, sent.outcome), sent)
-    told = ", ".join(f"{_told(sent)} at {_clock(sent.time, worst.start)}" for sent in first.values())
-    return [*found, (told or _no_alert(worst), "dim")]
+    told = ", ".join(f"{_told(sent)} at {clock(sent.time, worst.start)}" for sent in first.values())
+    return told or _no_alert(worst)
 
 
 def _no_alert(outage: Outage) -> str:
@@ -105,6 +117,7 @@ def _told(sent: Delivery) -> str:
     return f"{_OUTCOMES[sent.outcome]} {sent.route}" + (f" ({', '.join(sent.targets)})" if sent.targets else "")
 
 
-def _clock(seconds: int, start: int) -> str:
+def clock(seconds: int, start: int) -> str:
+    """Return a time of day, with its date unless that is the day of `start`."""
     moment = time.localtime(seconds)
     return time.strftime("%T" if moment[:3] == time.localtime(start)[:3] else "%F %T", moment)

@@ -333,7 +333,7 @@ def list_(ctx: click.Context, output: str, *, everything: bool) -> None:
 
 def _paths(found: MaintenanceWindow) -> str:
     text = "missing" if found.abandoned else "back" if found.ended else f"{found.paths_back}/{found.paths}"
-    return f"{text}, no outage" if found.never_down and not (found.missing or found.abandoned) else text
+    return f"{text}, never down" if found.never_down and not (found.missing or found.abandoned) else text
 
 
 @maintenance.command()
@@ -497,5 +497,5 @@ def _way_out(found: MaintenanceWindow, *, expect_outage: bool) -> str:
     if found.missing:
         return f"See `pathfleet doctor` for the repair, then run this again. `{command} --force` ends it as it is."
     if expect_outage and not found.was_down:
-        return f"If the work is done, and the hosts did not see an outage, run `{command}` without `--expect-outage`."
+        return f"If the work is done, and the hosts did not see it go down, run `{command}` without `--expect-outage`."
     return f"Run this again, with a `--timeout` that is longer than `--steady`. `{command} --force` ends it now."

@@ -70,6 +70,8 @@ def status(
     a line of the kernel log in quotes. Kernel names mean this node, unless you write `NODE/NAME`. For a
     storage, one line tells whether it is usable on all its nodes. --one-line prints only that.
 
+    The ID of a past problem or alert shows its incident. So does a line of the log that has its date.
+
     Asks the agent on this node, or else reads the cluster store. With many LUNs or nodes, healthy ones are only
     counted. Without the cluster store, it still shows the LUNs that this node has lost.
 

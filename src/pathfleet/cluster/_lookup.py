@@ -12,10 +12,11 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.cluster.live import Live
-from pathfleet.core._lookup.answer import NameMatches, NodeDevice
+from pathfleet.core._lookup.answer import LoggedAt, NameMatches, NodeDevice
 from pathfleet.core._lookup.details import describe
 from pathfleet.core._lookup.names import read_name
 from pathfleet.core._lookup.subjects import Subject, Subjects, of_storage, unknown_volume
+from pathfleet.core._lookup.times import time_of_line
 from pathfleet.core._storages.health import storage_health
 from pathfleet.core.typed import in_order
 from pathfleet.errors import BadRequest, PathfleetError
@@ -39,7 +40,12 @@ async def look_up(live: Live, text: str, ask: AskNode, *, node: str | None, here
     live.review()
     storage = storage_health(live.view, text, time.time())
     if storage is None:
-        return await _matches(live, text, ask, node=node, here=here)
+        logged = time_of_line(text, int(time.time()), lambda seconds: time.localtime(seconds).tm_gmtoff)
+        answer = await _matches(live, text, ask, node=node, here=here, logged=logged)
+        if logged is None:
+            return answer
+        logging_node = read_name(text, live.columns, node).node or here
+        return replace(answer, logged=LoggedAt(logged, logging_node), history_trouble="only an agent has the history")
     answer = NameMatches()
     with suppress(BadRequest):  # it has several LUNs
         answer = await _matches(live, text, _no_devices, node=node, here=here)
@@ -53,7 +59,9 @@ async def _no_devices(_node: str, _name: str) -> Sequence[NodeDevice]:
     return ()
 
 
-async def _matches(live: Live, text: str, ask: AskNode, *, node: str | None, here: str | None) -> NameMatches:
+async def _matches(
+    live: Live, text: str, ask: AskNode, *, node: str | None, here: str | None, logged: int | None = None
+) -> NameMatches:
     subjects = Subjects(live.view)
     if node is None and (exact := subjects.in_cluster(text) or subjects.problems(text, time.time())):
         return await _described(exact, live)
@@ -61,10 +69,10 @@ async def _matches(live: Live, text: str, ask: AskNode, *, node: str | None, her
     if not name.text:
         return NameMatches()
     if not name.is_of_kernel and (named := subjects.in_cluster(name.text, name.node)):
-        return await _described(named, live)
+        return await _described(named, live, logged)
     only_node = name.node or here
     if users := subjects.users(name):
-        return await _described([user for user in users if only_node in user.luns] or users, live)
+        return await _described([user for user in users if only_node in user.luns] or users, live, logged)
 
     name = subjects.with_volume_group(name)
     nodes = [only_node] if only_node else _problems_first(live)
@@ -82,7 +90,7 @@ async def _matches(live: Live, text: str, ask: AskNode, *, node: str | None, her
         matches = [unknown_volume(name.text, owners[0])]
     if not (matches or only_node or name.is_of_kernel):
         matches = [*islice(subjects.containing(name.text), _LIMIT + 1)]
-    answer = await _described(matches, live)
+    answer = await _described(matches, live, logged)
     return replace(answer, asked=tuple(nodes[:_LIMIT]), silent=silent, unasked=tuple(in_order(nodes[_LIMIT:])))
 
 
@@ -108,9 +116,9 @@ async def _ask_nodes(ask: AskNode, nodes: list[str], name: str) -> tuple[list[tu
     return devices, silent
 
 
-async def _described(subjects: Sequence[Subject], live: Live) -> NameMatches:
+async def _described(subjects: Sequence[Subject], live: Live, logged: int | None = None) -> NameMatches:
     matches = []
     for subject in subjects[:_LIMIT]:
-        matches.append(describe(subject, live.view, time.time()))
+        matches.append(describe(subject, live.view, time.time(), logged))
         await asyncio.sleep(0)  # a large view must go on between the matches
     return NameMatches(tuple(matches), more=len(subjects) > _LIMIT)

@@ -1,4 +1,7 @@
-"""The history by incidents: a cause or a maintenance window is one entry, with the changes that it explains."""
+"""Fold single changes: a cause or a maintenance window is one entry, with the changes that it explains.
+
+The module has the name of the released option `--incidents`. `_incidents/` groups these causes into incidents.
+"""
 
 from __future__ import annotations
 
@@ -113,7 +116,7 @@ def _is_left_by_repair(cause: Entry, longer: Sequence[Entry]) -> bool:
 def of_window(window: MaintenanceWindow) -> Entry:
     """Return a maintenance window as an entry with its duration."""
     notes = ["started by force"] * window.forced + ["ended with paths missing"] * window.abandoned
-    notes += ["ended without an outage"] * bool(window.ended and window.never_down)
+    notes += ["never seen down"] * bool(window.ended and window.never_down)
     text = "; ".join((f"{window.subject}: {window.purpose}", *notes))
     seconds = None if window.ended is None else max(window.ended - window.start, 0)
     return Entry("maintenance", text, after=window.state, time=window.start, first=window.start, seconds=seconds)

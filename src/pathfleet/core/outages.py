@@ -1,4 +1,4 @@
-"""Outages: past and present problems with their times, their harm, and the alerts about them."""
+"""The faults of the history with their harm and alerts. Their released name is `Outage`, whatever their harm."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from typing import Final, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core._incidents.document import Incident
 from pathfleet.core._logs.events import LogEvent
 from pathfleet.core._no_alert import NoAlertReason, is_before_alert
 from pathfleet.core.alerts._own_impact import failed_io_id
@@ -56,7 +57,7 @@ class PastHarm(Struct, frozen=True, rename="kebab"):
 
 
 class Outage(Struct, frozen=True, rename="kebab"):
-    """A cause or another problem from `start` to `end`, which is null while it lasts. Times are epoch seconds.
+    """A fault: a cause or another problem from `start` to `end`, which is null while it lasts, in epoch seconds.
 
     `severity` is its worst, `info` if it was planned. `harm` has the worst first. Both are null if not recorded.
     `guests-unknown`: nodes that did not report all guests. `unresolved`: as in the history, or `unseen` if it ended
@@ -98,10 +99,11 @@ class Outage(Struct, frozen=True, rename="kebab"):
 
 
 class Outages(Struct, frozen=True, rename="kebab"):
-    """The outages that reach into a range, the newest first. `events`: windows, reboots and configuration changes.
+    """The faults (`outages`) that reach into a range, and the `incidents` that they form. Both have the newest first.
 
+    `events`: windows, reboots and configuration changes. Releases before 0.7 return no `incidents`.
     Nothing was recorded in the `gaps`. In `only-causes`, an older release recorded no impact and no other problems.
-    Deliveries may be missing in `delivery-gaps`. `cut`: outages that had ended by this time are left out because of
+    Deliveries may be missing in `delivery-gaps`. `cut`: faults that had ended by this time are left out because of
     the limit. `names`: labels of LUNs by WWID. `trouble`, `unknown` and `unseen` are as in the history.
     """
 
@@ -118,6 +120,7 @@ class Outages(Struct, frozen=True, rename="kebab"):
     trouble: str | None = None
     unknown: dict[str, str] = {}
     unseen: tuple[str, ...] = ()
+    incidents: tuple[Incident, ...] = ()
 
 
 class Wanted(Struct, frozen=True):
@@ -196,7 +199,7 @@ def _harm(episode: Episode, named: int) -> Iterator[PastHarm]:
 
 
 def of_cause(cause: Entry, recorded: Outage | None) -> Outage:
-    """Return an incident with what was `recorded` of its harm."""
+    """Return a cause with what was `recorded` of its harm."""
     name, is_planned = cause.cause or "", cause.tag == "planned"
     end = None if cause.seconds is None else cause.time + cause.seconds
     known = recorded or Outage(name, "cause", cause.text, 0, 0, cause.nodes, name, 0, "info" if is_planned else None)

@@ -7,6 +7,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from pathfleet.core._incidents.document import Incident
 from pathfleet.core._storages.answer import StorageHealth
 from pathfleet.core.fabric._answers.components import PartState
 from pathfleet.core.matrix.matrix import State
@@ -85,11 +86,21 @@ class NameMatch(Struct, frozen=True, rename="kebab"):
     removed: bool = False
 
 
-class NameMatches(Struct, frozen=True):
+class LoggedAt(Struct, frozen=True):
+    """When a line of a log was written, in epoch seconds, and on which node if that is known."""
+
+    time: int
+    node: str | None
+
+
+class NameMatches(Struct, frozen=True, rename="kebab"):
     """Up to 16 matches, and whether there are `more`.
 
     `asked`: the nodes that were queried for devices. Those that are `silent` or `unasked` may have further matches.
     `storage`: the storage with this name.
+
+    `incidents`: those of an id, the last one of a component, or those at the time when a line was `logged`. Matches
+    always have the present state. `history-trouble`: why incidents may be missing.
     """
 
     matches: tuple[NameMatch, ...] = ()
@@ -98,6 +109,9 @@ class NameMatches(Struct, frozen=True):
     silent: Mapping[str, str] = {}
     unasked: tuple[str, ...] = ()
     storage: StorageHealth | None = None
+    logged: LoggedAt | None = None
+    incidents: tuple[Incident, ...] = ()
+    history_trouble: str | None = None
 
     @property
     def only_lun(self) -> str | None:

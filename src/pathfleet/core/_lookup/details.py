@@ -25,11 +25,15 @@ from pathfleet.core.words import count, listed
 _LUNS: Final = 8
 _USERS: Final = 24
 _PROBLEMS: Final = 5
+#: The kernel can log a fault this long before an agent notices it.
+_NOTICE_SECONDS: Final = 10
 
 
-def describe(subject: Subject, view: View, now: float) -> NameMatch:
-    """Return the match for an object. LUNs with a problem come first."""
-    problems = [problem for problem in view.findings(now).problems if _concerns(problem, subject)]
+def describe(subject: Subject, view: View, now: float, logged: int | None = None) -> NameMatch:
+    """Return the match for an object. LUNs with a problem come first. `logged`: the time of the line that names it."""
+    current = [problem for problem in view.findings(now).problems if _concerns(problem, subject)]
+    problems = [problem for problem in current if logged is None or _had_begun(problem, logged)]
+    later_note = _later_note(len(current) - len(problems), subject)
     titles = [problem.title for problem in problems[:_PROBLEMS]]
     if problems[_PROBLEMS:]:
         titles.append(f"and {count(len(problems) - _PROBLEMS, 'more problem')}")
@@ -38,6 +42,7 @@ def describe(subject: Subject, view: View, now: float) -> NameMatch:
     by_label = sorted(own_wwids, key=lambda wwid: natural(view.matrix.labels.get(wwid, wwid)))
     wwids = [wwid for wwid in dict.fromkeys((*with_problem, *by_label)) if wwid in own_wwids]
     users = [] if subject.kind == GUEST else [*_users(subject, view)]
+    notes = subject.note, later_note, _idle_note(subject, view, now), _unknown_users(subject, view)
     return NameMatch(
         subject.kind,
         subject.name,
@@ -49,9 +54,19 @@ def describe(subject: Subject, view: View, now: float) -> NameMatch:
         more_users=len(users[_USERS:]),
         ports=tuple(sorted(_ports(subject, view), key=lambda port: (port.role, natural(port.label)))),
         problems=tuple(titles),
-        notes=tuple(filter(None, (subject.note, _idle_note(subject, view, now), _unknown_users(subject, view)))),
+        notes=tuple(filter(None, notes)),
         removed=subject.removed,
     )
+
+
+def _had_begun(problem: Problem, time: int) -> bool:
+    return problem.since is not None and problem.since <= time + _NOTICE_SECONDS
+
+
+def _later_note(problems: int, subject: Subject) -> str | None:
+    if not problems:
+        return None
+    return f"Not shown: {count(problems, 'current problem')} that may have begun later. Look up {subject.name}."
 
 
 def _concerns(problem: Problem, subject: Subject) -> bool:

@@ -133,6 +133,11 @@ def named(text: str, found: Collection[Problem]) -> Problem:
     return fitting[0]
 
 
+def short_id_of(full: str) -> str:
+    """Return the short id that a problem has unless another one begins with the same."""
+    return _digest(full)[:_SHORT]
+
+
 def stands_for(text: str, full: str) -> bool:
     """Return whether a text is this id, or one of its short ids."""
     typed = text.strip().lower()

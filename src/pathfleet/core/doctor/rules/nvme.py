@@ -195,13 +195,13 @@ def nvme_iopolicy_differs(examined: Examined) -> Iterator[Match]:
 @rule(
     "nvme-ctrl-loss-tmo",
     "warning",
-    "After an outage longer than `ctrl_loss_tmo`, or on Fibre Channel `dev_loss_tmo`, the kernel deletes the path. "
+    "After a failure longer than `ctrl_loss_tmo`, or on Fibre Channel `dev_loss_tmo`, the kernel deletes the path. "
     "With the last path, it removes a disk that is in use, and its guests and mounts need a restart.",
     "On NODE, run `echo -1 | tee /sys/class/nvme/nvme*/ctrl_loss_tmo`. To keep it, add `--ctrl-loss-tmo=-1` where the "
     "node connects, such as /etc/nvme/discovery.conf. If I/O must fail instead of waiting, set `fast_io_fail_tmo`. "
     "On Fibre Channel, the lower timer counts: also raise `dev_loss_tmo` of the adapters and their remote ports, as "
     "far as the driver allows.",
-    title="{nodes} gives up NVMe paths after a long outage",
+    title="{nodes} gives up NVMe paths after a long failure",
     action="set `ctrl_loss_tmo` to -1",
     is_advice=True,
     ceiling="info",

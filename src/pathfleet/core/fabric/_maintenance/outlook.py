@@ -71,7 +71,7 @@ def _warn_of_nvme_timeout(window: MaintenanceWindow, timeouts: Mapping[str, int 
     too_short = {node: seconds for node, seconds in timeouts.items() if seconds is not None and seconds < duration}
     if too_short:
         yield (
-            f"the window outlasts `ctrl_loss_tmo` on {listed(in_order(too_short))}: after an outage of"
+            f"the window outlasts `ctrl_loss_tmo` on {listed(in_order(too_short))}: after a downtime of"
             f" {min(too_short.values())} s, NVMe paths need a new `nvme connect`; to prevent that, run there"
             " `echo -1 | tee /sys/class/nvme/nvme*/ctrl_loss_tmo`"
         )

@@ -1,0 +1,1 @@
+"""Read incidents from the history of this node."""

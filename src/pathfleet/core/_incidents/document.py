@@ -1,0 +1,50 @@
+"""Incidents as the API returns them."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from msgspec import Struct
+
+
+class IncidentHarm(Struct, frozen=True, rename="kebab"):
+    """One `kind` of impact of an incident. `text` is the kind in words.
+
+    It first occurred at `start`, and has lasted for `seconds` in total. `guests` are the first of those counted.
+    """
+
+    kind: str
+    text: str
+    severity: Literal["error", "warning", "info"]
+    start: int
+    seconds: int
+    is_ongoing: bool
+    nodes: tuple[str, ...]
+    guests: tuple[str, ...]
+    guest_count: int
+
+
+class Incident(Struct, frozen=True, rename="kebab"):
+    """Faults that belong together, from `start` to `end`, which is null while one lasts. Times are epoch seconds.
+
+    `id`, `short-id` and `title` are those of its main fault, which began `at` that time. `other-titles` are those of
+    the other faults. `harm` has each kind that interrupted I/O, or else the worst, and then any unknown state.
+    `other-guests` counts the guests with a lesser impact. `is-incomplete`: some impact or guests were not recorded.
+
+    `faults`, the main one first, are places in the `outages` of the same answer. So are the single `drops` of a
+    flapping component. They lack what a filter leaves out of that list.
+    """
+
+    id: str
+    short_id: str
+    at: int
+    title: str
+    other_titles: tuple[str, ...]
+    start: int
+    end: int | None
+    severity: Literal["error", "warning", "info"] | None
+    harm: tuple[IncidentHarm, ...]
+    other_guests: int
+    is_incomplete: bool
+    faults: tuple[int, ...] = ()
+    drops: tuple[int, ...] = ()
