@@ -92,7 +92,7 @@ def test_a_night_has_one_row_for_each_incident(monkeypatch):
 
         with monkeypatch.context() as patch:
             patch.setattr(render, "terminal_width", lambda **_: 80)
-            assert len((await admin.types(f"history --outages {since}")).out.splitlines()) <= 18
+            assert len((await admin.types(f"history --outages {since}")).out.splitlines()) <= 21
         double_fault, without_store, flapping = (await admin.types(f"history --outages {since}")).out.splitlines()
         for text in ("link is down", "also: Switch", "failed I/O", "no path for 10", "pve2: VM 102 (mail)", "pager"):
             assert text in double_fault

@@ -82,7 +82,7 @@ async def test_a_full_pool_pages_once_beside_a_flapping_cable(tmp_path, array, s
         await fleet.admin.types("accept io-failed:cluster --acknowledge --yes")
         await asyncio.sleep(25)
         assert "4/4E" not in await output(fleet, "status")
-        assert "up to the last known error" in await output(fleet, "history --outages")
+        assert "up to the last known error" in await output(fleet, "history -v")
         assert NO_SPACE not in await output(fleet, "history --outages --since 1s")
         for command in ("maps", "node pve1"):
             assert "I/O errors" not in await output(fleet, command)

@@ -108,7 +108,7 @@ def history(
 
     The agent on this node records changes for 90 days. The latest change is the last line. A problem is one
     entry with its duration, its worst impact, the guests of that time, and who was notified or why not.
-    With --outages, the faults that belong together are one row. `pathfleet status ID` shows its details.
+    With --outages, the faults that belong together are one row. -v shows each of them.
     A time of day, such as 22:00, means its latest occurrence.
 
     Exit code: 0; 69 if the agent does not respond, or if a name is unknown.
@@ -195,7 +195,7 @@ def _incident_lines(past: Outages, *, details: bool) -> Iterator[Line]:
     if not incidents:
         yield [(f"no incident was recorded since {timestamp(past.since)}", "")]
     elif render.terminal_width() and not details:
-        yield [(f"For details, run `pathfleet status {incidents[0].short_id}` or add -v.", "dim")]
+        yield [("Add -v for the faults and all guests of each incident.", "dim")]
 
 
 def _cut(moment: int) -> Line:

@@ -31,7 +31,7 @@ NVME = node("n1", nvme())
         "another node is off": (silent(n1()), "fabric:A", {}, "missing already: n1 does not report"),
         "an old agent": (n1(), "node:n1", {"boot": None}, "reports no boot id"),
         "NVMe gives up": (NVME, "fabric:A", {"ctrl_loss_tmo": 599}, "after a downtime of 599 s"),
-        "NVMe beside iSCSI": (node("n1", nvme("iscsi")), "fabric:A", {"ctrl_loss_tmo": 599}, "outage of 599 s"),
+        "NVMe beside iSCSI": (node("n1", nvme("iscsi")), "fabric:A", {"ctrl_loss_tmo": 599}, "downtime of 599 s"),
         "NVMe waits long enough": (NVME, "fabric:A", {"ctrl_loss_tmo": 600}, None),
         "NVMe waits forever": (NVME, "fabric:A", {}, None),
         "a boot connects again": (NVME, "node:n1", {"ctrl_loss_tmo": 1}, None),

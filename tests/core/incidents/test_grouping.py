@@ -36,6 +36,6 @@ def test_faults_that_belong_together_are_one_incident(faults, expected):
 
 def test_single_drops_belong_to_their_flapping_link_and_join_it_to_nothing():
     drops = [fault("host-port:1", start, start + 5) for start in range(100, 2000, 40)]
-    flapping, unmapped = fault("unsteady:host-port:1", 180, 2600, "unreliable"), fault("lun", 1500, 1600, "no-path")
+    flapping, unmapped = fault("unsteady:host-port:1", 180, 2600, "unreliable"), fault("lun", 200, 1600, "no-path")
     later, earlier = grouped([*drops, flapping, unmapped])
     assert (later.members, earlier.faults, earlier.drops) == ((unmapped,), (flapping,), tuple(drops))

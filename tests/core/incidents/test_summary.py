@@ -46,3 +46,18 @@ def test_short_lists_of_guests_are_counted_from_the_context():
     assert [lacks_guests(*grouped(some)) for some in (faults(3), faults(3)[:1], faults(4))] == [True, False, False]
     for incident in (incident_of(faults(3)[0], named=3), incident_of(*faults(3), context=faults(100), named=3)):
         assert (len(incident.harm[0].guests), incident.harm[0].guest_count) == (3, 4)
+
+
+def test_failed_io_leads_unless_another_fault_interrupted_io():
+    store = fault("store", 100, 300, "unknown", severity="error")
+    assert incident_of(store, failed_io(120, 200)).id == "io-failed:cluster"
+
+
+def test_the_longest_warning_leads_and_keeps_its_harm_beside_a_worse_one():
+    incident = incident_of(fault("lun", 100, 900, "not-mapped"), fault("path", 100, 102, "last"))
+    assert (incident.id, [harm.kind for harm in incident.harm]) == ("lun", ["last", "not-mapped"])
+
+
+def test_a_fault_that_outlasts_the_main_one_is_named():
+    incident = incident_of(fault("switch", 100, None, lost=(500, 561)), fault("port", 500, 561, "no-path"))
+    assert (incident.title, incident.remaining_title, incident.other_titles) == ("port", "switch", ())

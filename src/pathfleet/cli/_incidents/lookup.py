@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 
 from pathfleet.api.ask import Asker
@@ -39,5 +40,7 @@ def _print_rows(heading: str, incidents: Sequence[Incident]) -> None:
     render.say(heading)
     rows.print_lines(line for incident in reversed(incidents) for line in rows.row(incident))
     # an id leads only to its latest incidents
-    until = f" --until @{incidents[0].end}" if incidents[0].end else ""
-    render.say(f"For details, run `pathfleet history -v --since @{incidents[-1].start}{until}`.")
+    options = ["--since", f"@{incidents[-1].start}"]
+    if end := incidents[0].end:
+        options += ["--until", f"@{end}"]
+    render.say(f"For details, run `pathfleet history -v {shlex.join(options)}`.")

@@ -72,18 +72,20 @@ def print_details(past: Outages) -> None:
     """Print incidents with their faults, the latest last."""
     print_lines(line for incident in reversed(past.incidents) for line in details(incident, past))
     if any(incident.end is None for incident in past.incidents):
-        render.say("The incident is not over. `pathfleet status` shows what to do now.")
+        render.say("The incident is ongoing. `pathfleet status` shows what to do now.")
 
 
 def _title(incident: Incident, faults: Iterable[Outage]) -> str:
     if incident.end is None:
-        return f"{incident.title}, ongoing"
+        return f"{incident.title}, {'ended' if incident.remaining_title else 'ongoing'}"
     text = f"{incident.title}, for {duration(incident.end - incident.start)}"
     last = next((fault for fault in faults if fault.end == incident.end), None)
     return text + history_outages.ending(last) if last else text
 
 
 def _notes(incident: Incident) -> Iterator[tuple[str, str]]:
+    if incident.remaining_title:
+        yield f"ongoing: {incident.remaining_title}", ""
     yield from ((f"also: {title}", "") for title in incident.other_titles[:2])
     if more := len(incident.other_titles[2:]):
         yield f"also: {count(more, 'more fault')}", ""

@@ -28,8 +28,9 @@ class Incident(Struct, frozen=True, rename="kebab"):
     """Faults that belong together, from `start` to `end`, which is null while one lasts. Times are epoch seconds.
 
     `id`, `short-id` and `title` are those of its main fault, which began `at` that time. `other-titles` are those of
-    the other faults. `harm` has each kind that interrupted I/O, or else the worst, and then any unknown state.
+    the other faults. `harm` has the worst kind, that of the main fault, all that interrupted I/O, and unknown state.
     `other-guests` counts the guests with a lesser impact. `is-incomplete`: some impact or guests were not recorded.
+    `remaining-title`: that of a fault which lasts although the main one has ended.
 
     `faults`, the main one first, are places in the `outages` of the same answer. So are the single `drops` of a
     flapping component. They lack what a filter leaves out of that list.
@@ -46,5 +47,6 @@ class Incident(Struct, frozen=True, rename="kebab"):
     harm: tuple[IncidentHarm, ...]
     other_guests: int
     is_incomplete: bool
+    remaining_title: str | None
     faults: tuple[int, ...] = ()
     drops: tuple[int, ...] = ()

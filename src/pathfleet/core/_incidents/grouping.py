@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric._model.ids import CauseId, Mode
+from pathfleet.core.fabric._model.ids import CauseId, Mode, mode_of
 from pathfleet.core.outages import Outage, PastHarm
 
 #: Faults that begin or recur within this time can be one incident.
@@ -132,8 +132,10 @@ def _belong_together(earlier: Outage, later: Outage) -> bool:
 
 
 def _stands_alone(fault: Outage) -> bool:
-    """Return whether a fault is planned work or a warning without harm. It could keep an incident open for weeks."""
-    return fault.severity == "info" or (fault.severity == "warning" and fault.harm == ())
+    """Return whether a fault is planned, or a warning that could keep an incident open for days without a loss."""
+    if fault.severity == "warning":
+        return fault.harm == () or mode_of(fault.id) is Mode.UNSTEADY
+    return fault.severity == "info"
 
 
 def _gap(one: Outage, other: Outage) -> float:

@@ -2,18 +2,30 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from operator import attrgetter
 from typing import Final
 
 from pathfleet.core._incidents.document import Incident, IncidentHarm
-from pathfleet.core._incidents.grouping import SKEW_SECONDS, Group, Key, end_of, grouped, is_failed_io, key_of
+from pathfleet.core._incidents.grouping import (
+    SKEW_SECONDS,
+    Group,
+    Key,
+    end_of,
+    grouped,
+    interruptions,
+    is_failed_io,
+    key_of,
+)
 from pathfleet.core.doctor.problems import short_id_of
 from pathfleet.core.episodes import HARMS
 from pathfleet.core.outages import Outage, PastHarm
 from pathfleet.core.typed import in_order
 
 _SEVERITIES: Final = ("error", "warning", None, "info")
+_START: Final = attrgetter("start")
 _RANKS: Final = {kind: rank for rank, kind in enumerate(HARMS)}
 
 
@@ -38,29 +50,41 @@ def _incident(group: Group, places: Mapping[Key, int], named: int, now: int) -> 
         return tuple(places[key] for key in map(key_of, faults) if key in places)
 
     main, *others = sorted(group.faults, key=_main_first)
-    shown, lesser = _shown_and_lesser(_harms(group))
+    remaining = next((fault for fault in others if fault.end is None and main.end is not None), None)
+    further = [fault for fault in others if fault is not remaining and _adds_a_fact(fault, main)]
+    shown, lesser = _shown_and_lesser(_harms(group), main)
     named_guests = _guests(harm for same_kind in shown for harm in same_kind)
     return Incident(
         id=main.id,
         short_id=short_id_of(main.id),
         at=main.start,
         title=main.title,
-        other_titles=tuple(dict.fromkeys(fault.title for fault in others if _adds_a_fact(fault, main))),
+        other_titles=tuple(dict.fromkeys(fault.title for fault in further)),
         start=group.start,
         end=group.end,
         severity=main.severity,
         harm=tuple(_joined(same_kind, named, now) for same_kind in shown),
         other_guests=len(_guests(lesser) - named_guests) + sum(map(_unnamed, lesser)),
         is_incomplete=any(member.harm is None or member.guests_unknown for member in group.members),
+        remaining_title=remaining.title if remaining else None,
         faults=listed((main, *others)),
         drops=listed(group.drops),
     )
 
 
-def _main_first(fault: Outage) -> tuple[int, bool, int, bool, int]:
-    """Order faults by their harm, and failed I/O after its reason. Of two alike, the later took the last path."""
-    worst_harm = min((_RANKS.get(harm.kind, len(_RANKS)) for harm in fault.harm or ()), default=len(_RANKS))
-    return _SEVERITIES.index(fault.severity), is_failed_io(fault), worst_harm, fault.kind != "cause", -fault.start
+def _main_first(fault: Outage) -> tuple[float, ...]:
+    """Order faults: those that interrupted I/O, then failed I/O, and then the others with the longest first."""
+    severity = _SEVERITIES.index(fault.severity)
+    if is_failed_io(fault):
+        return severity, 1, fault.start
+    if harms := interruptions(fault):
+        # of two alike, the later took the last path
+        return severity, 0, _rank(harms[0]), fault.kind != "cause", -fault.start
+    return severity, 2, fault.start - end_of(fault), fault.start
+
+
+def _rank(harm: PastHarm) -> int:
+    return _RANKS.get(harm.kind, len(_RANKS))
 
 
 def _adds_a_fact(fault: Outage, main: Outage) -> bool:
@@ -74,14 +98,15 @@ def _harms(group: Group) -> list[PastHarm]:
     return [harm for member in group.members for harm in member.harm or ()]
 
 
-def _shown_and_lesser(harms: Iterable[PastHarm]) -> tuple[list[list[PastHarm]], list[PastHarm]]:
+def _shown_and_lesser(harms: Iterable[PastHarm], main: Outage) -> tuple[list[list[PastHarm]], list[PastHarm]]:
     """Return by kind the harm that a summary shows, the worst first, and then the rest."""
     by_kind = defaultdict[str, list[PastHarm]](list)
-    for harm in sorted(harms, key=lambda harm: (_RANKS.get(harm.kind, len(_RANKS)), _SEVERITIES.index(harm.severity))):
+    for harm in sorted(harms, key=lambda harm: (_rank(harm), _SEVERITIES.index(harm.severity))):
         by_kind[harm.kind].append(harm)
+    always_shown = {"unknown", main.harm[0].kind} if main.harm else {"unknown"}
     shown, lesser = list[list[PastHarm]](), list[PastHarm]()
     for kind, same_kind in by_kind.items():
-        if not shown or same_kind[0].severity == "error" or kind == "unknown":
+        if not shown or same_kind[0].severity == "error" or kind in always_shown:
             shown.append(same_kind)
         else:
             lesser += same_kind
@@ -91,7 +116,8 @@ def _shown_and_lesser(harms: Iterable[PastHarm]) -> tuple[list[list[PastHarm]], 
 def _joined(harms: Sequence[PastHarm], named: int, now: int) -> IncidentHarm:
     """Return one kind of harm of several faults."""
     guests = in_order(_guests(harms))
-    exact = [harm for harm in harms if harm.severity != "error" or not _has_pause(harm, harms)]
+    by_start = sorted(harms, key=_START)
+    exact = [harm for harm in by_start if not _has_pause(harm, by_start)]
     return IncidentHarm(
         kind=harms[0].kind,
         text=harms[0].text,
@@ -113,21 +139,23 @@ def _unnamed(harm: PastHarm) -> int:
     return harm.guest_count - len(_guests([harm]))
 
 
-def _has_pause(harm: PastHarm, harms: Iterable[PastHarm]) -> bool:
+def _has_pause(harm: PastHarm, by_start: Sequence[PastHarm]) -> bool:
     """Return whether other faults show that a harm came and went.
 
     A long fault has one record from its first interruption to its last. The faults that caused them have one each.
     """
-    alike = [other for other in harms if (other.nodes, other.luns) == (harm.nodes, harm.luns)]
+    first = bisect_left(by_start, harm.start - SKEW_SECONDS, key=_START)
+    last = bisect_right(by_start, max(end_of(harm), harm.start), key=_START)
+    alike = [other for other in by_start[first:last] if (other.nodes, other.luns) == (harm.nodes, harm.luns)]
     first_end = min(end_of(other) for other in alike if abs(other.start - harm.start) <= SKEW_SECONDS)
     last_start = max(other.start for other in alike if end_of(other) >= end_of(harm) - SKEW_SECONDS)
     return first_end < last_start < end_of(harm)
 
 
-def _seconds(harms: Iterable[PastHarm], now: int) -> int:
+def _seconds(by_start: Iterable[PastHarm], now: int) -> int:
     """Return for how long at least one of these harms lasted."""
     seconds = counted_until = 0
-    for harm in sorted(harms, key=lambda harm: harm.start):
+    for harm in by_start:
         end = now if harm.end is None else harm.end
         seconds += max(end - max(harm.start, counted_until), 0)
         counted_until = max(counted_until, end)

@@ -41,7 +41,7 @@ class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
 
     It is `overdue` after `until` if something is `missing` or has not been down. `paths` are expected through its
     components. `steady-since`: when the last connection returned, null while one is missing. `was-down`: each
-    component has had an outage; `never-down` has those without one. `forced`: the start was not safe. `abandoned`: it
+    component has been down; `never-down` has those that were not. `forced`: the start was not safe. `abandoned`: it
     was ended with paths missing. Only the answer to a start has the `ports` that it covers. `warnings`: what else
     to know. `unverified`: in words, the connections without LUNs that were up at the start and are no longer reported.
     """
