@@ -13,7 +13,7 @@
   import { session } from "../../lib/session.svelte";
   import { texts } from "../../lib/texts";
   import EndMaintenance from "./EndMaintenance.svelte";
-  import { isSafe, nextParts, stepOf, type Work } from "./job";
+  import { failureOf, isSafe, nextParts, stepOf, type Work } from "./job";
   import { title, type Model } from "./model";
   import Steps from "./Steps.svelte";
 
@@ -49,7 +49,8 @@
 
   const sentence = $derived.by(() => {
     if (!found) return doubt ? t.unknown(doubt) : texts.loading;
-    if (!isOpen) return found.why === null ? t.ended(Boolean(latest["was-down"])) : t.endedBadly(found.why);
+    const failure = failureOf(found);
+    if (!isOpen) return failure === null ? t.ended(Boolean(latest["was-down"])) : t.endedBadly(failure);
     if (step === "work") return impact.why ? t.unsafe(impact.why) : !impact.found ? texts.loading : danger ? t.keepUp : t.notDown;
     return found.why === null ? t.back(unverified.length > 0) : t.waiting(found.why);
   });

@@ -15,8 +15,12 @@ const ROUND_SECONDS = 12 * 3600;
 
 export const isSafe = ({ answer }: Schema["Impact"]): boolean => answer === "yes" || answer === "without-spare";
 
-export function stepOf({ window, why }: Schema["WindowProgress"]): Step {
-  if (window.ended !== null) return why === null ? "next" : "return";
+/** Return why a window ended badly, or null. A fault after its end does not change its result. */
+export const failureOf = ({ why, "is-final": isFinal }: Schema["WindowProgress"]): string | null => (isFinal ? why : null);
+
+export function stepOf(progress: Schema["WindowProgress"]): Step {
+  const { window, why } = progress;
+  if (window.ended !== null) return failureOf(progress) === null ? "next" : "return";
   if (!window["was-down"]) return "work";
   return why === null ? "end" : "return";
 }
