@@ -15,12 +15,13 @@ from pathfleet.cluster.access import Role
 from pathfleet.cluster.author import written_by
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.config import configuration
+from pathfleet.core.doctor.problems import short_id_of
 from pathfleet.core.fabric import windows
 from pathfleet.core.history import Query
 from tests.agent import outages
 from tests.api.site import Site, site
 from tests.ui import scene
-from tests.ui.pages import accessible, accessible_in_both_themes, picture, signed_in
+from tests.ui.pages import accessible, accessible_in_both_themes, fits, picture, signed_in
 
 LUN = scene.wwid(5)
 
@@ -40,7 +41,7 @@ async def flapping(here: Site) -> Site:
 
 
 def row(page: Page, text: str) -> Locator:
-    return page.get_by_role("table", name="Outages").get_by_role("row").filter(has_text=text)
+    return page.get_by_role("table", name="Incidents").get_by_role("row").filter(has_text=text)
 
 
 async def test_the_morning_shows_what_broke_before_midnight_its_guests_and_who_was_told(morning, page):
@@ -50,7 +51,7 @@ async def test_the_morning_shows_what_broke_before_midnight_its_guests_and_who_w
     await picture(page, "history-lately")
     await lately.click()
     await expect(row(page, "hba1 of pve3")).to_contain_text(
-        re.compile(r"23:48 · 9 min.*no path.*VM 103.*Sent: pager.*Not delivered: mail", re.DOTALL)
+        re.compile(r"23:48 · 9 min.*no path for 9 min.*VM 103.*Sent: pager.*Not delivered: mail", re.DOTALL)
     )
     panel = page.get_by_role("complementary")
     for text in ("VM 115 (ci)", "Sent: pager", "23:48:19", "Not delivered: mail", "Switch san-a is down"):
@@ -69,7 +70,7 @@ async def test_the_keyboard_selects_zooms_and_filters_and_the_address_has_it_all
     await signed_in(page, morning, "#/history")
     button = row(page, "hba1 of pve3").get_by_role("button")
     await button.press("Enter")
-    await expect(page.get_by_role("link", name="Zoom to outage")).to_be_focused()
+    await expect(page.get_by_role("link", name="Zoom to incident")).to_be_focused()
     await page.keyboard.press("Enter")
     await expect(page.get_by_label("From")).to_have_value(re.compile("T23:43"))
     await expect(row(page, "Switch san-a")).to_contain_text("22:10")
@@ -86,7 +87,7 @@ async def test_the_keyboard_selects_zooms_and_filters_and_the_address_has_it_all
     await page.get_by_label("To", exact=True).fill(start.replace("23:43", "21:00"))
     await expect(page.get_by_text("have no guest 'web'")).to_be_visible()
     await page.get_by_role("button", name="Clear filters").click()
-    await expect(page.get_by_text("No outage.")).to_be_visible()
+    await expect(page.get_by_text("No incident.")).to_be_visible()
 
 
 async def test_a_week_has_a_bar_of_seconds_and_shows_what_was_not_recorded(morning, page):
@@ -115,7 +116,7 @@ async def test_a_week_has_a_bar_of_seconds_and_shows_what_was_not_recorded(morni
     await expect(page.get_by_text("The list is cut")).to_be_visible()
     await expect(bars).to_have_count(0)
     await page.unroute_all(behavior="wait")
-    await page.get_by_role("link", name="Show earlier outages").click()
+    await page.get_by_role("link", name="Show earlier incidents").click()
     await expect(bars).to_have_count(4)
 
 
@@ -147,7 +148,7 @@ async def test_a_change_of_the_configuration_can_be_reverted(flapping: Site, pag
     assert (await config.read(flapping.store)).configuration.defaults == {}
 
 
-async def test_the_row_of_an_outage_counts_its_other_guests(page, tmp_path_factory):
+async def test_the_row_of_an_incident_counts_its_other_guests(page, tmp_path_factory):
     now, directory = int(time.time()), tmp_path_factory.mktemp("h")
     fewer = outages.episode("luns-failed", "LUNs lost paths", now - 900, now - 600)
     none = outages.episode("luns-failed", "LUNs lost paths", now - 600, now - 300, harm="no-path", nodes=["pve1"])
@@ -174,8 +175,9 @@ async def test_it_opens_on_the_latest_incident_and_copies_its_report(morning, pa
     await page.context.grant_permissions(["clipboard-read", "clipboard-write"])
     await signed_in(page, morning, "#/history")
     await expect(page.get_by_label("From")).to_have_value(re.compile("T23:43"))
-    incident = page.get_by_role("rowgroup").filter(has_text="Incident")
-    await expect(incident.get_by_role("row")).to_contain_text(["9 min · 2 outages", "hba1 of pve3", "in use failed"])
+    incident = row(page, "hba1 of pve3")
+    await expect(incident).to_contain_text(re.compile(r"9 min.*failed I/O on pve3.*no path for 9 min", re.DOTALL))
+    await expect(page.get_by_text("2 in this range · 1 error")).to_be_visible()
     await expect(incident).to_contain_text(re.compile(r"pager\s+23:48:19.*ops\s+23:50:00", re.DOTALL))
     await page.get_by_role("button", name="Copy report").press("Enter")
     await expect(page.get_by_text("Copied")).to_be_visible()
@@ -188,6 +190,45 @@ async def test_it_opens_on_the_latest_incident_and_copies_its_report(morning, pa
     await expect(page.get_by_role("dialog").get_by_role("textbox")).to_have_value(report)
     await page.keyboard.press("Escape")
     await expect(row(page, "Controller 1")).to_have_count(0)
-    await page.get_by_role("link", name="more outages in 7 days").click()
-    await expect(row(page, "Controller 1")).to_be_visible()
+    await page.get_by_role("link", name="more incidents in 7 days").click()
+    await expect(row(page, "Controller 1")).to_have_count(4)
     await picture(page, "history-incidents")
+
+
+async def test_the_link_of_an_alert_opens_its_incident_on_a_phone(morning, page):
+    async with morning.connected(Role.AUDITOR) as auditor:
+        week = (await auditor.get("/cluster/multipath/history/outages?since=9d")).json()["data"]
+    incidents = {incident["id"]: incident for incident in week["incidents"]}
+    night, panel = incidents["host-port:1"]["start"], page.get_by_role("complementary")
+    await page.set_viewport_size({"width": 390, "height": 800})
+    await signed_in(page, morning, f"#/history?id=own-io%3Apve3&at={night - 70}")
+    await expect(panel).to_contain_text(re.compile(r"hba1 of pve3.*failed I/O on pve3\s+VM 103", re.DOTALL))
+    await expect(panel).not_to_contain_text("What to do now")
+    await fits(page)
+    await accessible(page)
+    await picture(page, "phone-incident")
+
+    await page.goto(f"{morning.url}/#/history?id=switch%3AB%2F1&at={incidents['switch:B/1']['start']}")
+    await expect(panel).to_contain_text("Switch san-b is down")
+    await expect(row(page, "Switch san-b")).to_have_class(re.compile("chosen"))
+    await page.goto(f"{morning.url}/#/history?outage={night}-host-port:1")
+    await expect(panel.get_by_role("heading", level=2)).to_contain_text("hba1 of pve3")
+
+    await page.goto(f"{morning.url}/#/history?id=host-port%3A1&at={night - outages.DAY}")
+    await expect(page.get_by_role("region", name="History does not have this").get_by_role("link")).to_be_visible()
+    await expect(panel).to_have_count(0)
+    await picture(page, "phone-no-incident")
+
+    await scene.say(morning.memory, "pve2", scene.Speech(scene.lost(scene.HEALTHY, 5, 0)))
+    await page.goto(f"{morning.url}/#/history?id=luns-failed%3A{LUN}&at={int(time.time())}")
+    await expect(panel.get_by_role("list", name="What to do now")).to_contain_text("no working path")
+    await picture(page, "phone-lasting-incident")
+
+
+async def test_the_search_finds_the_incident_of_a_short_id(morning, page):
+    await signed_in(page, morning, f"#/search?name={short_id_of('host-port:1')}")
+    await expect(page.get_by_role("region", name="Incidents")).to_contain_text("no path for 9 min")
+    await picture(page, "search-incident")
+    await page.get_by_role("link", name="hba1 of pve3").click()
+    await expect(page.get_by_role("complementary")).to_contain_text("VM 115 (ci)")
+    await picture(page, "history-incident")

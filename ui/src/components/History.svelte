@@ -1,7 +1,7 @@
-<!-- The last outages of the cluster, a LUN, a node or a part that are over. Each links to the page History. -->
+<!-- The last incidents of the cluster, a LUN, a node or a part that are over. Each links to the page History. -->
 <script lang="ts">
   import { isStoreLost } from "../lib/health.svelte";
-  import { type Filters, follow, isLoggedFailure, keyOf, lanes, length, missed, type Outage, sortOf, unrecorded, when } from "../lib/outages.svelte";
+  import { type Filters, faultsOf, follow, isLoggedFailure, keyOf, length, missed, type Outage, readRange, sortOf, unrecorded, when } from "../lib/outages.svelte";
   import { link } from "../lib/route.svelte";
   import { texts } from "../lib/texts";
   import Glyph from "./Glyph.svelte";
@@ -12,12 +12,15 @@
   const RESTART_SECONDS = 60;
   const t = texts.history;
   const isNarrow = $derived(Object.keys(of).length > 0);
-  const answer = follow(() => ({ ...of, since: "7d", limit: isNarrow ? 20 : 100 }));
+  const answer = follow(() => ({ ...of, since: "7d", limit: isNarrow ? 20 : 100 }), readRange);
   const { found, why } = $derived(answer);
   const doubt = $derived(why ? `${t.unread}: ${why}` : found && (found.trouble ?? (missed(found) > RESTART_SECONDS ? unrecorded(found) : "")));
   const isRecent = ({ end }: Outage) => end === null || (found?.until ?? 0) - end < 23 * 3600;
+  const isOver = ({ severity, muted, end }: Outage) => end !== null && severity !== "info" && !muted;
   const rows = $derived.by(() => {
-    const all = lanes(found?.outages.filter(({ severity, muted, end }) => end !== null && severity !== "info" && !muted) ?? [], 1);
+    const faults = found?.incidents.flatMap((incident) => faultsOf(incident, found).find(isOver) ?? []) ?? [];
+    const repeats = Map.groupBy(faults, ({ id }) => id).values();
+    const all = [...repeats].map((same) => ({ all: same, worst: same.find(({ severity }) => severity === "error") ?? same[0]! }));
     // later warnings must not displace the errors of last night
     const grave = all.filter(({ worst }) => worst.harm?.[0]?.severity === "error" && isRecent(worst));
     const kept = [...new Set([...grave, ...all])].slice(0, doubt ? ROWS - 1 : ROWS);
@@ -37,7 +40,7 @@
       <li>
         <Glyph state={sortOf(worst)} /><span class="hidden">{t.sorts[sortOf(worst)]}</span>
         <span class="dim number">{when(worst.start)}</span>
-        <a href={address({ outage: keyOf(worst), ...(isRecent(worst) && { range: "24h" }) })} title={worst.title}>{isLoggedFailure(worst) ? texts.overview.quiet : texts.overview.ended} {worst.title}</a>
+        <a href={address({ id: worst.id, at: `${worst.start}`, ...(isRecent(worst) && { range: "24h" }) })} title={worst.title}>{isLoggedFailure(worst) ? texts.overview.quiet : texts.overview.ended} {worst.title}</a>
         <span class="dim number">{all.length > 1 ? t.repeated(all.length) : length(worst.start, worst.end)}</span>
       </li>
     {:else}

@@ -1,4 +1,4 @@
-/** Past and present outages: how they are read, and their words. */
+/** Incidents and their faults, which the API calls outages: how they are read, and their words. */
 import { untrack } from "svelte";
 import { get, type Schema } from "./api";
 import { age, duration } from "./format";
@@ -8,8 +8,11 @@ import { texts } from "./texts";
 
 export type Outages = Schema["Outages"];
 export type Outage = Schema["Outage"];
+export type Incident = Schema["Incident"];
+/** An id, and epoch seconds within its incident. */
+export type Selection = { id: string; at?: string };
 export type Filters = { lun?: string; node?: string; cause?: string; guest?: string };
-type Query = Filters & { since: string; until?: string; limit?: number; id?: string; named?: number };
+type Query = Filters & { since: string; until?: string; limit?: number; named?: number };
 
 /** The agent records a change only when it is over, so the list is read several times after each event. */
 const LATER_MS = 15_000;
@@ -18,17 +21,28 @@ const TIMES = 6;
 const SOON_MS = 2000;
 const t = texts.history;
 
-/** Whether the end of an outage is only its last known error. Silence after failed requests is no repair. */
+/** Whether the end of a fault is only its last known error. Silence after failed requests is no repair. */
 export function isLoggedFailure(outage: Outage): boolean {
   return Boolean(outage["first-over"] && outage.events?.length);
 }
 
+export async function readRange(query: Query): Promise<Outages> {
+  const history = await get("/cluster/multipath/history/outages", { query });
+  // in a large cluster, a node with an older release can answer
+  if (!history.incidents) throw new Error(t.tooOld);
+  return history;
+}
+
+export async function readIncident({ id, at }: Selection): Promise<Outages> {
+  return get("/cluster/multipath/history/incidents", { query: { id, ...(at && { at: Number(at) }) } });
+}
+
 /** Keep the answer to a query up to date while the calling component exists. The answer to another query is not shown. */
-export function follow(query: () => Query): { readonly found: Outages | null; readonly why: string } {
+export function follow<Asked>(query: () => Asked | null, read: (query: Asked) => Promise<Outages>): { readonly found: Outages | null; readonly why: string } {
   const text = $derived(JSON.stringify(query()));
   const question = $derived.by(() => {
-    const asked = JSON.parse(text) as Query;
-    return new Question(() => get("/cluster/multipath/history/outages", { query: asked }));
+    const asked = JSON.parse(text) as Asked | null;
+    return new Question(async () => (asked === null ? null : read(asked)));
   });
   let due = 0;
   $effect(() => {
@@ -57,27 +71,21 @@ export function follow(query: () => Query): { readonly found: Outages | null; re
 }
 
 export const keyOf = ({ start, id }: Outage) => `${start}-${id}`;
+export const selection = ({ id, at }: Incident) => ({ id, at: `${at}` });
+/** Return the faults of an incident, the main one first, and then its single drops. */
+export const faultsOf = ({ faults, drops }: Incident, { outages }: Outages) => [...faults, ...drops].map((place) => outages[place]!);
 
-export function sortOf({ severity, harm }: Outage): keyof typeof t.sorts {
+export function sortOf({ severity, harm }: Outage | Incident): keyof typeof t.sorts {
   if (severity === "info") return "maintenance";
   if (severity === "error") return "failed";
   return !severity || harm?.[0]?.kind === "unknown" ? "unknown" : "degraded";
 }
 
-export const isHarmless = ({ harm }: Outage) => harm?.length === 0;
+export const isHarmless = (incident: Incident) => !incident.harm.length && !incident["is-incomplete"];
 
-/**
- * Group the outages of each problem that occurred more than `apart` times. The latest of the worst stands for them.
- * The newest group is first, and those without harm are last.
- */
-export function lanes(outages: readonly Outage[], apart: number): { worst: Outage; all: Outage[] }[] {
-  const byId = new Map<string, Outage[]>();
-  for (const outage of outages) byId.get(outage.id)?.push(outage) ?? byId.set(outage.id, [outage]);
-  const rank = (outage: Outage) => ["info", null, "warning", "error"].indexOf(outage.severity);
-  return [...byId.values()]
-    .flatMap((same) => (same.length <= apart ? same.map((outage) => [outage]) : same[0]!.end === null && same[1] ? [same.slice(0, 1), same.slice(1)] : [same]))
-    .sort((one, other) => Number(one.every(isHarmless)) - Number(other.every(isHarmless)) || other[0]!.start - one[0]!.start)
-    .map((all) => ({ all, worst: all.reduce((worst, outage) => (rank(outage) > rank(worst) ? outage : worst)) }));
+/** Return a text such as "no path for 1 min 1 s on pve2". */
+export function harmText({ kind, text, seconds, nodes, "is-ongoing": isOngoing }: Incident["harm"][number]): string {
+  return t.on(kind === "io-failed" ? text : t.lastedFor(text, duration(seconds), Boolean(isOngoing)), nodes);
 }
 
 export const length = (start: number, end: number | null) => (end === null ? t.lasts(age(Math.max(Date.now() / 1000 - start, 0))) : duration(end - start));

@@ -4,43 +4,59 @@
   import Page from "../components/Page.svelte";
   import Section from "../components/Section.svelte";
   import { get } from "../lib/api";
-  import { follow, keyOf, type Outage, when } from "../lib/outages.svelte";
+  import { faultsOf, follow, type Incident, keyOf, readIncident, readRange, when } from "../lib/outages.svelte";
   import { route } from "../lib/route.svelte";
+  import { status } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
   import Changes from "./history/Changes.svelte";
   import Chart from "./history/Chart.svelte";
   import CopyReport from "./history/CopyReport.svelte";
+  import Current from "./history/Current.svelte";
   import Events from "./history/Events.svelte";
   import Filters from "./history/Filters.svelte";
-  import { focusOf, narrowed, overlap } from "./history/incidents";
-  import { address, asked } from "./history/model";
+  import { address, asked, hasRange, selected } from "./history/model";
+  import { focusOf, narrowed, overlap, withMargin } from "./history/range";
   import Selected from "./history/Selected.svelte";
 
   const t = texts.history;
   const query = $derived(asked(route.query));
-  const answer = follow(() => query);
+  const wanted = $derived(selected(route.query));
+  const answer = follow(() => query, readRange);
+  const details = follow(() => wanted, readIncident);
   const { found: whole, why } = $derived(answer);
-  const hasRange = $derived(["range", "since", "until"].some((name) => route.query.get(name)));
-  const focus = $derived(whole && !hasRange ? focusOf(whole, route.query.get("outage")) : undefined);
+  const isRange = $derived(hasRange(route.query));
+  const opened = $derived(details.found?.incidents[0]);
+  /** The row of the selection. A filter can give its incident another main fault. */
+  const chosen = $derived.by(() => {
+    const keys = new Set(opened ? faultsOf(opened, details.found!).map(keyOf) : [`${wanted?.at}-${wanted?.id}`]);
+    return whole?.incidents.find((incident) => faultsOf(incident, whole).some((fault) => keys.has(keyOf(fault))));
+  });
+  const latest = $derived(whole && !isRange ? focusOf(whole.incidents, chosen) : undefined);
+  const focus = $derived(latest && withMargin(latest));
   const found = $derived(whole && focus ? narrowed(whole, focus) : whole);
-  const outside = $derived(whole && focus ? whole.outages.filter((outage) => !overlap(outage, focus)) : []);
+  const outside = $derived(whole && focus && !query.until ? whole.incidents.filter((incident) => !overlap(incident, focus)) : []);
   /** Texts, so that an unchanged answer does not read the single changes again. */
   const since = $derived(String(focus?.start ?? query.since));
   const until = $derived(String(focus?.end ?? query.until ?? ""));
   const unknown = $derived(Object.values(found?.unknown ?? {}));
-  const chosen = $derived(found?.outages.find((outage) => keyOf(outage) === route.query.get("outage")));
-  const tab = (range: string, title: string, current: boolean) => ({ title, current, href: address({ range, since: "", until: "", ...(!range && { outage: "" }) }) });
-  const links = $derived([tab("", t.latest, !hasRange), ...Object.entries(t.ranges).map(([range, title]) => tab(range, title, hasRange && query.since === range && !query.until))]);
-  const count = (holds: (outage: Outage) => boolean) => found?.outages.filter(holds).length ?? 0;
+  const tab = (range: string, title: string, current: boolean) => ({ title, current, href: address({ range, since: "", until: "", ...(!range && { outage: "", id: "", at: "" }) }) });
+  const links = $derived([tab("", t.latest, !isRange), ...Object.entries(t.ranges).map(([range, title]) => tab(range, title, isRange && query.since === range && !query.until))]);
+  const count = (holds: (incident: Incident) => boolean) => found?.incidents.filter(holds).length ?? 0;
   let isOpen = $state(false);
 
   function onclose() {
     document.querySelector<HTMLElement>("tr.chosen th button")?.focus();
-    route.set({ outage: undefined });
+    route.set({ outage: undefined, id: undefined, at: undefined });
   }
 </script>
 
 <Page title={t.page} tabs={{ label: t.range, links }}>
+  {#if wanted && !opened && (details.found || details.why)}
+    <Section title={details.why ? t.unread : t.notFound}>
+      <p>{details.why || t.whyNotFound(wanted.id)}</p>
+      <Current problems={status.problems.filter(({ id }) => id === wanted.id)} />
+    </Section>
+  {/if}
   <Filters {found} />
   {#if why}<Notice kind="error" title={t.unread}>{why}</Notice>{/if}
   {#each unknown as text (text)}<Notice kind="warning">{text}</Notice>{/each}
@@ -50,10 +66,10 @@
   {/if}
   {#if found && !unknown.length}
     {@const none = found.gaps.length || found["only-causes"].length || found.unseen.length ? t.noneRecorded : t.calm}
-    <Section title={t.outages} about={found.outages.length ? t.summary(found.outages.length, count(({ severity }) => severity === "error"), count(({ end }) => end === null)) : none}>
+    <Section title={t.incidents} about={found.incidents.length ? t.summary(found.incidents.length, count(({ severity }) => severity === "error"), count(({ end }) => end === null)) : none}>
       {#snippet actions()}
         {#if outside.length}<a href={address({ range: "7d" })}>{t.outside(outside.length, outside.filter(({ severity }) => severity === "error").length)}</a>{/if}
-        {#if focus && !chosen}{#key keyOf(focus.outage)}<CopyReport outage={focus.outage} around={found} />{/key}{/if}
+        {#if latest && !wanted}{#key `${latest.at}-${latest.id}`}<CopyReport incident={latest} />{/key}{/if}
       {/snippet}
       <Chart {found} {chosen} />
       {#if whole?.gaps.some(([, end]) => end > found.until)}<p class="dim">{t.laterGap}</p>{/if}
@@ -77,7 +93,9 @@
     <p class="dim">{texts.loading}</p>
   {/if}
   {#snippet panel()}
-    {#if found && chosen}{#key keyOf(chosen)}<Selected around={found} {chosen} {onclose} />{/key}{/if}
+    {#if opened && details.found}
+      <Selected incident={opened} whole={details.found} others={found?.incidents.filter((other) => other !== chosen) ?? []} {onclose} />
+    {/if}
   {/snippet}
 </Page>
 

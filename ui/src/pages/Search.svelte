@@ -9,6 +9,7 @@
   import { Question } from "../lib/question.svelte";
   import { route } from "../lib/route.svelte";
   import { texts } from "../lib/texts";
+  import Incidents from "./search/Incidents.svelte";
   import Match from "./search/Match.svelte";
 
   const t = texts.search;
@@ -29,7 +30,7 @@
     {#if name}<Button onclick={question.renew}>{t.refresh}</Button>{/if}
   {/snippet}
   <p role="status" class="dim">
-    {#if question.asking}{t.searching}{:else if answer}{t.count(answer.matches.length, Boolean(answer.more), answer.time)}{/if}
+    {#if question.asking}{t.searching}{:else if answer}{t.count(answer.matches.length || (answer.incidents?.length ?? 0), Boolean(answer.more), answer.time)}{/if}
   </p>
   {#if question.why}<Notice kind="error"><Commands text={question.why} /></Notice>{/if}
   {#if answer}
@@ -41,6 +42,8 @@
       {@const { plugin, text } = answer.storage}
       <Notice kind={plugin === "OK" ? "info" : plugin === "CRITICAL" ? "error" : "warning"}>{text}</Notice>
     {/if}
-    {#each answer.matches as match (match)}<Match {match} />{:else}<p>{t.about}</p>{/each}
+    {#if answer.logged}<Incidents {answer} />{/if}
+    {#each answer.matches as match (match)}<Match {match} />{:else}{#if !answer.incidents?.length}<p>{t.about}</p>{/if}{/each}
+    {#if !answer.logged}<Incidents {answer} />{/if}
   {/if}
 </Page>

@@ -9,15 +9,13 @@
     end: number | null;
     sort: string;
     title?: string;
-    isChosen?: boolean;
-    onclick?: (event: Event) => void;
   }
-  let { found, start, end, sort, title, isChosen = false, onclick }: Props = $props();
+  let { found, start, end, sort, title }: Props = $props();
   const left = $derived(place(found, start));
 </script>
 
 <!-- The keyboard and screen readers use the texts of the row. -->
-<span class={["bar", sort, { isChosen, early: start < found.since, late: end === null || end > found.until }]} aria-hidden="true" {title} {onclick} style:left="{left}%" style:width="{place(found, end) - left}%"></span>
+<span class={["bar", sort, { early: start < found.since, late: end === null || end > found.until }]} aria-hidden="true" {title} style:left="{left}%" style:width="{place(found, end) - left}%"></span>
 
 <style>
   span {
@@ -70,9 +68,5 @@
     border-radius: 0;
     color: var(--failed);
     rotate: 45deg;
-  }
-  .isChosen {
-    outline: 2px solid var(--text);
-    outline-offset: 1px;
   }
 </style>

@@ -1,32 +1,29 @@
-<!-- Outages, windows, changes and alerts on one time axis. -->
+<!-- Incidents, windows, changes and alerts on one time axis. Incidents without harm are last. -->
 <script lang="ts">
   import More from "../../components/More.svelte";
-  import { lanes, type Outage, type Outages, when } from "../../lib/outages.svelte";
+  import { type Incident, isHarmless, type Outages, when } from "../../lib/outages.svelte";
   import { texts } from "../../lib/texts";
   import Bar from "./Bar.svelte";
-  import Incident from "./Incident.svelte";
-  import { byIncident } from "./incidents";
-  import Lane from "./Lane.svelte";
+  import IncidentRow from "./Incident.svelte";
   import Legend from "./Legend.svelte";
   import { happenings, ticks } from "./model";
   import Track from "./Track.svelte";
 
-  let { found, chosen }: { found: Outages; chosen: Outage | undefined } = $props();
+  let { found, chosen }: { found: Outages; chosen: Incident | undefined } = $props();
   const t = texts.history;
-  const [APART, TICK_PIXELS] = [3, 56];
+  const TICK_PIXELS = 56;
   let limit = $state(25);
   let width = $state(480);
   const marks = $derived(ticks(found, Math.max(Math.floor(width / TICK_PIXELS), 2)));
   const gaps = $derived<Outages["gaps"]>([...found.gaps, ...found["only-causes"], ...(found.cut ? [[found.since, found.cut] as [number, number]] : [])]);
   const axis = $derived({ found, marks, gaps, chosen });
-  const groups = $derived(byIncident(lanes(found.outages, APART)));
-  const rows = $derived(groups.flat());
-  const shown = $derived(new Set(rows.filter(({ all }, at) => at < limit || (chosen && all.includes(chosen)))));
+  const rows = $derived(found.incidents.toSorted((one, other) => Number(isHarmless(one)) - Number(isHarmless(other))));
+  const shown = $derived(rows.filter((incident, at) => at < limit || incident === chosen));
   const others = $derived(happenings(found));
 </script>
 
 <div class="chart">
-  <table aria-label={t.outages}>
+  <table aria-label={t.incidents}>
     <thead>
       <tr>
         <th scope="col">{t.columns.what}</th>
@@ -40,14 +37,10 @@
         <th scope="col">{t.columns.told}</th>
       </tr>
     </thead>
-    {#each groups.filter((group) => group.some((row) => shown.has(row))) as group, place (place)}
-      <Incident outages={group.map(({ worst }) => worst)}>
-        {#each group.filter((row) => shown.has(row)) as row, number (number)}<Lane {axis} {...row} />{/each}
-      </Incident>
-    {/each}
     <tbody>
+      {#each shown as incident, place (place)}<IncidentRow {axis} {incident} />{/each}
       {#if !rows.length}
-        <tr><th scope="row" class="dim">{t.outages}</th><td class="line"><Track {...axis} /></td></tr>
+        <tr><th scope="row" class="dim">{t.incidents}</th><td class="line"><Track {...axis} /></td></tr>
       {/if}
       {#each Object.entries(t.lanes) as [kind, title] (kind)}
         {@const own = others.filter((other) => other.kind === kind)}
@@ -66,7 +59,7 @@
       {/each}
     </tbody>
   </table>
-  <More bind:limit shown={shown.size} all={rows.length} />
+  <More bind:limit shown={shown.length} all={rows.length} />
   <Legend {found} />
 </div>
 

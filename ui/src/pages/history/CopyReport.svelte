@@ -1,17 +1,15 @@
-<!-- Copies the report about the incident of an outage, whatever the filters. Browsers have no clipboard on plain HTTP. -->
+<!-- Copies the report about an incident, whatever the filters. Browsers have no clipboard on plain HTTP. -->
 <script lang="ts">
   import Button from "../../components/Button.svelte";
   import Dialog from "../../components/Dialog.svelte";
   import Field from "../../components/Field.svelte";
   import Notice from "../../components/Notice.svelte";
-  import { get } from "../../lib/api";
-  import { keyOf, type Outage, type Outages } from "../../lib/outages.svelte";
+  import { type Incident, readIncident, readRange, selection } from "../../lib/outages.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
-  import { incidentOf, spanOf, withMargin } from "./incidents";
   import { report } from "./report";
 
-  let { outage, around }: { outage: Outage; around: Outages } = $props();
+  let { incident }: { incident: Incident } = $props();
   const t = texts.history.report;
   let text = $state("");
   let why = $state("");
@@ -19,12 +17,11 @@
   let open = $state(false);
 
   async function read(): Promise<string> {
-    const { start, end } = withMargin(spanOf(incidentOf(outage, around.outages)));
-    const query = { since: `${start}`, ...(end !== null && { until: `${end}` }), named: 10_000 };
-    const history = await get("/cluster/multipath/history/outages", { query });
-    const unfiltered = history.outages.find((other) => keyOf(other) === keyOf(outage));
-    if (!unfiltered) throw new Error(history.trouble ?? t.gone);
-    return report(unfiltered, history, status.name);
+    const history = await readIncident(selection(incident));
+    const [whole] = history.incidents;
+    if (!whole) throw new Error(history.trouble ?? t.gone);
+    const during = await readRange({ since: `${whole.start}`, ...(whole.end !== null && { until: `${whole.end}` }) });
+    return report(whole, history, during, status.name);
   }
 
   async function copy() {

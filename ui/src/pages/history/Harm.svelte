@@ -1,4 +1,4 @@
-<!-- One kind of harm of an outage, with its guests on the nodes of that time, and its LUNs. -->
+<!-- One kind of harm of a fault, with its guests on the nodes of that time, and its LUNs. -->
 <script lang="ts">
   import type { Schema } from "../../lib/api";
   import { sharing } from "../../lib/format";

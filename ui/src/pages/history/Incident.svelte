@@ -1,37 +1,74 @@
-<!-- The rows of one incident. Several get a heading with their whole time. -->
+<!-- The row of an incident. Its bars are its faults, and red while they interrupted I/O. -->
 <script lang="ts">
-  import type { Snippet } from "svelte";
-  import { exactly, length, type Outage } from "../../lib/outages.svelte";
+  import type { ComponentProps } from "svelte";
+  import Glyph from "../../components/Glyph.svelte";
+  import IncidentHarm from "../../components/IncidentHarm.svelte";
+  import { faultsOf, type Incident, length, selection, sortOf, when } from "../../lib/outages.svelte";
+  import { route } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
-  import { spanOf } from "./incidents";
+  import Bar from "./Bar.svelte";
+  import Notified from "./Notified.svelte";
+  import Track from "./Track.svelte";
 
-  let { outages, children }: { outages: Outage[]; children: Snippet } = $props();
+  let { axis, incident }: { axis: ComponentProps<typeof Track>; incident: Incident } = $props();
   const t = texts.history;
-  const span = $derived(spanOf(outages));
+  const OTHER_TITLES = 2;
+  const { found, chosen } = $derived(axis);
+  const faults = $derived(faultsOf(incident, found));
+  const others = $derived(incident["other-titles"]);
+  const times = $derived([when(incident.start), length(incident.start, incident.end), incident.drops.length && t.drops(incident.drops.length)]);
 </script>
 
-<tbody class:several={outages.length > 1}>
-  {#if outages.length > 1}
-    <tr><th scope="rowgroup" colspan="4"><strong>{t.incident}</strong> · {exactly(span.start)} · {length(span.start, span.end)} · {t.outageCount(outages.length)}</th></tr>
-  {/if}
-  {@render children()}
-</tbody>
+<tr class:chosen={incident === chosen} onclick={() => route.set({ outage: undefined, ...selection(incident) })}>
+  <th scope="row">
+    <button type="button" aria-expanded={incident === chosen}><Glyph state={sortOf(incident)} /><span class="hidden">{t.sorts[sortOf(incident)]}</span>{incident.title}</button>
+    {#if incident["remaining-title"]}<p>{t.remaining(incident["remaining-title"])}</p>{/if}
+    {#each others.slice(0, OTHER_TITLES) as title (title)}<p>{t.also(title)}</p>{/each}
+    {#if others.length > OTHER_TITLES}<p>{t.moreFaults(others.length - OTHER_TITLES)}</p>{/if}
+    <p class="dim number">{times.filter(Boolean).join(" · ")}</p>
+  </th>
+  <td class="line">
+    <Track {...axis}>
+      {#each faults as fault, number (number)}
+        {@const { start, end } = fault}
+        {@const grave = fault.severity === "error" ? (fault.harm ?? []).filter(({ severity }) => severity === "error") : []}
+        <Bar {found} {start} {end} sort={grave.length ? "degraded" : sortOf(fault)} title="{fault.title} · {when(start)} · {length(start, end)}" />
+        {#each grave.filter((part) => part.start <= found.until && (part.end ?? Infinity) >= found.since) as part (part.kind)}
+          <Bar {found} start={part.start} end={part.end} sort="failed" />
+        {/each}
+      {/each}
+    </Track>
+  </td>
+  <td><IncidentHarm {incident} /></td>
+  <td><Notified {faults} deliveries={found.deliveries} /></td>
+</tr>
 
 <style>
-  tbody {
-    position: relative;
-    display: block;
-  }
-  .several::after {
-    position: absolute;
-    inset: 0 auto 0 0;
-    border-left: 4px solid var(--line-strong);
-    content: "";
-  }
   tr {
+    cursor: pointer;
+  }
+  tr:hover {
     background: var(--hover);
   }
-  th {
-    grid-column: 1 / -1;
+  tr.chosen {
+    background: var(--accent-soft);
+  }
+  button {
+    display: flex;
+    align-items: baseline;
+    gap: var(--space-2);
+    padding: 0;
+    border: 0;
+    background: none;
+    color: inherit;
+    font: inherit;
+    font-weight: 600;
+    text-align: left;
+    cursor: pointer;
+    overflow-wrap: anywhere;
+  }
+  th p {
+    padding-left: 20px;
+    overflow-wrap: anywhere;
   }
 </style>

@@ -1,14 +1,14 @@
-<!-- One row of the time axis: its grid, the times without a record, the time of the selected outage, and bars. -->
+<!-- One row of the time axis: its grid, the times without a record, the time of the selected incident, and bars. -->
 <script lang="ts">
   import type { Snippet } from "svelte";
-  import type { Outage, Outages } from "../../lib/outages.svelte";
+  import type { Incident, Outages } from "../../lib/outages.svelte";
   import { place } from "./model";
 
   interface Props {
     found: Outages;
     marks: { at: number }[];
     gaps: Outages["gaps"];
-    chosen: Outage | undefined;
+    chosen: Incident | undefined;
     children?: Snippet;
   }
   let { found, marks, gaps, chosen, children }: Props = $props();

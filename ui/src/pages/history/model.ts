@@ -1,15 +1,29 @@
-/** The address of the page History, its time axis, and what stands on it besides outages. */
-import { day, exactly, type Filters, isLoggedFailure, length, minute, type Outage, type Outages } from "../../lib/outages.svelte";
+/** The address of the page History, its time axis, and what stands on it besides incidents. */
+import { day, exactly, type Filters, isLoggedFailure, length, minute, type Outage, type Outages, type Selection } from "../../lib/outages.svelte";
 import { link, route } from "../../lib/route.svelte";
 import { texts } from "../../lib/texts";
 
 const t = texts.history;
 const given = <T>(values: Record<string, T>) => Object.fromEntries(Object.entries(values).filter(([, value]) => value));
 
-/** Return the query of the API for that of the page. Without a range, it covers the search for the latest incident. */
+const DAY_SECONDS = 86400;
+
+export const hasRange = (query: URLSearchParams) => ["range", "since", "until"].some((name) => query.get(name));
+
+/** Return what the address selects: `id` and `at`, as in the link of an alert, or `outage=START-ID` of a bookmark. */
+export function selected(query: URLSearchParams): Selection | null {
+  const [, at = query.get("at") ?? "", id = query.get("id")] = /^(\d+)-(.+)/.exec(query.get("outage") ?? "") ?? [];
+  return id ? { id, ...(/^\d+$/.test(at) && { at }) } : null;
+}
+
+/** Return the query of the API for that of the page. Without a range, it covers the latest or the selected incident. */
 export function asked(query: URLSearchParams): Filters & { since: string; until?: string } {
   const { range, since, until, node, lun, guest, part } = Object.fromEntries(query);
-  return { since: since || range || (until ? "24h" : "7d"), ...given({ until, node, lun, guest, cause: part }) };
+  const filters = given({ node, lun, guest, cause: part });
+  const at = Number(selected(query)?.at);
+  const isOld = at < Date.now() / 1000 - 6 * DAY_SECONDS;
+  if (isOld && !hasRange(query)) return { since: `${Math.max(at - DAY_SECONDS, 0)}`, until: `${at + DAY_SECONDS}`, ...filters };
+  return { since: since || range || (until ? "24h" : "7d"), ...given({ until }), ...filters };
 }
 
 /** Return the address of the page with other values. An empty one is removed. */
@@ -20,7 +34,7 @@ export function place({ since, until }: Outages, time: number | null): number {
   return Math.min(Math.max((100 * ((time ?? until) - since)) / Math.max(until - since, 1), 0), 100);
 }
 
-/** Return the label and the text for the end of an outage. The text is empty while it lasts. */
+/** Return the label and the text for the end of a fault. The text is empty while it lasts. */
 export function ending(outage: Outage): [label: string, text: string] {
   const { end, unresolved } = outage;
   const label = isLoggedFailure(outage) ? texts.log.lastError : t.facts.end;

@@ -1,24 +1,24 @@
 /** An incident as plain text, for a ticket or a mail. */
-import { exactly, length, type Outage, type Outages, sortOf, withZone } from "../../lib/outages.svelte";
+import { exactly, faultsOf, harmText, type Incident, keyOf, length, type Outage, type Outages, sortOf, withZone } from "../../lib/outages.svelte";
 import { texts } from "../../lib/texts";
-import { incidentOf, narrowed, spanOf } from "./incidents";
 import { ending } from "./model";
 
 const t = texts.history;
 
-/** Return the report about the incident of an outage. It names what was not recorded. */
-export function report(outage: Outage, history: Outages, cluster: string | null): string {
-  const members = incidentOf(outage, history.outages);
-  const span = spanOf(members);
-  const during = narrowed(history, span);
-  const lines = [[t.incident, cluster, withZone(span.start), length(span.start, span.end)].filter(Boolean).join(" · ")];
+/** Return the report about an incident of a `history`. `during` has all of its time. It names what was not recorded. */
+export function report(incident: Incident, history: Outages, during: Outages, cluster: string | null): string {
+  const lines = [[t.incident, cluster, withZone(incident.start), length(incident.start, incident.end)].filter(Boolean).join(" · "), incident.title];
+  for (const harm of incident.harm) lines.push(`  ${[harmText(harm), harm.guests.join(", ")].filter(Boolean).join(": ")}`);
+  if (incident.drops.length) lines.push(`  ${t.drops(incident.drops.length)}`);
   if (during.gaps.length) lines.push(t.inGap);
   if (during.cut || during.trouble || during.unseen.length || during["only-causes"].length) lines.push(t.incomplete);
-  for (const member of members) {
-    const details = [...times(member), ...impact(member, history), ...notifications(member, history)];
-    lines.push("", `${t.sorts[sortOf(member)]}: ${member.title}`, ...details.map((line) => `  ${line}`));
+  const faults = incident.faults.map((place) => history.outages[place]!).sort((one, other) => one.start - other.start);
+  for (const fault of faults) {
+    const details = [...times(fault), ...impact(fault, history), ...notifications(fault, history)];
+    lines.push("", `${t.sorts[sortOf(fault)]}: ${fault.title}`, ...details.map((line) => `  ${line}`));
   }
-  const others = during.outages.filter((other) => !members.includes(other));
+  const own = new Set(faultsOf(incident, history).map(keyOf));
+  const others = during.incidents.filter((other) => !own.has(`${other.at}-${other.id}`));
   if (others.length) lines.push("", `${t.meanwhile}:`);
   for (const { title, start, end } of others) lines.push(`  ${title} · ${exactly(start)} · ${length(start, end)}`);
   return `${lines.join("\n")}\n`;

@@ -1,0 +1,36 @@
+<!-- What an incident did: each kind of harm with its duration, its nodes and its guests. -->
+<script lang="ts">
+  import { harmText, type Incident } from "../lib/outages.svelte";
+  import { texts } from "../lib/texts";
+
+  let { incident }: { incident: Incident } = $props();
+  const t = texts.history;
+  const NAMED = 2;
+</script>
+
+{#each incident.harm as harm (harm.kind)}
+  <p>
+    <b class:error={incident.severity === "error" && harm.severity === "error"}>{harmText(harm)}</b>
+    <span class="dim">{t.guests(harm.guests.slice(0, NAMED), harm["guest-count"])}</span>
+  </p>
+{:else}
+  <p class="dim">{incident["is-incomplete"] ? t.notRecorded : t.harmless}</p>
+{/each}
+{#if incident["other-guests"]}<p class="dim">{t.others(incident["other-guests"])}</p>{/if}
+{#if incident.harm.length && incident["is-incomplete"]}<p class="dim">{t.partly}</p>{/if}
+
+<style>
+  p {
+    overflow-wrap: anywhere;
+  }
+  b {
+    display: block;
+    font-weight: 600;
+  }
+  b::first-letter {
+    text-transform: uppercase;
+  }
+  .error {
+    color: var(--failed);
+  }
+</style>
