@@ -123,11 +123,12 @@ async def troubleshooting(page, lab):
     await lab.breaks("backup2", "unused", wait=0)
     await lab.types("storage retire 3651f4bf306a05804ed400aabf71a521c")
 
+    await asyncio.sleep(30)
     await lab.breaks("array1-ct0", wait=23)
-    await lab.repairs("array1-ct0", wait=1)
+    await lab.repairs("array1-ct0", wait=30)
     await lab.breaks("array1-ct1", wait=23)
     await lab.repairs("array1-ct1")
-    await page.runs("history")
+    await page.runs("history --outages")
 
     await lab.breaks("array1-ct0-p0", "lag", wait=70)
     with pytest.MonkeyPatch.context() as patch:  # a pipe gets other headings
