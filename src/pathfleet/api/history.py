@@ -170,10 +170,10 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
 
 
 class IncidentsQuery(Struct, frozen=True):
-    """`id`: the short or full id of a problem or an alert. `at`: epoch seconds within 15 minutes of its fault."""
+    """`id`: the short or full id of a problem or an alert. `at`: a time within 15 minutes of its fault."""
 
     id: Annotated[str, Meta(min_length=1, max_length=1000)]
-    at: Time | None = None
+    at: _Moment = None
 
 
 @operation(
@@ -186,7 +186,8 @@ class IncidentsQuery(Struct, frozen=True):
 async def _incidents(call: Call, query: IncidentsQuery) -> Outages:
     """Return the latest incidents with an id, or the one `at` a time. The list is empty if the history has none."""
     live, now = _recording(call), int(time.time())
-    found = await by_id(call.service, query.id, query.at, now)
+    at = None if query.at is None else _moment(query.at, quantities.past_moment)
+    found = await by_id(call.service, query.id, at, now)
     return replace(await _with_alerts(call, found, now, only_theirs=True), names=_labels(found, live))
 
 
