@@ -3,7 +3,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._unchecked import may_alert, unchecked_failures, with_failure, without, without_explained_groups
+from pathfleet.core._unchecked import RunningGuests, may_alert, with_failure, without, without_explained_groups
 from pathfleet.core.report.failed_io import FailedIo, Unchecked
 from pathfleet.core.report.node import Versions
 from pathfleet.core.report.users import GROUP, GUEST, MOUNT, RESUMED, User, Users
@@ -95,8 +95,9 @@ def test_a_user_that_left_stays_unchecked_unless_it_is_a_guest_that_booted(faile
         "a": column("a", failed_io=unchecked(failed), users=Users(1, here)),
         "b": column("b", users=Users(1, there)),
     }
-    assert unchecked_failures(columns) == ({"a": (failure(failed),)} if stays else {})
+    left = RunningGuests(columns).unchecked("a", columns["a"].published.failed_io)
+    assert left == ((failure(failed),) if stays else ())
 
 
 def test_a_failure_whose_users_are_checked_is_left_out():
-    assert unchecked_failures({"a": column(failed_io=failure(ERP))}) == {}
+    assert RunningGuests({}).unchecked("a", failure(ERP)) == ()

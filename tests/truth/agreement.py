@@ -50,6 +50,11 @@ def disagreements(
 
     alerts = of_problems(status.problems, examined)
     wanted = {(each.cause or each.code, each.severity) for each in status.problems if each.severity != "info"}
+    failed_io = [each for each in status.problems if each.code == "io-failed"]
+    if unmuted := {each.severity for each in failed_io if not each.mute}:  # one alert has the worst open incidents
+        wanted -= {("io-failed", severity) for severity in {"error", "warning"} - {min(unmuted)}}
+    elif ("io-failed", "error") in wanted:
+        wanted.discard(("io-failed", "warning"))
     if is_io_alert_closed:
         wanted.discard(("io-failed", "warning"))
     alerted = {(each.cause or each.kind, each.severity) for each in alerts}

@@ -146,8 +146,9 @@ class Desk:
         """Run the commands of each problem in their order, and those that a refusal names, until it has ended."""
         ran, named = [], []
         self._reader.chat.repair()
-        if failed_io := next((problem for problem in self._left() if problem.code == "io-failed"), None):
-            await self._run(*_commands(failed_io.remedy))
+        if failed_io := [problem for problem in self._left() if problem.code == "io-failed"]:
+            for problem in failed_io:
+                await self._run(*_commands(problem.remedy))
             self._reader.acknowledged.update(self._guests.failures)
             await self._cluster.after(1, 1, FAILED_SECONDS + 10, 1, examines=False)
         while left := self._left():

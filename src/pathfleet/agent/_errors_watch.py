@@ -11,7 +11,6 @@ from typing import Final
 from pathfleet.agent.failed_io import Failures
 from pathfleet.agent.users import Reader
 from pathfleet.cluster.live import Live
-from pathfleet.core.doctor.rules.failed_io import is_accepted, is_acknowledged
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.system import waiting
 
@@ -35,11 +34,8 @@ async def watch_acknowledgment(failures: Failures, node: str, live: Live) -> Non
     """Tell `failures` whether their error is acknowledged, until cancelled."""
     while True:
         await asyncio.sleep(_LOOK_SECONDS)
-        published = failures.published if failures.found else None
-        if published is None:
+        if failures.found is None:
             failures.has_failed.clear()
             await failures.has_failed.wait()
         elif live.files.contents is not None:  # a node without the view has the files too
-            is_covered = is_accepted(node, published.serial, live.files.mutes)
-            has_date = is_covered and not is_acknowledged(node, published.serial, live.files.mutes)
-            failures.see_acknowledgment(int(time.time()), is_acknowledged=is_covered, has_date=has_date)
+            failures.see_mutes(node, live.files.mutes, int(time.time()))

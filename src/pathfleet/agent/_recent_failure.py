@@ -76,13 +76,13 @@ class RecentFailure:
         as_read = decode(wire.stamp(content(recent), 0))  # readers count only the users that have room
         self._unchecked.add(self._users.to_check(recent.last or recent), as_read.serial)
 
-    def add_errors(self, new: FailedIo, now: int) -> None:
-        """Add logged errors, which may only continue the failure."""
+    def add_errors(self, new: FailedIo, now: int, *, is_news: bool = False) -> None:
+        """Add logged errors. They may only continue the failure, unless the caller has found that they are news."""
         old = self.value
         if old is None:
             self.add(new, now)
             return
-        if not self._is_news(old, new):
+        if not (is_news or self._is_news(old, new)):
             self._continued = both(self._continued or new, new)
             self._is_behind = True
             if self._awaits_repair and self._unchecked.lacks(new.users):  # a restarted user needs its check again

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 
 from msgspec.structs import replace
@@ -12,12 +12,12 @@ from pathfleet.core._unchecked import (
     RunningGuests,
     has_older_member,
     identity,
+    is_covered,
     is_new_instance,
     with_failure,
     without,
 )
-from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.rules.failed_io import is_acknowledged
+from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, STAND_INS, FailedIo, Unchecked, joined_events
 from pathfleet.core.report.users import GROUP, GUEST, User, Users
@@ -86,15 +86,20 @@ class UncheckedUsers:
         self._unread.clear()
         self._drop(lambda user: is_new_instance(running.get(identity(user), user), user))
 
-    def see_cluster(self, node: str, columns: Mapping[str, Column], mutes: Iterable[Mute], now: float) -> None:
-        """Drop the users that are acknowledged, or restarted on another node. Without a view, `columns` is empty."""
+    def see_cluster(
+        self, node: str, columns: Mapping[str, Column], mutes: Iterable[Mute], now: float, marks: Collection[str]
+    ) -> None:
+        """Drop the users that are acknowledged with one of the `marks`, or restarted on another node.
+
+        Without a view, `columns` is empty.
+        """
         if self.value is None:
             return
         is_mixed = has_older_member(columns.values())
         own = columns[node].published.failed_io if node in columns else None
         if is_mixed and own and not own.is_shown(now) and own.serial == self.value.serial:
             self.value = replace(self.value, is_alert_closed=True)
-        if not is_acknowledged(node, self.value.serial, mutes):
+        if not is_covered(marks, (mute for mute in mutes if mute.until == FOREVER)):
             self.acknowledged_at = None
         elif is_mixed or not columns:
             # an older node deletes the acknowledgment, which would look like an undo
@@ -104,6 +109,11 @@ class UncheckedUsers:
         elif now - self.acknowledged_at >= SHOWN_SECONDS:
             self.value = None
         self._drop(partial(RunningGuests(columns).is_restarted_elsewhere, node))
+
+    def drop(self, users: Iterable[User]) -> None:
+        """Drop these users, whatever their LUNs."""
+        names = set(map(identity, users))
+        self._drop(lambda user: identity(user) in names)
 
     def _drop(self, is_over: Callable[[User], bool]) -> None:
         if self.value:

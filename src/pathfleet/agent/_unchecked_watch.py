@@ -8,7 +8,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from pathfleet.agent._unchecked import UncheckedUsers
+from pathfleet.agent._io_errors.tracks import Tracks
 from pathfleet.agent.users import Reader
 from pathfleet.cluster.live import Live, NoView
 from pathfleet.core.report.snapshot import Snapshot
@@ -18,7 +18,7 @@ _PAUSE_SECONDS: Final = 10.0
 
 
 async def watch_unchecked(
-    unchecked: UncheckedUsers, node: str, live: Live, snapshot: Callable[[], Snapshot | None], read: Reader
+    unchecked: Tracks, node: str, live: Live, snapshot: Callable[[], Snapshot | None], read: Reader
 ) -> None:
     """Update `unchecked` until cancelled. While it is empty, nothing is read."""
     while True:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import partial
 from pathlib import Path
 
@@ -12,20 +12,19 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.agent._failure_users import FailureUsers
-from pathfleet.agent._logged_errors import LoggedErrors, Progress
+from pathfleet.agent._io_errors.tracks import Hit, SavedTrack, Track, Tracks
+from pathfleet.agent._logged_errors import LoggedErrors, Progress, Stop
 from pathfleet.agent._path_losses import Loss, PathLosses
-from pathfleet.agent._recent_failure import RecentFailure
-from pathfleet.agent._unchecked import UncheckedUsers
 from pathfleet.agent._use.last_users import LastUsers
 from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.failure import failure_of
 from pathfleet.core._logs.lun_errors import LunError
+from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.report.failed_io import (
     FailedIo,
     Unchecked,
 )
 from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import User, Users
+from pathfleet.core.report.users import Users
 from pathfleet.errors import SettingsError
 from pathfleet.system.state_file import StateFile, written
 from pathfleet.system.uevents import Uevent
@@ -43,13 +42,15 @@ class _Content(Struct, frozen=True):
     logged: Progress = Progress()
     #: The recent failure if messages show it, because those are not judged again.
     recent: FailedIo | None = None
+    tracks: tuple[SavedTrack, ...] = ()
 
     def in_boot(self, boot: str) -> _Content:
         """Return what still holds in a boot. All errors of a later one are new."""
         if boot == self.boot:
             return self
         logged = self.logged if self.logged.judged_until is None else Progress(judged_until=0)
-        return _Content(boot, {}, unchecked=self.unchecked, logged=logged)
+        tracks = tuple(replace(track, recent=None) for track in self.tracks)
+        return _Content(boot, {}, unchecked=self.unchecked, logged=logged, tracks=tracks)
 
 
 class Failures:
@@ -65,15 +66,15 @@ class Failures:
         saved = self._load()
         self._has_saved_state = saved is not None
         self._written = saved or _Content(boot, {})
-        self.unchecked = UncheckedUsers(self._written.unchecked)
-        if boot and self._written.boot not in ("", boot):
-            self.unchecked.see_reboot()
         state = self._written.in_boot(boot)
         self.logged = LoggedErrors(state.logged)
         self.last_users = LastUsers(directory, boot)
         self._users = FailureUsers()
         self._losses = PathLosses(state.failures, self._users)
-        self._recent = RecentFailure(state.recent, self._users, self.unchecked)
+        self._tracks = Tracks(SavedTrack(0, state.unchecked, state.recent), state.tracks, self._users)
+        if boot and self._written.boot not in ("", boot):
+            for track in self._tracks.all:
+                track.unchecked.see_reboot()
         #: It is set at each reading while there is a recent failure.
         self.has_failed = asyncio.Event()
 
@@ -89,26 +90,27 @@ class Failures:
     @property
     def found(self) -> FailedIo | None:
         """The failure that is still an error."""
-        return self._recent.value
+        return self._tracks.whole.recent.value
 
     @found.setter
     def found(self, failure: FailedIo | None) -> None:
-        self._recent.value = failure
+        self._tracks.whole.recent.value = failure
 
     @property
     def published(self) -> FailedIo | None:
-        """The value for the store. With only unchecked users, it is one that older releases take for expired."""
-        unchecked = self.unchecked.value
-        if self.found:
-            return replace(self.found, unchecked=unchecked)
-        if unchecked:
-            return FailedIo(unchecked.failures[0].start, unchecked.failures[-1].end, 1, (), unchecked=unchecked)
-        return None
+        """The value for the store."""
+        return self._tracks.published
+
+    @property
+    def unchecked(self) -> Tracks:
+        """The tracks, which follow the users that need a check."""
+        return self._tracks
 
     async def keep(self) -> None:
         """Write the failures under way and the unchecked users if they changed. Raises SettingsError, CannotTell."""
-        recent = self.found if self.found and self.found.events else None
-        state = _Content(self._boot, self._losses.with_users, 1, self.unchecked.value, self.logged.progress, recent)
+        whole, tracks = self._tracks.whole.saved, tuple(track.saved for track in self._tracks.apart)
+        losses, progress = self._losses.with_users, self.logged.progress
+        state = _Content(self._boot, losses, 1, whole.unchecked, progress, whole.recent, tracks)
         if self._file and state != self._written:
             await written(partial(self._file.replace, state))
             self._written = state
@@ -123,14 +125,23 @@ class Failures:
         self.logged.hear(events, now)
 
     def see_acknowledgment(self, now: int, *, is_acknowledged: bool, has_date: bool = False) -> None:
-        """Note whether the recent failure is acknowledged. Only with a date does that cover errors that go on."""
-        self._recent.see_acknowledgment(now, is_acknowledged=is_acknowledged, has_date=has_date)
-        if self.logged.stops and self._is_after_acknowledgment(now):
+        """Note whether all recent failures are acknowledged. Only with a date does that cover errors that go on."""
+        for track in self._tracks.all:
+            track.recent.see_acknowledgment(now, is_acknowledged=is_acknowledged, has_date=has_date)
+        self._recheck_stops(now)
+
+    def see_mutes(self, node: str, mutes: Collection[Mute], now: int) -> None:
+        """Note which recent failures of this `node` are acknowledged."""
+        self._tracks.see_mutes(node, mutes, now)
+        self._recheck_stops(now)
+
+    def _recheck_stops(self, now: int) -> None:
+        if any(self._is_acknowledged_before(stop, now) for stop in self.logged.stops.values()):
             self.logged.wants_users.set()
 
-    def _is_after_acknowledgment(self, time: float) -> bool:
-        acknowledged_at = self.unchecked.acknowledged_at
-        return acknowledged_at is not None and int(time) > acknowledged_at
+    def _is_acknowledged_before(self, stop: Stop, time: float) -> bool:
+        track = self._tracks.last_with(stop.event.luns) or self._tracks.whole
+        return track.is_acknowledged_before(time)
 
     def see(self, snapshot: Snapshot, users: Users | None, now: int) -> None:
         """Add a reading. `users` is None if they are unknown now."""
@@ -142,38 +153,40 @@ class Failures:
             if not self._losses.claim(error, hit, now):
                 errors.append(error)
         if ended := self._losses.end(snapshot, now):
-            self._recent.add(ended, now)
-        self._see_errors(errors, pathless, now)
+            self._tracks.add_loss(ended, snapshot, now)
+        self._see_errors(errors, snapshot, pathless, now)
         if self.found:
             self.has_failed.set()
 
-    def _counted(self, errors: Iterable[LunError]) -> list[tuple[LunError, list[User]]]:
+    def _counted(self, errors: Iterable[LunError]) -> list[Hit]:
         """Return the errors that are more than a failed probe, each with its users."""
         with_users = ((error, self._users.hit_by(error, self.logged.users)) for error in errors)
         return [(error, users) for error, users in with_users if error.counts(users)]
 
-    def _see_errors(self, errors: list[LunError], pathless: set[str], now: int) -> None:
+    def _see_errors(self, errors: list[LunError], snapshot: Snapshot, pathless: set[str], now: int) -> None:
         """Add errors and stopped file systems. A stop during an outage waits for its end."""
-        is_rechecked = self._is_after_acknowledgment(self.logged.stops_read_at)
-        self._add_errors(errors, now)
-        stopped = set()
+        read_at = self.logged.stops_read_at
+        rechecked = [stop for stop in self.logged.stops.values() if self._is_acknowledged_before(stop, read_at)]
+        self._add_errors(errors, snapshot, now)
+        stops = []
         of_stops = []
         for stop in self.logged.stops.values():
             if self.found and stop.file_system.name in self.found.stopped:
-                stopped.add(stop.file_system.name)
-                if is_rechecked:  # it has outlasted the acknowledgment
+                stops.append(stop)
+                if stop in rechecked:  # it has outlasted the acknowledgment
                     of_stops += self.logged.errors_of(replace(stop, event=replace(stop.event, last=now)))
             elif pathless.isdisjoint(stop.event.luns):
-                stopped.add(stop.file_system.name)
+                stops.append(stop)
                 of_stops += self.logged.errors_of(stop)
-        self._add_errors(of_stops, now)
-        clustered = (stop.file_system.name for stop in self.logged.stops.values() if stop.file_system.is_clustered)
-        self._recent.renew(tuple(sorted(stopped)), now, has_cluster_stop=not stopped.isdisjoint(clustered))
+        self._add_errors(of_stops, snapshot, now)
+        _renew(self._tracks.whole, stops, now)
+        for track in self._tracks.apart:
+            _renew(track, [stop for stop in stops if self._tracks.last_with(stop.event.luns) is track], now)
 
-    def _add_errors(self, errors: list[LunError], now: int) -> None:
+    def _add_errors(self, errors: list[LunError], snapshot: Snapshot, now: int) -> None:
         if counted := self._counted(errors):
             self._users.note_instances(user for _, users in counted for user in users)
-            self._recent.add_errors(failure_of(counted), now)
+            self._tracks.add_errors(counted, snapshot, now)
 
     def without_users(self) -> set[str]:
         """Return the maps that may have a user, but no known one."""
@@ -189,18 +202,23 @@ class Failures:
 
     def restore(self, stored: FailedIo, now: int) -> None:
         """Add what an earlier agent published."""
-        if not (self._has_saved_state or self.unchecked.value):
-            self.unchecked.value = stored.unchecked
-        self._recent.restore(stored, now)
+        self._tracks.restore(stored, now, has_saved_state=self._has_saved_state)
 
     def note_published(self, now: int) -> None:
         """Note that the store still has the failures."""
-        self._recent.note_published(now)
+        for track in self._tracks.all:
+            track.recent.note_published(now)
 
     def prolong(self, now: int) -> None:
         """Begin the time again for which failures are shown, unless the store had them for long enough to be sent."""
-        self._recent.prolong(now)
+        for track in self._tracks.all:
+            track.recent.prolong(now)
 
     def expire(self, now: int) -> None:
         """End the error after its time. The unchecked users stay."""
-        self._recent.expire(now)
+        self._tracks.expire(now)
+
+
+def _renew(track: Track, stops: Collection[Stop], now: int) -> None:
+    names = tuple(sorted({stop.file_system.name for stop in stops}))
+    track.recent.renew(names, now, has_cluster_stop=any(stop.file_system.is_clustered for stop in stops))

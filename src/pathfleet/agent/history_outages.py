@@ -52,12 +52,19 @@ def add(db: Connection, episodes: Iterable[Episode], watched: Iterable[Span]) ->
             continue
         db.executemany("DELETE FROM episode_1 WHERE rowid = ?", zip(old))
         if not new.is_passing:
-            insert(db, [new])
+            insert(db, [_with_free_start(db, new) if new.over else new])
     for start, end in watched:  # `trim` can have moved the start
         if not db.execute(
             "UPDATE watched_1 SET end = max(end, ?) WHERE end >= ? AND start <= ?", (end, start, end)
         ).rowcount:
             db.execute("INSERT OR REPLACE INTO watched_1 VALUES (?, ?)", (start, end))
+
+
+def _with_free_start(db: Connection, failure: Episode) -> Episode:
+    """Return failed I/O with an earlier start if another failure has the same, because id and start are the key."""
+    while db.execute("SELECT 1 FROM episode_1 WHERE id = ? AND start = ?", (failure.id, failure.start)).fetchone():
+        failure = replace(failure, start=failure.start - 1)
+    return failure
 
 
 def add_watched(db: Connection, span: Span) -> None:
@@ -105,11 +112,12 @@ def correct_times(db: Connection, now: int, correct: Callable[[int], int]) -> No
 
 
 def _earlier(db: Connection, episode: Episode) -> dict[int, Episode]:
-    """Return by row what an episode continues. For failed I/O, that is all of the same time."""
+    """Return by row what an episode continues. For failed I/O, that is all of the same time, reason and array."""
     query = "SELECT rowid FROM episode_1 WHERE id = ? AND end >= ? AND start <= ?"
     times = (episode.start, episode.over) if episode.over else (_OPEN, _OPEN)
     found = {number: _whole(db, number) for (number,) in db.execute(query, (episode.id, *times)).fetchall()}
-    return {number: old for number, old in found.items() if (old.over or _OPEN) >= episode.start}
+    same_time = {number: old for number, old in found.items() if (old.over or _OPEN) >= episode.start}
+    return {number: old for number, old in same_time.items() if old.is_like(episode)}
 
 
 def close_others(db: Connection, seen: Collection[str]) -> None:

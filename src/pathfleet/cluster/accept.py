@@ -17,13 +17,15 @@ from pathfleet.cluster.author import author
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.nodes import asked
 from pathfleet.core import typed
+from pathfleet.core._failed_io.acknowledging import unacknowledged
+from pathfleet.core._unchecked import ALL_FAILED_IO, IO_FAILED
 from pathfleet.core.alerts import record
 from pathfleet.core.alerts.mixed import own_part
 from pathfleet.core.alerts.overview import without_problem
 from pathfleet.core.doctor import accepting, mutes
 from pathfleet.core.doctor.accepting import Action, How, Plan
 from pathfleet.core.doctor.mutes import FOREVER, Mute, Places
-from pathfleet.core.doctor.problems import Problem, named, stands_for
+from pathfleet.core.doctor.problems import Problem, failed_io_named, named, stands_for
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric._answers import edits
 from pathfleet.core.fabric._model.ids import CauseId, Mode
@@ -169,6 +171,9 @@ class Acceptor:
 
     async def undo(self, problem: Problem) -> None:
         """End the acceptance of a problem."""
+        if problem.code == IO_FAILED:
+            await self._acknowledge_failed_io(problem, None)
+            return
 
         def withdrawn(mute: Mute) -> Mute | None:
             return accepting.withdrawn(mute, problem) if problem.mute and mute.key == problem.mute.key else mute
@@ -225,7 +230,20 @@ class Acceptor:
         steps = ("Count the past losses of the component again.",)
         return Acceptance(str(cause), san.names.labeled(part), "replaced", steps, needs_date=False, done=not dry_run)
 
+    async def _acknowledge_failed_io(self, problem: Problem, new: Mute | None) -> None:
+        """Replace or end the acknowledgment of some failed I/O, which may share a mute with other incidents."""
+        examined = (await self._look()).view.examined(time.time())
+
+        def edit(known: tuple[Mute, ...]) -> list[Mute]:
+            others = unacknowledged(known, problem, examined)
+            return [*(mute for mute in others if mute.key != new.key), new] if new else others
+
+        await doctor.change_mutes(self._store, int(time.time()), edit)
+
     async def _mute(self, problem: Problem, new: Mute) -> None:
+        if problem.code == IO_FAILED:
+            await self._acknowledge_failed_io(problem, new)
+            return
         former = problem.mute
         is_renewed = former and former.accepted and former.code == new.code and former.subject != mutes.LOWERED
         replaced = {new.key, former.key if former and is_renewed else None}
@@ -268,6 +286,9 @@ async def refuse_alert(store: Store, name: str, problems: Collection[Problem]) -
 
 def _named(name: str, problems: Collection[Problem], *, is_accepted: bool) -> Problem:
     """Return a problem. Accepted LUNs have a new id, but their former one also stands for them."""
+    is_own_id = any(name.strip().lower() == each.short_id for each in problems)
+    if not is_own_id and stands_for(name, ALL_FAILED_IO) and (everything := failed_io_named(name, problems)):
+        return everything[0]
     accepted = [each for each in problems if each.mute and each.mute.accepted]
     former = [replace(each, id=each.id.replace(f":muted:{each.mute.subject}", "")) for each in accepted if each.mute]
     others = [each for each in problems if each not in accepted]

@@ -14,15 +14,16 @@ from pathfleet.core.doctor.rules.failed_io import NodeFailure, open_failures
 from pathfleet.core.fabric._causes.users import GuestState
 from pathfleet.core.guest_status import guest_health, is_named, may_be_unnamed
 from pathfleet.core.guests.located import Located, Whereabouts
+from pathfleet.core.matrix._hold import hold_of
 from pathfleet.core.matrix.cells import SIZE_ZERO
 from pathfleet.core.matrix.matrix import Cell, State
-from pathfleet.core.paths.health import Flag
+from pathfleet.core.paths.health import Flag, Hold
 from pathfleet.core.problems.examined import Examined
 from pathfleet.core.report.users import GUEST, User, Users
 from pathfleet.core.typed import in_order
 from pathfleet.core.view import View
 
-GuestIo = Literal["queued", "stalled", "suspended", "read-only"]
+GuestIo = Literal["queued", "stalled", "suspended", "read-only", "failing"]
 GuestErrors = Literal["open", "acknowledged", "unknown", "none"]
 
 _RANKS: Final = {State.FAILED: 0, State.MISSING: 0, State.UNKNOWN: 2, State.DEGRADED: 3, State.OPTIMAL: 5, None: 6}
@@ -123,6 +124,8 @@ def _row(guest: Located, view: View, examined: Examined, failures: _Failures) ->
     errors, last_error, may_go_on = failures.last(guest)
     luns = {wwid: view.matrix.labels.get(wwid, wwid) for wwid in sorted(guest.luns)}
     io = _hindrance(guest, cells, examined)
+    if io == "failing":  # a node reports the failure only when a path is back
+        errors, may_go_on = "open", True
     return GuestRow(
         guest.name,
         guest.node,
@@ -149,12 +152,15 @@ def _paths(cells: Mapping[str, Cell], health: State | None) -> tuple[int | None,
 def _hindrance(guest: Located, cells: Mapping[str, Cell], examined: Examined) -> GuestIo | None:
     if guest.state != "running":
         return None
+    column = examined.columns[guest.node]
+    if any(hold_of(cell, column, wwid, examined.now) == Hold(0) for wwid, cell in cells.items()):
+        return "failing"
     flags = {flag for cell in cells.values() for flag in cell.flags}
     if Flag.QUEUEING in flags:
         return "queued"
     if Flag.SUSPENDED in flags:
         return "suspended"
-    if guest.luns & examined.columns[guest.node].stalled:
+    if guest.luns & column.stalled:
         return "stalled"
     read_only = (wwid for wwid, cell in cells.items() if Flag.READ_ONLY in cell.flags)
     writers = {user.name for wwid in read_only for user in examined.writers(guest.node, wwid)}

@@ -6,7 +6,7 @@ Only a new instance proves a restart. A guest that is absent may be hidden, hibe
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from typing import Final
 
@@ -14,10 +14,15 @@ from msgspec.structs import replace
 
 from pathfleet.core._use.reports import current_users
 from pathfleet.core.config.releases import releases
+from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.matrix.column import Column
+from pathfleet.core.report.examination import mark
 from pathfleet.core.report.failed_io import FAILURES_KEPT, FailedIo, both, steady_name
 from pathfleet.core.report.users import GROUP, GUEST, RESUMED, User, number_of
 
+IO_FAILED: Final = "io-failed"
+#: The id of the only incident of failed I/O, of all incidents together, and of their alert.
+ALL_FAILED_IO: Final = f"{IO_FAILED}:cluster"
 #: Earlier releases end failed I/O after its critical time, together with its alert and its acknowledgment.
 _FIRST_RELEASE: Final = (0, 6)
 
@@ -25,6 +30,26 @@ _FIRST_RELEASE: Final = (0, 6)
 def identity(user: User) -> str:
     """Return a key of a user that stays the same when a guest of Proxmox VE gets another name."""
     return f"{user.kind} {number_of(user) or steady_name(user)}"
+
+
+def node_mark(node: str, serial: str) -> str:
+    """Return the mark with which an acknowledgment of any release covers all failures of a node."""
+    return mark(f"{node} {serial}")
+
+
+def track_mark(node: str, track: FailedIo) -> str:
+    """Return the mark with which an acknowledgment covers one track of a node."""
+    return node_mark(node, f"{track.serial} since {track.began}" if track.began else track.serial)
+
+
+def acknowledged_marks(mutes: Iterable[Mute]) -> set[str]:
+    """Return the marks in the acknowledgments of failed I/O."""
+    return {sign for mute in mutes if mute.code == IO_FAILED and mute.accepted for sign in mute.evidence}
+
+
+def is_covered(marks: Collection[str], mutes: Iterable[Mute]) -> bool:
+    """Return whether an acknowledgment has one of these marks."""
+    return not acknowledged_marks(mutes).isdisjoint(marks)
 
 
 def has_older_member(columns: Iterable[Column], than: tuple[int, int] = _FIRST_RELEASE) -> bool:
@@ -95,16 +120,7 @@ class RunningGuests:
         # two hosts of libvirt can have different guests of one name
         return any(guest.luns & failed.luns and is_new_instance(guest, failed) for guest in by_node.values())
 
-
-def unchecked_failures(columns: Mapping[str, Column]) -> dict[str, tuple[FailedIo, ...]]:
-    """Return by node the failures with unchecked users. A node that is down cannot remove the guests that left it."""
-    values = {node: column.published.failed_io for node, column in columns.items()}
-    published = {node: value.unchecked for node, value in values.items() if value and value.unchecked}
-    if not published:
-        return {}
-    guests = RunningGuests(columns)
-    by_node = {}
-    for node, unchecked in published.items():
-        if failures := without(unchecked.failures, partial(guests.is_restarted_elsewhere, node)):
-            by_node[node] = failures
-    return by_node
+    def unchecked(self, node: str, value: FailedIo) -> tuple[FailedIo, ...]:
+        """Return the failures with unchecked users. A node that is down cannot remove the guests that left it."""
+        failures = value.unchecked.failures if value.unchecked else ()
+        return without(failures, partial(self.is_restarted_elsewhere, node))

@@ -8,9 +8,11 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core._failed_io.incidents import Incident
 from pathfleet.core._logs.events import Event, LogEvent
 from pathfleet.core._logs.kinds import STOPPED, as_evidence, kind_of, rank
 from pathfleet.core._no_alert import Alerting, Routing
+from pathfleet.core._unchecked import ALL_FAILED_IO
 from pathfleet.core._use.reports import UNNAMED, current_users, last_reported
 from pathfleet.core.alerts.conditions import delay_of
 from pathfleet.core.doctor._silent_guests import PROBABLY_HIT, probably_hit
@@ -18,7 +20,7 @@ from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity, liste
 from pathfleet.core.doctor.harm import UNUSED, harmed
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, at_one_time, failures
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, array_in_title, at_one_time
 from pathfleet.core.fabric._causes.users import incomplete
 from pathfleet.core.hits import Hit
 from pathfleet.core.problems import _reboots
@@ -70,6 +72,7 @@ class Episode(Struct, frozen=True, rename="kebab"):
     Each failure of I/O is an episode that ends when it is found. It was `first_over` on a node, and `over` on all.
     `alerting` is null from release 0.5. `part_of`: the cause that it ended in. `is_damaged`: its impact is lost.
     `events`: the messages with its reason.
+    `reasons` and `array` are those of failed I/O. They are empty if unknown, as is the only array of a cluster.
     """
 
     id: str
@@ -92,6 +95,8 @@ class Episode(Struct, frozen=True, rename="kebab"):
     part_of: str | None = None
     is_damaged: bool = False
     events: tuple[LogEvent, ...] = ()
+    reasons: frozenset[str] = frozenset()
+    array: str = ""
 
     @property
     def is_passing(self) -> bool:
@@ -150,10 +155,17 @@ class Episode(Struct, frozen=True, rename="kebab"):
             ),
         )
 
+    def is_like(self, other: Episode) -> bool:
+        """Return whether two episodes of one time can be one. Failed I/O of another reason or array is not."""
+        has_other_reason = self.reasons and other.reasons and self.reasons.isdisjoint(other.reasons)
+        has_other_array = self.array and other.array and self.array != other.array and self.luns.isdisjoint(other.luns)
+        return not (has_other_reason or has_other_array)
+
     def with_failure(self, other: Episode) -> Episode:
         """Return failed I/O together with more of the same time."""
         first, last = sorted((self, other), key=lambda part: part.over or 0)
         both, first_over = first.continued(last), min(self.first_over or 0, other.first_over or 0)
+        both = replace(both, reasons=self.reasons | other.reasons, array=last.array or first.array)
         return _titled(replace(both, end=max(self.end or 0, other.end or 0), first_over=first_over))
 
 
@@ -179,6 +191,8 @@ def _one_of_each_kind_first(events: Sequence[LogEvent]) -> tuple[LogEvent, ...]:
 def _titled(failure: Episode) -> Episode:
     luns, nodes = count(len(failure.luns), "LUN"), listed(in_order(failure.nodes))
     title = BY_CODE[IO_FAILED].title.format(luns=luns, nodes=nodes)
+    if failure.array:
+        title = f"Array {failure.array}: {title}"
     kinds = (kind_of(Event(event.kind)) for event in failure.events)
     reasons = "; ".join(sorted({kind.meaning for kind in kinds if kind.role == "answer"}))
     return replace(failure, title=f"{title}: {reasons}" if reasons else title)
@@ -205,7 +219,8 @@ class Episodes:
         self.ended: list[Episode] = []
         self._causes: set[str] = set()
         self._causes_changed = 0
-        self._failed: dict[str, FailedIo] = {}
+        #: The last failure of each track, by its node and start.
+        self._failed: dict[tuple[str, int], FailedIo] = {}
         self._has_looked = False
 
     def look(self, problems: Iterable[Problem], examined: Examined, now: int) -> None:
@@ -213,9 +228,7 @@ class Episodes:
         before, users, current = {**self.current}, _Guests(examined), dict[str, Episode]()
         for problem in sorted(problems, key=lambda problem: not problem.cause):
             if problem.code == IO_FAILED:
-                for group in at_one_time(dict(self._new(examined))):
-                    failure = _with_silent_guests(_of_failure(problem, group, now), problem, examined)
-                    self.ended.append(self._with_alerting(failure, problem, examined))
+                self.ended += self._new_failures(problem, examined, now)
             elif problem.cause or problem.severity != "info":
                 new = self._with_alerting(_of_problem(problem, examined, users, now), problem, examined)
                 if new.id in before and _only_seemed_in_use(before[new.id], new):
@@ -223,6 +236,7 @@ class Episodes:
                 goes_on = new.id in before and not _is_another_fault(before[new.id], new)
                 current.setdefault(new.id, before.pop(new.id).continued(new) if goes_on else new)
         self._has_looked = True
+        self._failed = {key: io for key, io in self._failed.items() if io.until > now - _BACKDATED_SECONDS}
         self.current = current  # at once, because a late write reads it from another thread
         if (causes := {cause.id for cause in examined.causes}) != self._causes:
             self._causes, self._causes_changed = causes, now
@@ -260,10 +274,18 @@ class Episodes:
         alerting = ended.alerting and ended.alerting.continued(replace(ended.alerting, routing=self._routing()))
         return replace(ended, alerting=alerting, part_of=successor if successor in self.current else None)
 
-    def _new(self, examined: Examined) -> Iterator[tuple[str, FailedIo]]:
+    def _new_failures(self, problem: Problem, examined: Examined, now: int) -> Iterator[Episode]:
+        for incident in examined.incidents_of(problem):
+            groups = [group for new in _one_per_node(self._new(incident, examined)) for group in at_one_time(new)]
+            for group in groups:
+                failure = _of_failure(problem, group, now)
+                failure = replace(failure, reasons=incident.reasons, array=array_in_title(incident, examined))
+                yield self._with_alerting(_with_silent_guests(_titled(failure), problem, examined), problem, examined)
+
+    def _new(self, incident: Incident, examined: Examined) -> Iterator[tuple[str, FailedIo]]:
         """Yield what has failed on each node since the last look. Failures that cannot be told apart are one."""
-        for node, io in failures(examined).items():
-            old, self._failed[node] = self._failed.get(node), io
+        for node, io in incident.recent:
+            old, self._failed[node, io.began] = self._failed.get((node, io.began)), io
             renewed = old and replace(
                 old, until=io.until, events=io.events, stopped=io.stopped, has_cluster_stop=io.has_cluster_stop
             )
@@ -280,6 +302,16 @@ class Episodes:
                 yield node, replace(io.last, events=io.events, stopped=io.stopped)
             else:
                 yield node, replace(io, start=min(old.end + (io.times > old.times), io.end)) if old else io
+
+
+def _one_per_node(failed: Iterable[tuple[str, FailedIo]]) -> list[dict[str, FailedIo]]:
+    """Return failures by node, in as many mappings as a node has failures."""
+    mappings: list[dict[str, FailedIo]] = []
+    for node, io in failed:
+        if all(node in mapping for mapping in mappings):
+            mappings.append({})
+        next(mapping for mapping in mappings if node not in mapping)[node] = io
+    return mappings
 
 
 def _only_seemed_in_use(old: Episode, new: Episode) -> bool:
@@ -336,9 +368,10 @@ def _of_failure(problem: Problem, failed: Mapping[str, FailedIo], now: int) -> E
     events = _one_of_each_kind_first([_evidence(node, event, failed[node]) for node, event in logged])
     over = max([*ends, *(min(event.last or 0, now) for _, event in logged)])
     hit = Hit.of(start, over, luns, _guests(luns, users))
-    found = Episode(problem.id, False, "", problem.severity, problem.id, start, now, hit.nodes, frozenset(hit.luns))
-    found = replace(found, hits={IO_FAILED: hit}, guests_unknown=frozenset(incomplete(users, users)))
-    return _titled(replace(found, muted=problem.mute is not None, over=over, first_over=min(ends), events=events))
+    found = Episode(ALL_FAILED_IO, False, "", problem.severity, ALL_FAILED_IO, start, now, hit.nodes)
+    unknown = frozenset(incomplete(users, users))
+    found = replace(found, luns=frozenset(hit.luns), hits={IO_FAILED: hit}, guests_unknown=unknown)
+    return replace(found, muted=problem.mute is not None, over=over, first_over=min(ends), events=events)
 
 
 def _evidence(node: str, event: Event, io: FailedIo) -> LogEvent:

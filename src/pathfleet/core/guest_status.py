@@ -11,7 +11,7 @@ from pathfleet.core._unchecked import identity
 from pathfleet.core.doctor._silent_guests import probably_hit
 from pathfleet.core.doctor.broken import READ_ONLY_IN_USE
 from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, NodeFailure, open_failures, period
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, NodeFailure, failures_of, open_failures, period
 from pathfleet.core.fabric._causes.users import Destinations, GuestState
 from pathfleet.core.guests import destinations
 from pathfleet.core.guests.located import Located, Whereabouts
@@ -76,10 +76,11 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
     moves = view.fabric.destinations([guest.node], only=[guest.name])
     problems = [problem for lun in luns for problem in lun.problems if problem.code != IO_FAILED]
     examined = view.examined(now)
-    failures = open_failures(examined)
-    own_failures = [failure for failure in failures if is_named(guest, failure)]
-    if own_failures or any(may_be_unnamed(guest, failure) for failure in failures):
-        problems += [problem for problem in view.problems(now) if problem.code == IO_FAILED]
+    own_failures = [failure for failure in open_failures(examined) if is_named(guest, failure)]
+    for problem in view.problems(now):
+        failures = failures_of(examined.incidents_of(problem), examined)
+        if any(is_named(guest, failure) or may_be_unnamed(guest, failure) for failure in failures):
+            problems.append(problem)
     for problem in () if is_heard else view.problems(now):
         if not guest.luns.isdisjoint(probably_hit(problem, examined).get(guest.node, ())):
             problems.append(problem)

@@ -319,6 +319,7 @@ class View:
             runs=files.runs,
             lun_labels=self.matrix.labels,
             is_partial=self.fabric.is_partial,
+            find_arrays=self.fabric.lun_arrays,
         )
 
     def problems(self, now: float) -> tuple[Problem, ...]:

@@ -56,12 +56,21 @@ export const RANK = Object.fromEntries(WORST_FIRST.map((state, place) => [state,
 export const IO_ERRORS = "I/O errors";
 const NOWHERE: ReadonlyMap<string, ReadonlySet<string>> = new Map();
 
-/** Return by WWID the nodes with recent logged errors that nobody has acknowledged. */
+/** Return the incidents with recent logged errors that nobody has acknowledged. */
+export function withIoErrors(problems: Problem[]): Problem[] {
+  return problems.filter(({ code, severity, events, mute }) => code === "io-failed" && severity === "error" && events?.length && !mute?.accepted);
+}
+
+/** Return by WWID the nodes with such errors. */
 function ioErrorsOf(problems: Problem[]): typeof NOWHERE {
-  const problem = problems.find(({ code, severity }) => code === "io-failed" && severity === "error");
-  if (!problem?.events?.length || problem.mute?.accepted) return NOWHERE;
-  const recent = problem.cells.filter(({ reason }) => reason === "io-failed");
-  return new Map(recent.flatMap(({ luns, nodes }) => luns.map((wwid) => [wwid, new Set(nodes)] as const)));
+  const cells = withIoErrors(problems).flatMap((problem) => problem.cells);
+  return nodesByLun(cells.filter(({ reason }) => reason === "io-failed"));
+}
+
+function nodesByLun(cells: Problem["cells"]): typeof NOWHERE {
+  const places = new Map<string, Set<string>>();
+  for (const { luns, nodes } of cells) for (const wwid of luns) places.set(wwid, new Set([...(places.get(wwid) ?? []), ...nodes]));
+  return places.size ? places : NOWHERE;
 }
 
 /** Another such flag: the map has another size than on other nodes, or than its LUN. */
@@ -69,10 +78,7 @@ export const SIZE_DIFFERS = "size differs";
 
 /** Return by WWID the nodes of the problems with these codes. */
 function placesOf(problems: Problem[], codes: string[]): ReadonlyMap<string, ReadonlySet<string>> {
-  const places = new Map<string, Set<string>>();
-  const cells = problems.filter(({ code, mute, advice }) => codes.includes(code) && !mute && !advice).flatMap((problem) => problem.cells);
-  for (const { luns, nodes } of cells) for (const wwid of luns) places.set(wwid, new Set([...(places.get(wwid) ?? []), ...nodes]));
-  return places.size ? places : NOWHERE;
+  return nodesByLun(problems.filter(({ code, mute, advice }) => codes.includes(code) && !mute && !advice).flatMap((problem) => problem.cells));
 }
 
 /** The state whose color and symbol a cell has. */

@@ -9,7 +9,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._released import names_of
-from pathfleet.core._unchecked import has_older_member, may_alert
+from pathfleet.core._alerts.failed_io_condition import short_ids_of, with_all_users, with_failed_io_as_one
+from pathfleet.core._unchecked import has_older_member
 from pathfleet.core._use.reports import active_users, last_reported
 from pathfleet.core.alerts import by_proxmox, older
 from pathfleet.core.alerts._former_errors import as_all_nodes_judge
@@ -22,14 +23,7 @@ from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.problems import Concerned, Problem, in_use, records, title
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE, RULES
 from pathfleet.core.doctor.rules._last_report import lost_by_last_report
-from pathfleet.core.doctor.rules.failed_io import (
-    IO_FAILED,
-    failures,
-    marks_of,
-    off_clock_failures,
-    to_check,
-    unaccepted,
-)
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric._causes.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric._causes.users import LISTED, affected_users
 from pathfleet.core.fabric._maintenance.window_status import STOP_REMEDY
@@ -242,6 +236,7 @@ def of_problems(
     if more is None:
         more = {record.id: record.for_alerts() for record in records(examined)}
     problems = [_as_after_routine(problem, more.get(problem.id)) for problem in problems]
+    problems = with_failed_io_as_one(problems, examined)
     causes = {cause.id: cause for cause in examined.causes}
     impacts, flapping_delay = Impacts(examined, earlier or {}), _flapping_delay(examined.causes)
     found: dict[str, Condition] = {}
@@ -250,8 +245,6 @@ def of_problems(
         problem = as_all_nodes_judge(shown, examined)
         # `cluster/alert_outage.py` reports a failed store, because it needs none
         if problem.severity == "info" or problem.advice or problem.code in OF_STORE:
-            continue
-        if problem.code == IO_FAILED and problem.severity == "warning" and not may_alert(examined.columns):
             continue
         if problem.code in FIRST_RELEASES and has_older_member(
             examined.columns.values(), FIRST_RELEASES[problem.code]
@@ -283,7 +276,7 @@ def of_problems(
             lost=cause.lost if cause else "",
             is_slow=bool(cause and cause.slowness and not cause.slowness.counters),
         )
-        whole = _of_failed_io(whole, problem.meaning, examined) if kind == IO_FAILED else whole
+        whole = with_all_users(whole, problem, examined) if kind == IO_FAILED else whole
         if problem.code == LAST_REPORT_FAILED:
             whole = replace(whole, luns=tuple(sorted(lost_by_last_report(examined.columns[problem.nodes[0]]))))
         for each in _lun_by_lun(whole, problem, own, examined) if problem.is_by_lun else [whole]:
@@ -362,16 +355,6 @@ def _with_guests(condition: Condition, problem: Problem, examined: Examined) -> 
     return replace(condition, guests=text, marks=tuple(map(mark, names[:LISTED])))
 
 
-def _of_failed_io(whole: Condition, meaning: str, examined: Examined) -> Condition:
-    """Return the condition with all users, for which the problem has no room."""
-    text = " ".join(f"{each.seen}. {meaning}" for each in BY_CODE[IO_FAILED].find(examined))
-    if whole.severity == "warning":
-        return replace(whole, effect=text, evidence=text, check=text)
-    check = f"{to_check(unaccepted(examined))} {meaning}"
-    marks = marks_of(failures(examined) | off_clock_failures(examined))
-    return replace(whole, effect=text, evidence=text, marks=marks, check=check)
-
-
 def _is_by_proxmox(problem: Problem, cause: CauseEntry | None, examined: Examined) -> bool:
     if cause and (cause.state != "down" or cause.disks):
         return False
@@ -387,8 +370,10 @@ def harm_of(conditions: Iterable[Condition], problems: Iterable[Problem], examin
 def problems_of(conditions: Iterable[Condition], problems: Iterable[Problem]) -> list[Problem]:
     """Return the problems of these conditions, with only the LUNs that the conditions have."""
     luns: dict[str, dict[Severity, set[str]]] = {}
+    problems = list(problems)
     for condition in conditions:
-        luns.setdefault(condition.short_id, {}).setdefault(condition.severity, set()).update(condition.luns)
+        for short_id in short_ids_of(condition, problems):
+            luns.setdefault(short_id, {}).setdefault(condition.severity, set()).update(condition.luns)
     return [
         _of_luns(replace(problem, severity=severity), wwids)
         for problem in problems

@@ -7,7 +7,7 @@ from typing import Final
 from pathfleet.core.doctor._lost_everywhere import OUTAGES, SHARED_KINDS
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.rules._last_report import lost_by_last_report
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric._causes.users import LISTED
 from pathfleet.core.problems.outputs import Problem
 from pathfleet.core.report.users import GUEST, Users
@@ -25,7 +25,7 @@ def probably_hit(problem: Problem, examined: Examined) -> dict[str, frozenset[st
     if problem.code == LAST_REPORT_FAILED:
         return _lost_in_last_report(problem, examined)
     if problem.code == IO_FAILED:
-        return _refused(examined) if problem.events else {}
+        return _refused(problem, examined) if problem.events else {}
     lost = {wwid for cells in problem.cells if cells.reason in OUTAGES for wwid in cells.luns}
     is_shared = bool(lost) and any(
         cause.id == problem.cause and cause.kind in SHARED_KINDS for cause in examined.causes
@@ -59,19 +59,18 @@ def guests_sentence(problem: Problem, examined: Examined) -> str:
     )
 
 
-def _refused(examined: Examined) -> dict[str, frozenset[str]]:
+def _refused(problem: Problem, examined: Examined) -> dict[str, frozenset[str]]:
     """Return by silent node its LUNs in use that the array has refused to all hosts since its last report."""
-    failed = failures(examined)
+    failed = [failure for incident in examined.incidents_of(problem) for failure in incident.recent]
     refused_at: dict[str, int] = {}
-    for event in (event for io in failed.values() for event in io.events if event.kind in _FOR_ALL_HOSTS):
+    for event in (event for _, io in failed for event in io.events if event.kind in _FOR_ALL_HOSTS):
         for wwid in event.luns:
             refused_at[wwid] = max(refused_at.get(wwid, 0), event.last or 0)
     by_node = {}
     for node, last in examined.last_users.items():
         info = examined.columns[node].published.info
         unreported = {wwid for wwid, time in refused_at.items() if info is None or time >= info.time}
-        if node in failed:
-            unreported -= failed[node].luns
+        unreported.difference_update(*(io.luns for reporter, io in failed if reporter == node))
         if luns := frozenset(wwid for user in last.users for wwid in user.luns & unreported):
             by_node[node] = luns
     return by_node

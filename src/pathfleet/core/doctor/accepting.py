@@ -9,12 +9,13 @@ from typing import Final, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core._unchecked import ALL_FAILED_IO
 from pathfleet.core._use.reports import active_users
 from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule
 from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Places, grouped
 from pathfleet.core.doctor.problems import Concerned, Problem, acceptance, run, stands_for
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, covered
 from pathfleet.core.fabric import notes
 from pathfleet.core.fabric._answers import edits
 from pathfleet.core.fabric._causes.document import CauseEntry, Cells, without_io
@@ -127,6 +128,7 @@ def _acknowledgment(problem: Problem, examined: Examined, until: int | None, rea
     steps = (
         f"Acknowledge this {'advice' if problem.advice else problem.severity} {duration}.",
         f"It {quiet}, unless it gets worse.{ends}",
+        *(covered(incident, examined) for incident in examined.incidents_of(problem)),
         *_about_later_errors(problem, examined, until),
     )
     mute = acceptance(problem, examined, until or FOREVER, reason)
@@ -140,7 +142,8 @@ def _about_later_errors(problem: Problem, examined: Examined, until: int | None)
     """Yield what happens if requests still fail after an acknowledgment."""
     if problem.code != IO_FAILED or problem.severity != "error" or not problem.events:
         return
-    if stopped := listed(f"{name} on {node}" for node, io in failures(examined).items() for name in io.stopped):
+    recent = [failure for incident in examined.incidents_of(problem) for failure in incident.recent]
+    if stopped := listed(f"{name} on {node}" for node, io in recent for name in io.stopped):
         caution = "" if until else " Unless it is unmounted, mounted anew or resumed by now, the error returns."
         yield f"Stopped at the last reading: {stopped}.{caution}"
     if until:
@@ -348,6 +351,8 @@ def accepted_as(name: str, mute: Mute) -> dict[str, Places]:
         found = {origin: {node: whole[node] for node in nodes if node in whole} for origin, nodes in mute.origins}
     else:
         found = dict.fromkeys((mute.code, f"{mute.code}:{mute.subject}", mute.subject or mute.code), whole)
+    if mute.code == IO_FAILED:
+        found[ALL_FAILED_IO] = whole
     return {
         origin: places for origin, places in found.items() if mute.accepted and places and stands_for(name, origin)
     }
@@ -363,6 +368,8 @@ def remaining(done: Plan, problems: Iterable[Problem], examined: Examined) -> li
         for each in problems
         if each.id == before.id or (each.code in codes and not each.cause and _overlap(places, _places(each.cells)))
     ]
+    if before.incidents:  # another incident of failed I/O can have the same LUNs
+        same = [each for each in same if before.id == ALL_FAILED_IO or each.incidents == before.incidents]
     must_end = None if done.mute else before.id  # an earlier acknowledgment does not complete a decommission
     left = (each for each in same if each.id == must_end or not (each.mute and each.mute.accepted))
     found = [f"Still reported as {each.short_id}: {each.title}." for each in left]
@@ -409,7 +416,7 @@ def _meant(mute: Mute, match: Match, examined: Examined) -> Iterator[Concerned]:
         yield from (Concerned((each.node,), (each.wwid,), "") for each in match.broken)
     elif match.kind == "lun":
         yield Concerned(match.nodes or tuple(examined.nodes), (match.subject,), "")
-    elif mute.is_about(match.key or match.subject) or mute.is_about(match.subject):
+    elif match.incident or mute.is_about(match.key or match.subject) or mute.is_about(match.subject):
         causes = (each for each in examined.causes if match.kind == "cause" and subject_of(each) == match.subject)
         luns = next((each.luns for each in causes), match.luns)
         yield Concerned((*match.nodes, _NONE), (*luns, _NONE), "")

@@ -118,6 +118,9 @@ class Match(Struct, frozen=True):
     delay: int = 0
     #: If it is repeated: the code, subject and nodes of the match that has the row for its fact.
     row: tuple[str, str, tuple[str, ...]] | None = None
+    #: The id of its incident of failed I/O, and those of the arrays that have refused its requests.
+    incident: str = ""
+    arrays: tuple[str, ...] = ()
 
     @property
     def placeholders(self) -> Names:

@@ -17,7 +17,14 @@ from pathfleet.core.doctor._silent_guests import LAST_REPORT_FAILED, PROBABLY_HI
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.doctor.rules import RULES
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, NodeFailure, open_failures, period, users_in_short
+from pathfleet.core.doctor.rules.failed_io import (
+    IO_FAILED,
+    NodeFailure,
+    failures_of,
+    open_failures,
+    period,
+    users_in_short,
+)
 from pathfleet.core.fabric._causes.users import AffectedUser, incomplete, summary
 from pathfleet.core.fabric._model.graph import Testimony, UsedDisk, set_of
 from pathfleet.core.fabric._model.ids import Mode, mode_of
@@ -221,23 +228,27 @@ def headline(problems: Collection[Problem], examined: Examined) -> Headline | No
 
 
 def _headline_of_failed_io(problems: Iterable[Problem], examined: Examined) -> Headline | None:
-    """Return the headline of the error. The titles of logged errors and of the warning have the users."""
+    """Return the headline of the error. Only the title of a single loss of paths lacks the users."""
     line = next((line for line in _of_failed_io(problems, examined, None) if line.severity == "error"), None)
     if line is None:
         return None
-    if any(failure.is_recent and failure.io.events for failure in open_failures(examined)):
+    is_logged = any(failure.is_recent and failure.io.events for failure in open_failures(examined))
+    if is_logged or len(examined.io_incidents) > 1:
         return Headline(len(_RANKS), IO_FAILED, line.text)
     guests = count(len(line.guests) + line.more, "guest") if line.more else listed(line.guests)
     return Headline(len(_RANKS), IO_FAILED, line.text, shortened(guests, 80))
 
 
 def _of_failed_io(problems: Iterable[Problem], examined: Examined, only: str | None) -> Iterator[Harm]:
-    """Yield the harm of failed I/O: a line each for recent, earlier and acknowledged failures."""
-    problem = next((problem for problem in problems if problem.code == IO_FAILED), None)
-    if problem is None:
-        return
+    for problem in problems:
+        if problem.code == IO_FAILED:
+            yield from _of_incident(problem, examined, only)
+
+
+def _of_incident(problem: Problem, examined: Examined, only: str | None) -> Iterator[Harm]:
+    """Yield a line each for the recent, earlier and acknowledged failures of a problem."""
     by_line = defaultdict[tuple[Severity, str], list[NodeFailure]](list)
-    for failure in open_failures(examined):
+    for failure in failures_of(examined.incidents_of(problem), examined):
         severity: Severity = "error" if failure.is_recent else "warning"
         excuse = _excuse(problem) or ("acknowledged" if failure.is_accepted else "")
         for io in without([failure.io], lambda user: only is not None and only not in user.luns):

@@ -12,6 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._released import names_of
+from pathfleet.core._unchecked import ALL_FAILED_IO, IO_FAILED
 from pathfleet.core.doctor.findings import PARTS, SEVERITIES, Examined, Match, Rule, listed
 from pathfleet.core.doctor.mutes import Affected, Mute, grouped
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
@@ -125,12 +126,23 @@ def named(text: str, found: Collection[Problem]) -> Problem:
     fitting = fitting or [each for each in _node_by_node(found) if each.id.lower() == typed]
     digests = zip(found, _digests(found), strict=True)
     fitting = fitting or [each for each, digest in digests if len(typed) >= _SHORT and digest.startswith(typed)]
+    fitting = fitting or failed_io_named(text, found)
     if not fitting:
         known = [each.short_id for each in found]
         raise NotFound(f"no problem has the id {text!r} now{hint(typed, known)}; `pathfleet status` lists all")
     if fitting[1:]:
         raise BadRequest({"id": f"{text!r} fits several problems: {listed(each.short_id for each in fitting)}"})
     return fitting[0]
+
+
+def failed_io_named(text: str, found: Collection[Problem]) -> list[Problem]:
+    """Return the problem of the incident with this id or short id, or for `io-failed:cluster` all as one."""
+    failed_io = [problem for problem in found if problem.code == IO_FAILED]
+    if failed_io and stands_for(text, ALL_FAILED_IO):
+        from pathfleet.core._failed_io.together import as_one  # noqa: PLC0415 - `status` only prints
+
+        return [replace(as_one(failed_io), short_id=_digest(ALL_FAILED_IO)[:_SHORT])]
+    return [problem for problem in failed_io if any(stands_for(text, name) for name in problem.incidents)]
 
 
 def stands_for(text: str, full: str) -> bool:
@@ -169,7 +181,11 @@ def acceptance(problem: Problem, examined: Examined, until: int, reason: str) ->
     evidence = tuple(sorted({mark(match.seen) for match in published if match.kind == "node" and not rule.is_advice}))
     if PARTS in rule.groups:
         evidence = tuple(sorted({mark(finding.seen) for finding, _ in rule.findings(examined, {})}))
-    if events := rule.events:
+    if problem.code == IO_FAILED:
+        from pathfleet.core._failed_io import acknowledging  # noqa: PLC0415 - `status` only prints
+
+        evidence = acknowledging.evidence(problem, examined)
+    elif events := rule.events:
         evidence = events(examined)
     return Mute(problem.code, until, reason, subject, tuple(affected), accepted=problem.severity, evidence=evidence)
 

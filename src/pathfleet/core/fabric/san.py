@@ -300,6 +300,10 @@ class Fabric:
         """Return the name of the array or arrays of a LUN, None if its paths are unknown."""
         return part_list.array_name(self._snapshot, self, wwid)
 
+    def lun_arrays(self) -> dict[str, tuple[str, str]]:
+        """Return the id and the name of the array of each LUN whose paths are known."""
+        return part_list.lun_arrays(self._snapshot, self)
+
     def is_replaced(self, part: Part) -> bool:
         """Return whether newer paths have replaced all those that a part has lost."""
         return self._followed.graph.is_replaced(part.through)

@@ -11,7 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core._logs.events import Event
-from pathfleet.core._unchecked import has_older_member
+from pathfleet.core._unchecked import ALL_FAILED_IO, has_older_member
 from pathfleet.core.boot.forecast import forecast, with_earlier
 from pathfleet.core.boot.outlook import NextBoot
 from pathfleet.core.config.configuration import Configuration
@@ -42,8 +42,10 @@ from pathfleet.core.typed import in_order
 from pathfleet.core.unfinished import Run
 
 if TYPE_CHECKING:
+    from pathfleet.core._failed_io.incidents import Incident
     from pathfleet.core._use.states import Evidence
     from pathfleet.core.problems._hazards import Hazards
+    from pathfleet.core.problems.outputs import Problem
 
 #: What a rule needs: facts of a node, or the reports of the whole `cluster`. `answers`: the ids that disks gave.
 Need = Literal["maps", "disks", "lvm", "files", "wwids", "effective", "answers", "cluster"]
@@ -206,6 +208,8 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     lacks_routes: bool = False
     #: The configurations of guests, if these were read.
     guests: _ConfiguredGuests | None = None
+    #: Returns the `lun_arrays`, which are rarely needed.
+    find_arrays: Callable[[], Mapping[str, tuple[str, str]]] = dict
 
     @property
     def is_audit(self) -> bool:
@@ -230,6 +234,23 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         from pathfleet.core.problems._severity import keeps_former_severities  # noqa: PLC0415 - as in `last_users`
 
         return keeps_former_severities(self.evidence_of_use)
+
+    @cached_property
+    def lun_arrays(self) -> Mapping[str, tuple[str, str]]:
+        """By WWID, the id and the name of the array of each LUN whose paths are known."""
+        return self.find_arrays()
+
+    @cached_property
+    def io_incidents(self) -> tuple[Incident, ...]:
+        """The incidents of failed I/O, the newest first."""
+        from pathfleet.core._failed_io.incidents import incidents  # noqa: PLC0415 - as in `last_users`
+
+        return incidents(self)
+
+    def incidents_of(self, problem: Problem) -> list[Incident]:
+        """Return the incidents of a problem about failed I/O. That of an older release has all."""
+        is_all = problem.id == ALL_FAILED_IO and not problem.incidents
+        return [incident for incident in self.io_incidents if is_all or incident.id in problem.incidents]
 
     def distribution(self, nodes: Iterable[str]) -> str:
         """Return the family of the distribution of these nodes, empty if it is unknown or differs."""

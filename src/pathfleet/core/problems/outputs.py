@@ -87,6 +87,8 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     `silent`: it is that one node does not report. Null from releases up to 0.4.
     `offers`: always empty since release 0.7.
     `events`: the messages that show it or its reason.
+    `incidents`: of failed I/O, an id that stays when `id` changes with the number of incidents. `arrays`: the ids of
+    the arrays that have refused its requests.
     """
 
     id: str
@@ -105,11 +107,13 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     silent: bool | None = None
     offers: tuple[OnDemandOffer, ...] = ()
     events: tuple[LogEvent, ...] = ()
+    incidents: tuple[str, ...] = ()
+    arrays: tuple[str, ...] = ()
 
     @property
     def is_by_lun(self) -> bool:
         """Whether it joins the LUNs of a rule, whose alerts have other ids than the problem."""
-        return bool(self.cells) and not self.cause and self.id != f"{self.code}:{self.subject}"
+        return bool(self.cells) and not (self.cause or self.incidents) and self.id != f"{self.code}:{self.subject}"
 
     @property
     def luns(self) -> tuple[str, ...]:

@@ -220,6 +220,8 @@ class ProblemRecord(Struct, frozen=True, dict=True):  # cached_property needs `d
             events=(cause or match).events or self._events_of_rule(),
             as_of=self.as_of,
             silent=cause.is_silent if cause else self.rule in (node_not_reporting, report_stale),
+            incidents=(match.incident,) if match.incident else (),
+            arrays=match.arrays,
         )
 
     def for_alerts(self) -> ForAlerts:

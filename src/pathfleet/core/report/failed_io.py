@@ -21,6 +21,7 @@ from pathfleet.core.wire import Content, Count, Time
 
 KEY: Final = "pathfleet-failed-io"
 VERSION: Final = 1
+_TRACKS_VERSION: Final = 1
 #: A failure is an error for this time after the store has it.
 SHOWN_SECONDS: Final = 900
 #: Unchecked users keep the times of this many failures. Earlier ones are joined.
@@ -34,6 +35,8 @@ _FAILURE_BYTES: Final = 150
 _ENVELOPE: Final = 300 + FAILURES_KEPT * _FAILURE_BYTES
 #: The room for the events and stopped file systems of the recent failure, and that for all unchecked ones.
 _LOGGED_BYTES: Final = 4096
+#: The room for the time that a value gets when it is written.
+_STAMP_BYTES: Final = 40
 
 
 class Unchecked(Struct, frozen=True):
@@ -56,6 +59,8 @@ class FailedIo(Struct, frozen=True):
     `events`: the messages that show it. While errors go on, only they and `until` change. `stopped`: the file systems
     that are still stopped. `lost_paths`: one of the LUNs had no path.
     `has_cluster_stop`: one of the `stopped` is GFS2 or OCFS2.
+    `tracks`: the same failures apart, one for each reason and array. Without any, the value is its own track.
+    `began`: the start of a track, which tells it from the others of its node. Releases before 0.7 have neither.
     """
 
     start: int
@@ -70,11 +75,25 @@ class FailedIo(Struct, frozen=True):
     stopped: tuple[str, ...] = ()
     lost_paths: bool = True
     has_cluster_stop: bool = False
+    began: int = 0
+    tracks: tuple[FailedIo, ...] = ()
 
     @property
     def luns(self) -> frozenset[str]:
         """The LUNs that failed."""
         return frozenset[str]().union(*(user.luns for user in self.users))
+
+    @property
+    def stages(self) -> tuple[FailedIo, ...]:
+        """The failure itself, unless it only holds unchecked ones, and those."""
+        if self.unchecked is None:
+            return (self,)
+        return (self, *self.unchecked.failures) if self.until else self.unchecked.failures
+
+    @property
+    def all_luns(self) -> frozenset[str]:
+        """The LUNs of all its `stages`."""
+        return frozenset[str]().union(*(failure.luns for failure in self.stages))
 
     @property
     def suspended_pools(self) -> tuple[str, ...]:
@@ -173,6 +192,11 @@ class _Unchecked(Struct, frozen=True, rename="kebab"):
     alert_closed: bool = False
 
 
+class _Tracks(Struct, frozen=True):
+    version: int
+    values: tuple[Raw, ...] = ()
+
+
 class _Value(Struct, frozen=True):
     version: int
     start: Time
@@ -183,15 +207,29 @@ class _Value(Struct, frozen=True):
     last: _Last | None = None
     unchecked: _Unchecked | None = None
     logged: _Logged | None = None
+    began: Time = 0
+    tracks: _Tracks | None = None
 
 
 def content(found: FailedIo) -> Content:
-    """Return the content of the key."""
+    """Return the content of the key. It has the tracks only if all of them fit."""
+    whole = _content(found)
+    if not found.tracks:
+        return whole
+    values = tuple(Raw(msgspec.json.encode(_content(track), order="sorted")) for track in found.tracks)
+    with_tracks = {**whole, "tracks": _Tracks(_TRACKS_VERSION, values)}
+    return with_tracks if len(msgspec.json.encode(with_tracks)) < wire.VALUE_LIMIT - _STAMP_BYTES else whole
+
+
+def _content(found: FailedIo) -> dict[str, object]:
     # the serial counts the users that have room, so their room must not depend on `unchecked`
     limit = wire.VALUE_LIMIT - _ENVELOPE - (2 * _LOGGED_BYTES if found.events else 0)
     whom = users.encode(found.users, 0, limit=limit)
     last = _Last(found.last.start, Raw(users.encode(found.last.users, 0))) if found.last else None
     value = msgspec.structs.asdict(_Value(VERSION, found.start, found.end, found.times, found.until, Raw(whom), last))
+    del value["tracks"], value["began"]
+    if found.began:
+        value["began"] = found.began
     room = wire.VALUE_LIMIT - _ENVELOPE - len(whom)
     if logged := _encode_logged(found, _LOGGED_BYTES):
         value["logged"] = logged
@@ -258,6 +296,13 @@ _decoder = msgspec.json.Decoder(_Value)
 def decode(value: bytes) -> FailedIo:
     """Decode the value. Raises Malformed."""
     found = wire.read(_decoder, value, KEY)
+    if found.tracks is None or found.tracks.version != _TRACKS_VERSION:
+        return _decoded(found)
+    tracks = (_decoded(wire.read(_decoder, bytes(track), KEY)) for track in found.tracks.values)
+    return replace(_decoded(found), tracks=tuple(tracks))
+
+
+def _decoded(found: _Value) -> FailedIo:
     whom = users.decode(bytes(found.users))
     last = None
     if found.last:
@@ -265,4 +310,4 @@ def decode(value: bytes) -> FailedIo:
         last = FailedIo(found.last.start, found.end, 1, own.users, cut=own.cut)
     unchecked = _decode_unchecked(found.unchecked) if found.unchecked and found.unchecked.failures else None
     plain = FailedIo(found.start, found.end, found.times, whom.users, found.until, whom.cut, last, unchecked)
-    return _with_logged(plain, found.logged)
+    return _with_logged(replace(plain, began=found.began), found.logged)

@@ -17,6 +17,7 @@
   const look = $derived(context.model.look(part));
   const isUnknown = $derived(look === "unknown" && part.kind !== "node"); // the box of a node has a sign of its own
   const lastFault = $derived(isUnknown && context.model.lastFault(part));
+  const refusesIo = $derived(context.model.refusesIo(part.id));
   const held = $derived(ids.some((id) => context.model.held.includes(id)));
   const planned = $derived(look === "cause" ? context.model.planned.has(part.id) : held);
   const said = $derived(
@@ -26,15 +27,17 @@
 
 <button
   type="button"
-  class={look === "cause" ? `cause ${part.state}` : look}
+  class={look === "cause" ? part.state : look}
   class:on={ids.some((id) => context.connected.has(id))}
   class:planned
+  class:cause={look === "cause" || refusesIo}
   data-ids={ids.join("|")}
   aria-pressed={ids.every((id) => context.chosen.includes(id))}
   aria-label={held ? `${said}, ${texts.maintenance.held}` : said}
 >
-  {#if planned}<Glyph state="maintenance" />{:else if look === "cause" || isUnknown}<PartSign state={part.state} />{/if}
+  {#if planned}<Glyph state="maintenance" />{:else if look === "cause" || isUnknown}<PartSign state={part.state} />{:else if refusesIo}<Glyph state="failed" />{/if}
   <span class="text">{@render children()}{#if lastFault}<span class="last">{lastFault}</span>{/if}</span>
+  {#if refusesIo}{texts.fabric.refusesIo}{/if}
 </button>
 
 <style>

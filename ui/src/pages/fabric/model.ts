@@ -1,6 +1,6 @@
 /** The fabric as the page draws it: parts, who is connected through them, and rows for what fares alike. */
 import type { Schema } from "../../lib/api";
-import { IO_ERRORS, status, type Cause, type Column, type Row } from "../../lib/status.svelte";
+import { IO_ERRORS, status, withIoErrors, type Cause, type Column, type Row } from "../../lib/status.svelte";
 import { portName } from "../../lib/names";
 import { texts } from "../../lib/texts";
 import { natural } from "../../lib/typed";
@@ -70,6 +70,8 @@ export class Model {
   /** The parts that are down as planned. */
   readonly planned: ReadonlySet<string>;
   readonly #causes: ReadonlySet<string>;
+  /** The arrays that refuse requests, whatever the state of their ports. */
+  readonly #refusing: ReadonlySet<string>;
   readonly #through: ReadonlySet<string>[];
   readonly #health: ReadonlyMap<string, Health>;
 
@@ -83,6 +85,7 @@ export class Model {
   ) {
     this.planned = new Set(causes.filter((each) => each.maintenance !== null).map(partOf));
     this.#causes = new Set(causes.map(partOf));
+    this.#refusing = new Set(withIoErrors(status.problems).flatMap(({ arrays }) => arrays ?? [])); // a holder with release 0.6 sends none
     this.#health = health(rows, columns);
     this.nodes = [...columns.keys()].sort(natural);
     this.parts = parts(fabric, this.nodes, this.#health);
@@ -98,10 +101,15 @@ export class Model {
     return part.state === "down" && part.kind !== "node" ? "behind" : part.state;
   }
 
+  refusesIo(id: string): boolean {
+    return this.#refusing.has(id);
+  }
+
   /** Return the state in words. A node that reports is never "down", which would invite starting its guests elsewhere. */
   stateText(part: Part): string {
     const t = texts.fabric;
     if (this.look(part) === "behind") return t.behind;
+    if (this.refusesIo(part.id)) return `${t.states[part.state]}, ${t.refusesIo}`;
     if (this.lastFault(part)) return `${t.states.unknown}, ${this.lastFault(part)}`;
     if (part.kind !== "node" || part.state !== "down") return t.states[part.state];
     const { isCutOff, text } = this.health(part.id.replace(/^node:/, ""));

@@ -29,10 +29,14 @@
   </div>
 </td>
 <td>
-  {#if guest["last-error"]}
-    <span class="signed">{#if guest.errors === "open"}<Glyph state="failed" />{/if}{exactly(guest["last-error"])}</span>
+  {#if guest.io === "failing"}
+    <span class="signed"><Glyph state="failed" />{t.now}</span>
+  {:else}
+    {#if guest["last-error"]}
+      <span class="signed">{#if guest.errors === "open"}<Glyph state="failed" />{/if}{exactly(guest["last-error"])}</span>
+    {/if}
+    <span class="dim">{guest["may-be-ongoing"] ? t.mayBeOngoing : t.errors[guest.errors]}</span>
   {/if}
-  <span class="dim">{guest["may-be-ongoing"] ? t.mayBeOngoing : t.errors[guest.errors]}</span>
 </td>
 
 <style>

@@ -20,6 +20,7 @@ from pathfleet.core._logs.kinds import (
     meaning,
     rank,
 )
+from pathfleet.core._unchecked import ALL_FAILED_IO
 from pathfleet.core.doctor import rescan
 from pathfleet.core.doctor.findings import Examined, Match, listed
 from pathfleet.core.doctor.rules._broken_luns import MAKE_WRITABLE
@@ -81,7 +82,9 @@ def explained(match: Match, failed: _Failures, examined: Examined) -> Match:
     caveats = [_MAY_BE_MORE] if has_requests else []
     repairs = _repairs(reasons, examined, lost_paths=lost_paths)
     prevention = [_QUEUE_LONGER] if lost_paths else []
-    steps = dict.fromkeys([*repairs, *caveats, *_checks(failed, stopped, pools, examined), *prevention])
+    problem_id = match.incident if match.key else ALL_FAILED_IO
+    end = [] if examined.is_audit else [f"Finally run `pathfleet accept {problem_id} --acknowledge`."]
+    steps = dict.fromkeys([*repairs, *caveats, *_checks(failed, stopped, pools), *end, *prevention])
     return replace(
         match,
         title=f"{match.title}: {first_few(short, _REASONS_IN_TITLE)}",
@@ -149,7 +152,7 @@ def _repairs(reasons: Sequence[_Reason], examined: Examined, *, lost_paths: bool
         yield "Check that each LUN has a path again."
 
 
-def _checks(failed: _Failures, stopped: str, pools: Sequence[tuple[str, str]], examined: Examined) -> Iterator[str]:
+def _checks(failed: _Failures, stopped: str, pools: Sequence[tuple[str, str]]) -> Iterator[str]:
     for node, pool in pools[:1]:
         resume = step("Then run `zpool clear POOL` on NODE, unless another host has imported the pool.")
         yield worded([resume], {"NODE": node, "POOL": pool})
@@ -165,8 +168,6 @@ def _checks(failed: _Failures, stopped: str, pools: Sequence[tuple[str, str]], e
         "Look for I/O errors in the logs of the guests and the node. Then resume or restart the guests, "
         "and check the file systems."
     )
-    if not examined.is_audit:
-        yield "Finally run `pathfleet accept io-failed:cluster --acknowledge`."
 
 
 def _evidence(failed: _Failures, examined: Examined) -> tuple[LogEvent, ...]:

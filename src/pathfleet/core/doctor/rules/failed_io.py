@@ -4,26 +4,37 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import UTC, datetime
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core._logs.events import KEPT_SECONDS, Event
-from pathfleet.core._logs.kinds import ABOVE_LUN, MOST_EVENTS, as_evidence
-from pathfleet.core._unchecked import identity, unchecked_failures, without
+from pathfleet.core._logs.kinds import ABOVE_LUN, MOST_EVENTS, as_evidence, is_answer
+from pathfleet.core._unchecked import (
+    ALL_FAILED_IO,
+    acknowledged_marks,
+    identity,
+    is_covered,
+    node_mark,
+    track_mark,
+    without,
+)
+from pathfleet.core._unchecked import IO_FAILED as IO_FAILED  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.doctor.findings import Examined, Match, listed, rule
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.fabric._causes.users import by_name, summary
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.problems.outputs import Concerned, concerned
-from pathfleet.core.report.examination import mark
-from pathfleet.core.report.failed_io import SHOWN_SECONDS, STAND_INS, UNKNOWN_USER, FailedIo, with_one_stand_in
+from pathfleet.core.problems.remedy import step
+from pathfleet.core.report.failed_io import SHOWN_SECONDS, STAND_INS, UNKNOWN_USER, FailedIo, both, with_one_stand_in
 from pathfleet.core.report.users import GROUP
 from pathfleet.core.typed import in_order
 from pathfleet.core.words import and_more, count
 
-IO_FAILED: Final = "io-failed"
+if TYPE_CHECKING:
+    from pathfleet.core._failed_io.incidents import Incident, NodeTrack
+
 POOL_NEARLY_FULL: Final = "pool-nearly-full"
 #: An audit ignores older notices of a pool.
 _NOTICE_SECONDS: Final = 7 * 86_400
@@ -36,6 +47,13 @@ _OF_LOST_PATHS: Final = (
     f"It has a path again, but its guests and mounts {_CONSEQUENCES}"
 )
 _TITLE: Final = "I/O to {luns} in use failed on {nodes}"
+_POOL_FULL: Final = "pool-full"
+_REMEDY: Final = (
+    "Look for I/O errors in the logs of the guests and the node. Then resume or restart the guests, and check the "
+    f"file systems. After {SHOWN_SECONDS // 60} minutes, the error becomes a warning. That ends when they were "
+    "restarted, or after `pathfleet accept {id} --acknowledge`. "
+    "A longer `no_path_retry`, or for NVMe `ctrl_loss_tmo` without `fast_io_fail_tmo`, queues I/O for longer."
+)
 
 
 class NodeFailure(Struct, frozen=True):
@@ -53,34 +71,50 @@ class NodeFailure(Struct, frozen=True):
 
 
 def failures(examined: Examined) -> dict[str, FailedIo]:
-    """Return the failures that are still errors, by node."""
+    """Return the failures that are still errors, as one for each node."""
     found = {node: each.published.failed_io for node, each in examined.columns.items() if each.published.failed_io}
-    return {
-        node: replace(found[node], unchecked=None) for node in in_order(found) if found[node].is_shown(examined.now)
-    }
+    shown = (node for node in in_order(found) if found[node].is_shown(examined.now))
+    return {node: replace(found[node], unchecked=None, tracks=()) for node in shown}
 
 
 def open_failures(examined: Examined) -> list[NodeFailure]:
-    """Return the recent failures, then the earlier ones with their unchecked users. No user of a node is in two."""
-    recent, unchecked = failures(examined), unchecked_failures(examined.columns)
-    signs = _accepted_marks(examined.mutes)
-    accepted = {node for node, sign in _marks(examined).items() if sign in signs}
-    result = [NodeFailure(node, io, is_recent=True, is_accepted=node in accepted) for node, io in recent.items()]
-    for node in in_order(unchecked):
-        earlier = _before(recent[node], unchecked[node]) if node in recent else unchecked[node]
-        result += [NodeFailure(node, io, is_recent=False, is_accepted=node in accepted) for io in earlier]
-    return result
+    """Return the recent failures of all incidents, then the earlier ones with their unchecked users."""
+    return failures_of(examined.io_incidents, examined)
+
+
+def failures_of(incidents: Iterable[Incident], examined: Examined) -> list[NodeFailure]:
+    """Return the recent failures of some incidents, then the earlier ones. No user of a track is in two."""
+    signs = acknowledged_marks(examined.mutes)
+    recent, earlier = [], []
+    for track in _tracks(incidents):
+        accepted = not signs.isdisjoint(track.marks)
+        if track.recent:
+            recent.append(NodeFailure(track.node, track.recent, is_recent=True, is_accepted=accepted))
+        unchecked = _before(track.recent, track.unchecked) if track.recent else track.unchecked
+        earlier += [NodeFailure(track.node, io, is_recent=False, is_accepted=accepted) for io in unchecked]
+    return recent + earlier
+
+
+def _tracks(incidents: Iterable[Incident]) -> list[NodeTrack]:
+    return [track for incident in incidents for track in incident.tracks]
+
+
+def _by_node(failed: Iterable[tuple[str, FailedIo]]) -> dict[str, FailedIo]:
+    """Return one failure for each node."""
+    by_node: dict[str, FailedIo] = {}
+    for node, io in failed:
+        old = by_node.get(node)
+        by_node[node] = replace(both(old, io), cut=old.cut + io.cut) if old else io
+    return {node: by_node[node] for node in in_order(by_node)}
 
 
 def off_clock_failures(examined: Examined) -> dict[str, FailedIo]:
     """Return by node the failures that are recent only by the node's own clock. The error lists them as earlier."""
     recent = failures(examined)
-    by_node = {}
-    for failure in open_failures(examined):
-        value = examined.columns[failure.node].published.failed_io
-        if value and value.users and failure.node not in recent and not failure.is_accepted:
-            by_node[failure.node] = replace(value, unchecked=None)
-    return by_node
+    tracks = (track for track in _tracks(examined.io_incidents) if track.value.users and track.node not in recent)
+    open_tracks = (track for track in tracks if not is_covered(track.marks, examined.mutes))
+    wholes = {track.node: examined.columns[track.node].published.failed_io for track in open_tracks}
+    return {node: replace(whole, unchecked=None, tracks=()) for node, whole in wholes.items() if whole}
 
 
 def _before(recent: FailedIo, unchecked: Iterable[FailedIo]) -> tuple[FailedIo, ...]:
@@ -97,18 +131,9 @@ def _is_counted_in(recent: FailedIo, unchecked: FailedIo) -> bool:
     return unchecked.end >= recent.end  # a short failure can begin and end during a long one
 
 
-def _marks(examined: Examined) -> dict[str, str]:
-    """Return the mark of each node that publishes a failure, recent or not."""
-    values = {node: column.published.failed_io for node, column in examined.columns.items()}
-    return {node: _mark(node, value.serial) for node, value in values.items() if value}
-
-
-def _mark(node: str, serial: str) -> str:
-    return mark(f"{node} {serial}")
-
-
-def _accepted_marks(mutes: Iterable[Mute]) -> set[str]:
-    return {sign for mute in mutes if mute.code == IO_FAILED and mute.accepted for sign in mute.evidence}
+def _marks(examined: Examined) -> tuple[str, ...]:
+    """Return the marks of all open failures."""
+    return tuple(sorted({sign for track in _tracks(examined.io_incidents) for sign in track.marks}))
 
 
 def is_acknowledged(node: str, serial: str, mutes: Iterable[Mute]) -> bool:
@@ -118,22 +143,27 @@ def is_acknowledged(node: str, serial: str, mutes: Iterable[Mute]) -> bool:
 
 def is_accepted(node: str, serial: str, mutes: Iterable[Mute]) -> bool:
     """Return whether the failures of a node are acknowledged, with or without a date."""
-    return _mark(node, serial) in _accepted_marks(mutes)
+    return is_covered([node_mark(node, serial)], mutes)
 
 
 def luns_with_errors(node: str, failure: FailedIo | None, mutes: Iterable[Mute], now: float) -> frozenset[str]:
     """Return the LUNs of a node with recent logged errors that are not acknowledged."""
-    if failure is None or not failure.events or not failure.is_shown(now):
-        return frozenset()
-    if is_accepted(node, failure.serial, (mute for mute in mutes if now < mute.until)):
-        return frozenset()
-    return failure.luns
+    marked = _marked(node, failure, [mute for mute in mutes if now < mute.until], now)
+    return frozenset[str]().union(*(track.luns for track in marked))
 
 
 def marked_failures(columns: Mapping[str, Column], mutes: Collection[Mute], now: float) -> dict[str, FailedIo]:
     """Return by node the failures that have `luns_with_errors`."""
+    active = [mute for mute in mutes if now < mute.until]
     published = {node: column.published.failed_io for node, column in columns.items()}
-    return {node: io for node, io in published.items() if io and luns_with_errors(node, io, mutes, now)}
+    return _by_node((node, track) for node, io in published.items() for track in _marked(node, io, active, now))
+
+
+def _marked(node: str, whole: FailedIo | None, mutes: Collection[Mute], now: float) -> list[FailedIo]:
+    if whole is None or is_accepted(node, whole.serial, mutes):
+        return []
+    logged = (track for track in whole.tracks or [whole] if track.events and track.is_shown(now))
+    return [track for track in logged if not is_covered([track_mark(node, track)], mutes)]
 
 
 def at_one_time(found: Mapping[str, FailedIo]) -> list[dict[str, FailedIo]]:
@@ -147,22 +177,37 @@ def at_one_time(found: Mapping[str, FailedIo]) -> list[dict[str, FailedIo]]:
 
 
 def unaccepted(examined: Examined) -> dict[str, FailedIo]:
-    """Return the failures of the nodes whose users nobody has checked, or else all."""
-    found = failures(examined)
-    checked = _accepted_marks(examined.mutes)
-    return {
-        node: found[node] for node, sign in zip(found, marks_of(found), strict=True) if sign not in checked
-    } or found
+    """Return by node the recent failures that are not acknowledged, or else all."""
+    return _unaccepted(open_failures(examined))
+
+
+def _unaccepted(failed: Iterable[NodeFailure]) -> dict[str, FailedIo]:
+    recent = [failure for failure in failed if failure.is_recent]
+    unchecked = [failure for failure in recent if not failure.is_accepted]
+    return _by_node((failure.node, failure.io) for failure in unchecked or recent)
 
 
 def marks_of(found: Mapping[str, FailedIo]) -> tuple[str, ...]:
     """Return a mark for each node, which changes with a further failure."""
-    return tuple(_mark(node, io.serial) for node, io in found.items())
+    return tuple(node_mark(node, io.serial) for node, io in found.items())
 
 
 def to_check(found: Mapping[str, FailedIo]) -> str:
     """Return the sentence with the users, guests first."""
     return f"Check {_names(found.items())}."
+
+
+def covered(incident: Incident, examined: Examined) -> str:
+    """Return the sentence with the time and all users of an incident, for its acknowledgment."""
+    failed = failures_of([incident], examined)
+    users = _names([(failure.node, failure.io) for failure in failed])
+    return f"It covers the I/O errors {period(failed, examined.now)} of {users}."
+
+
+def array_in_title(incident: Incident, examined: Examined) -> str:
+    """Return the name of an incident's array if the cluster has several, else an empty text."""
+    has_several = len(set(examined.lun_arrays.values())) > 1
+    return listed(incident.arrays.values()) if has_several else ""
 
 
 def _names(by_node: Collection[tuple[str, FailedIo]]) -> str:
@@ -227,36 +272,65 @@ def _utc(time: int) -> datetime:
     "error",
     "I/O to a LUN in use has failed: it had no path and did not queue I/O, the array refused requests, or a file "
     f"system on it stopped. Its guests and mounts {_CONSEQUENCES}",
-    "Look for I/O errors in the logs of the guests and the node. Then resume or restart the guests, and check the "
-    f"file systems. After {SHOWN_SECONDS // 60} minutes, the error becomes a warning. That ends when they were "
-    "restarted, or after `pathfleet accept io-failed:cluster --acknowledge`. "
-    "A longer `no_path_retry`, or for NVMe `ctrl_loss_tmo` without `fast_io_fail_tmo`, queues I/O for longer.",
+    _REMEDY.format(id=ALL_FAILED_IO),
     title=_TITLE,
     action="check their guests and mounts",
     delay=20,
     error_if="failed-io",
-    events=lambda examined: tuple(_marks(examined).values()),
+    events=_marks,
 )
 def io_failed(examined: Examined) -> Iterator[Match]:
-    if not (failed := open_failures(examined)):
-        return
-    recent = failures(examined)
-    nodes = tuple(in_order({failure.node for failure in failed}))
-    # older releases acknowledge only the recent failures, and must agree on whether the error is muted
-    marks = _marks(examined)
-    needed = {marks[node] for node in recent or nodes}
-    mute = next((mute for mute in examined.mutes if needed <= _accepted_marks([mute])), None)
-    cells = _cells(failed)
-    luns = tuple(sorted({wwid for group in cells for wwid in group.luns}))
-    match = Match("cluster", "cluster", "", nodes, mute=mute, luns=luns, cells=cells, meaning=_OF_LOST_PATHS)
+    for incident in examined.io_incidents:
+        yield _of_incident(incident, examined)
+
+
+def _of_incident(incident: Incident, examined: Examined) -> Match:
+    failed = failures_of([incident], examined)
+    recent = [failure for failure in failed if failure.is_recent]
     earlier = [failure for failure in failed if not (failure.is_recent or failure.is_accepted)]
+    match = _without_words(incident, failed, examined)
+    array = array_in_title(incident, examined)
     if not recent:
-        yield _explained(_as_warning(match, earlier or failed, examined), earlier or failed, examined)
-    elif any(io.events for io in recent.values()):
-        current = [failure for failure in failed if failure.is_recent]
-        yield _explained(_as_logged_error(match, current, earlier, examined), current, examined)
-    else:
-        yield _as_error(match, recent, earlier, examined)
+        shown = earlier or failed
+        return _explained(_as_warning(match, shown, array, examined), shown, examined)
+    if not any(failure.io.events for failure in recent):
+        return _as_error(match, recent, earlier, array, examined)
+    error = _explained(_as_logged_error(match, recent, earlier, array, examined), recent, examined)
+    if incident.reasons == {_POOL_FULL} and len(incident.arrays) == 1 and not examined.is_audit:
+        return replace(error, title=_of_full_array(incident, recent, examined))
+    return error
+
+
+def _without_words(incident: Incident, failed: Collection[NodeFailure], examined: Examined) -> Match:
+    """Return the match of an incident. The only one has the id that programs for earlier releases look for."""
+    nodes = tuple(in_order({failure.node for failure in failed}))
+    cells = _cells(failed)
+    is_refused = any(is_answer(event) for failure in failed for event in failure.io.events)
+    match = Match(
+        "cluster",
+        "cluster",
+        "",
+        nodes,
+        mute=_acknowledgment(incident, examined.mutes),
+        luns=tuple(sorted({wwid for group in cells for wwid in group.luns})),
+        cells=cells,
+        meaning=_OF_LOST_PATHS,
+        incident=incident.id,
+        arrays=tuple(incident.arrays) if is_refused else (),
+    )
+    if len(examined.io_incidents) == 1:
+        return match
+    return replace(match, key=incident.id.removeprefix(f"{IO_FAILED}:"), steps=(step(_REMEDY.format(id=incident.id)),))
+
+
+def _acknowledgment(incident: Incident, mutes: Iterable[Mute]) -> Mute | None:
+    # older releases acknowledge only the recent failures, and must agree on whether the error is muted
+    needed = [track for track in incident.tracks if track.recent] or incident.tracks
+    for mute in mutes:
+        signs = acknowledged_marks([mute])
+        if not any(signs.isdisjoint(track.marks) for track in needed):
+            return mute
+    return None
 
 
 def _cells(failed: Collection[NodeFailure]) -> tuple[Concerned, ...]:
@@ -286,31 +360,48 @@ def _is_above_lun(io: FailedIo) -> bool:
     return not io.lost_paths and all(event.kind in ABOVE_LUN for event in io.events)
 
 
-def _as_logged_error(
-    match: Match, recent: Collection[NodeFailure], earlier: Collection[NodeFailure], examined: Examined
-) -> Match:
-    """Return the error with only the time of its start, because it may go on."""
-    labels = _labels(recent, examined)
+def _since(recent: Collection[NodeFailure], now: int) -> str:
+    """Return only the time of the start, because logged errors may go on."""
     start = min((_utc(failure.io.start) for failure in recent if failure.io.start), default=None)
-    when = f"first {_from_to(start, start, examined.now)}" if start else _as_logged(recent)
-    nodes = [failure.node for failure in recent]
-    title = io_failed.titled(labels, nodes)
+    return f"first {_from_to(start, start, now)}" if start else _as_logged(recent)
+
+
+def _nodes(failed: Iterable[NodeFailure]) -> list[str]:
+    return list(dict.fromkeys(failure.node for failure in failed))
+
+
+def _luns_in_short(labels: Collection[str]) -> str:
+    return f"LUN {listed(labels)}" if len(labels) == 1 else count(len(labels), "LUN")
+
+
+def _on_array(title: str, array: str) -> str:
+    return f"Array {array}: {title}" if array else title
+
+
+def _of_full_array(incident: Incident, recent: Collection[NodeFailure], examined: Examined) -> str:
+    where = f"{_luns_in_short(_labels(recent, examined))} on {listed(_nodes(recent))} ({users_in_short(recent)})"
+    return f"Array {listed(incident.arrays.values())} is full: I/O failed on {where}, {_since(recent, examined.now)}"
+
+
+def _as_logged_error(
+    match: Match, recent: Collection[NodeFailure], earlier: Collection[NodeFailure], array: str, examined: Examined
+) -> Match:
+    labels, when = _labels(recent, examined), _since(recent, examined.now)
+    title = _on_array(io_failed.titled(labels, _nodes(recent)), array)
     if all(_is_above_lun(failure.io) for failure in recent):
-        luns = f"LUN {listed(labels)}" if len(labels) == 1 else count(len(labels), "LUN")
-        title = f"A volume on {luns} had errors on {listed(nodes)}"
-    seen = f"I/O failed on {listed(labels)}, {when}. Check {_names(unaccepted(examined).items())}"
+        title = f"A volume on {_luns_in_short(labels)} had errors on {listed(_nodes(recent))}"
+    seen = f"I/O failed on {listed(labels)}, {when}. Check {_names(_unaccepted(recent).items())}"
     if earlier:
         seen += f". I/O also failed {_to_check_since(earlier, examined.now)}"
     return replace(match, title=f"{title} ({users_in_short(recent)}), {when}", seen=seen)
 
 
-def _as_warning(match: Match, failed: Collection[NodeFailure], examined: Examined) -> Match:
+def _as_warning(match: Match, failed: Collection[NodeFailure], array: str, examined: Examined) -> Match:
     where = f"on {listed(_labels(failed, examined))} " if any(failure.io.events for failure in failed) else ""
-    nodes = listed(dict.fromkeys(failure.node for failure in failed))
     return replace(
         match,
         severity="warning",
-        title=f"{users_in_short(failed)} had I/O errors on {nodes}",
+        title=_on_array(f"{users_in_short(failed)} had I/O errors on {listed(_nodes(failed))}", array),
         seen=f"I/O failed {where}{_to_check_since(failed, examined.now)}",
         action="" if examined.is_audit else "check, then restart or acknowledge",
     )
@@ -321,21 +412,23 @@ def _to_check_since(failed: Collection[NodeFailure], now: int) -> str:
 
 
 def _as_error(
-    match: Match, recent: Mapping[str, FailedIo], earlier: Collection[NodeFailure], examined: Examined
+    match: Match, failed: Collection[NodeFailure], earlier: Collection[NodeFailure], array: str, examined: Examined
 ) -> Match:
-    luns = sorted({wwid for io in recent.values() for user in io.users for wwid in user.luns})
+    recent = _by_node((failure.node, failure.io) for failure in failed)
     start, end = _utc(min(io.start for io in recent.values())), _utc(max(io.end for io in recent.values()))
-    times = sum(max(failed.times for failed in group.values()) for group in at_one_time(recent))
+    times = sum(max(io.times for io in group.values()) for group in at_one_time(recent))
     how_often = f" {count(times, 'time')}" if times > 1 else ""
-    labels = [examined.label(wwid) for wwid in luns]
-    where, title = listed(labels), io_failed.titled(labels, recent)
+    labels = _labels(failed, examined)
+    where, title = listed(labels), _on_array(io_failed.titled(labels, recent), array)
     # accepted LUNs stay listed, because a report does not show whether they failed again before the last failure
-    if _accepted_marks(examined.mutes) and not match.mute and 0 < len(last := _last_luns(recent)) < len(luns):
+    if acknowledged_marks(examined.mutes) and not match.mute and 0 < len(last := _last_luns(recent)) < len(labels):
         where += f", most recently on {listed(map(examined.label, last))}"
         title += f", most recently to {len(last)} of these LUNs"
+    if match.key:  # only the users tell several incidents apart
+        title += f" ({users_in_short(failed)})"
     seen = (
         f"I/O failed{how_often} between {start:%H:%M:%S} and {end:%H:%M:%S} UTC on {where}. "
-        f"Check {_names(unaccepted(examined).items())}"
+        f"Check {_names(_unaccepted(failed).items())}"
     )
     if earlier:
         seen += f". I/O also failed {_to_check_since(earlier, examined.now)}"

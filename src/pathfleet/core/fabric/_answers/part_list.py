@@ -73,6 +73,20 @@ def array_name(san: Snapshot, fabric: Questions, wwid: str) -> str | None:
     return listed(map(fabric.names.array, sorted(arrays))) or None
 
 
+def lun_arrays(san: Snapshot, fabric: Questions) -> dict[str, tuple[str, str]]:
+    """Return by WWID the id and the name of the array to which any node has or had a path."""
+    graph = san.graph
+    luns_by_array = dict[str, set[tuple[str, ...]]]()
+    for group in (*graph.luns, *graph.last_luns):
+        if group.paths:
+            array = graph.array_of[graph.first_of(group.paths).target]
+            luns_by_array.setdefault(array, set()).add(group.luns)
+    names, arrays = fabric.names, {}
+    for array, groups in luns_by_array.items():
+        arrays |= dict.fromkeys(set[str]().union(*groups), (f"array:{array}", names.array(array)))
+    return arrays
+
+
 def port_device(san: Snapshot, part_id: str) -> str | None:
     """Return the SCSI host or the network interfaces of an initiator port, such as `host2` or `ens1+ens2`."""
     part = san.graph.parts.get(part_id)

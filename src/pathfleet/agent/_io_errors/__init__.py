@@ -1,0 +1,1 @@
+"""The failed I/O of this node."""

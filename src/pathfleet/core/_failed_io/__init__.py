@@ -1,0 +1,1 @@
+"""Failed I/O by incident: what belongs together, and what an acknowledgment covers."""
