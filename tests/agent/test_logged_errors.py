@@ -15,7 +15,7 @@ from pathfleet.core._logs.events import Event
 from pathfleet.core.doctor import mutes
 from pathfleet.core.doctor.accepting import plan
 from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.problems import problems
+from pathfleet.core.doctor.problems import named, problems
 from pathfleet.core.episodes import Episodes
 from pathfleet.core.guests.located import Located
 from pathfleet.core.outages import Wanted
@@ -268,9 +268,9 @@ def test_lost_writes_name_only_the_users_of_their_volume():
 
 
 def judged(failure, now):
+    """Return the problem of all failed I/O, and what it rests on."""
     examined = Examined(now, {"n1": column("n1", failed_io=failure)})
-    (problem,) = (problem for problem in problems(examined) if problem.code == "io-failed")
-    return problem, examined
+    return named("io-failed:cluster", problems(examined)), examined
 
 
 @pytest.mark.parametrize("until", [None, 1_900_000_000])
@@ -437,6 +437,7 @@ def test_an_acknowledged_reason_does_not_explain_another_failure(fail, had_lost_
         node.acknowledge()
     node.after(120)
     later = fail(node)
-    problem, _ = judged(later, node.now)
-    assert ("read-only" not in problem.title) == (later.start > first.start) == is_acknowledged
+    newest, *_ = problems(judged(later, node.now)[1])
+    assert ("read-only" not in newest.title) == (is_acknowledged or had_lost_paths or fail is lose_paths)
+    assert (later.start > first.start) == is_acknowledged
     assert names(later) == ["VM web"]

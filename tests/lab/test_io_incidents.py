@@ -52,7 +52,6 @@ def test_a_full_pool_and_a_loss_of_paths_are_two_problems_and_two_outages(pause)
     async def work(admin):
         await fills_and_loses_paths(admin, pause)
         full, lost = await incidents(admin)
-        print(await admin.types("status --details", code=None))
 
         assert (luns(full), luns(lost)) == ({admin.wwid("bulk")}, {admin.wwid("vm1"), admin.wwid("vm2")})
         assert (full["severity"], lost["severity"]) == ("warning" if pause > 900 else "error", "error")

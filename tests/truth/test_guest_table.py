@@ -16,6 +16,15 @@ def one_guest(node, luns):
     )
 
 
+@in_lab((FC,))
+async def test_a_guest_whose_io_fails_now_has_an_error_before_a_path_returns(site):
+    reader = Reader(site, one_guest)
+    reader.breaks("array1")
+    await reader.passes(180, 30)
+    (row,) = guest_table(site.live.view, GuestFilter(node="pve2"), time.time()).guests
+    assert (row.io, row.errors, row.may_be_ongoing) == ("failing", "open", True)
+
+
 @in_lab((FC, QUEUES))
 async def test_the_table_follows_faults_and_a_silent_node(site):
     def table(**wanted):

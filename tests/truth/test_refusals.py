@@ -25,6 +25,7 @@ from tests.truth.two_hosts import output, running
 from tests.upgrade import released
 
 NO_SPACE = "the array has no space left"
+IS_FULL = "Array EXAMPLE ARRAY is full: "
 
 
 async def flap(fleet):
@@ -55,7 +56,7 @@ async def test_a_full_pool_pages_once_beside_a_flapping_cable(tmp_path, array, s
         await fleet.admin.breaks("db", "full", wait=DEADLINE_SECONDS)
         (page,) = messages_about(fleet, "io-failed")
         assert page.severity == "error"
-        assert NO_SPACE in page.text
+        assert IS_FULL in page.text
         assert "add space on the array" in page.text
         assert "VM 101" in page.text
         assert of_message(page, "pager", "sent", 0).failed == (fleet.admin.wwid("db"),)
@@ -101,14 +102,14 @@ async def test_no_command_reassures_about_a_lun_whose_io_fails_or_stalls(tmp_pat
     async with running(admin.FC, tmp_path, has_route=False) as fleet:
         await fleet.admin.breaks("db", "full", wait=15)
         causes = (await fleet.admin.types("causes", code=1)).out
-        assert NO_SPACE in causes
+        assert IS_FULL in causes
         assert "nothing is broken" not in causes
         assert "db (I/O errors, optimal)" in await output(fleet, "status dm-3")
         assert "I/O errors" not in await output(fleet, "status dm-0")
 
         await fleet.admin.breaks("array1-ct1-p1", wait=0)
         await fleet.admin.breaks("array1-ct0-p0", "drop", wait=45)
-        assert NO_SPACE in (await fleet.admin.types("causes", code=2)).out
+        assert IS_FULL in (await fleet.admin.types("causes", code=2)).out
         assert "(stalled, degraded)" in await output(fleet, "status dm-0")
         rows = {row.wwid: row for row in (await maps_of(load(fleet.settings_file("pve1")))).maps}
         assert (rows[fleet.admin.wwid("db")].io_errors, rows[fleet.admin.wwid("vm1")].stalled) == (True, True)
@@ -166,7 +167,7 @@ async def test_a_full_pool_probably_hits_the_guests_of_a_silent_node(tmp_path):
         fleet.inflict("full", ["vm1", "vm2", "db"])
         await asyncio.sleep(35)
         (page,) = messages_about(fleet, "io-failed")
-        assert NO_SPACE in page.title
+        assert IS_FULL in page.title
         assert "VM 102" in page.text.partition("Probably also")[2]
         certain, probable, *_ = (await fleet.admin.reads("status"))["harm"]
         assert (certain["kind"], probable["kind"]) == ("io-failed", "probably-hit")

@@ -54,6 +54,36 @@ def test_neither_an_older_node_nor_its_upgrade_repeats_the_alert():
     run(story, FC, ("0.5", None, None))
 
 
+def test_incidents_are_one_problem_beside_release_0_6_and_their_acknowledgment_outlasts_its_upgrade():
+    def failed_io(cluster, name):
+        view = cluster.hosts[name].live.view
+        return [problem for problem in view.problems(time.time()) if problem.code == "io-failed"]
+
+    async def story(cluster):
+        await passes(cluster, 30)
+        inflict(cluster.san, "full", "vm1")
+        await passes(cluster, 60)
+        relieve(cluster.san, "full", "vm1")
+        inflict(cluster.san, "break", "array1")
+        await passes(cluster, 180)
+        relieve(cluster.san, "break", "array1")
+        await passes(cluster, 120)
+        (old,), (new,) = failed_io(cluster, "pve1"), failed_io(cluster, "pve2")
+        assert (old.id, old.nodes, old.luns) == (new.id, new.nodes, new.luns)
+
+        cluster.mute(acceptance(new, cluster.hosts["pve2"].live.view.examined(time.time()), FOREVER, "checked"))
+        await passes(cluster, 30)
+        assert all(problem.mute for name in cluster.hosts for problem in failed_io(cluster, name))
+        messages = len(cluster.sent)
+        cluster.versions["pve1"] = None
+        await passes(cluster, 120)
+        assert {bool(problem.mute) for problem in failed_io(cluster, "pve1")} == {True}
+        assert len(failed_io(cluster, "pve1")) > 1
+        assert [sent for sent in cluster.sent[messages:] if sent.event == "begin"] == []
+
+    run(story, FC, ("0.6", None, None))
+
+
 def test_an_acknowledgment_holds_after_an_older_node_has_deleted_it():
     async def story(cluster):
         await until_warning(cluster)

@@ -33,6 +33,11 @@ class UncheckedUsers:
         #: When an acknowledgment without a date was first seen.
         self.acknowledged_at: float | None = None
 
+    @property
+    def users(self) -> list[User]:
+        """The users of all failures."""
+        return [user for failure in self.value.failures for user in failure.users] if self.value else []
+
     def see_acknowledgment(self, now: float, *, is_acknowledged: bool) -> None:
         """Note whether the failures are acknowledged without a date."""
         if not is_acknowledged:
@@ -49,8 +54,7 @@ class UncheckedUsers:
 
     def lacks(self, users: Iterable[User]) -> bool:
         """Return whether one of these guests, mounts or pools has not failed yet, or was restarted since."""
-        failures = self.value.failures if self.value else ()
-        known = {identity(user) for failure in failures for user in failure.users}
+        known = set(map(identity, self.users))
         named = (user for user in users if user.kind != GROUP and (user.kind, user.name) not in STAND_INS)
         return not known or not known.issuperset(map(identity, named))
 

@@ -17,6 +17,7 @@ from pathfleet.core.guests import destinations
 from pathfleet.core.guests.located import Located, Whereabouts
 from pathfleet.core.lun_status import LunStatus, lun_status
 from pathfleet.core.matrix.matrix import WORST_FIRST, State
+from pathfleet.core.problems.examined import Examined
 from pathfleet.core.report.users import GUEST, User
 from pathfleet.core.view import View
 from pathfleet.core.words import count, listed
@@ -77,13 +78,10 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
     problems = [problem for lun in luns for problem in lun.problems if problem.code != IO_FAILED]
     examined = view.examined(now)
     own_failures = [failure for failure in open_failures(examined) if is_named(guest, failure)]
-    for problem in view.problems(now):
-        failures = failures_of(examined.incidents_of(problem), examined)
-        if any(is_named(guest, failure) or may_be_unnamed(guest, failure) for failure in failures):
-            problems.append(problem)
-    for problem in () if is_heard else view.problems(now):
-        if not guest.luns.isdisjoint(probably_hit(problem, examined).get(guest.node, ())):
-            problems.append(problem)
+    problems += [problem for problem in view.problems(now) if _may_have_failed_in(problem, guest, examined)]
+    if not is_heard:
+        hit_luns = ((problem, probably_hit(problem, examined).get(guest.node, ())) for problem in view.problems(now))
+        problems += [problem for problem, hit in hit_luns if not guest.luns.isdisjoint(hit)]
     unchecked = [failure for failure in own_failures if not failure.is_accepted]
     read_only = [lun.label for lun in luns if _cannot_write(guest, lun, view, now)]
     state = "; ".join((_in_words(guest, health, unchecked, read_only, int(now)), *_remarks(guest)))
@@ -101,6 +99,14 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
         tuple(_unknown(guest, is_heard=is_heard, is_partial=is_partial)),
         io_failed=bool(unchecked or read_only),
     )
+
+
+def _may_have_failed_in(problem: Problem, guest: Located, examined: Examined) -> bool:
+    """Return whether a problem is failed I/O that has a guest, or may have it without its name."""
+    if problem.code != IO_FAILED:
+        return False
+    failures = failures_of(examined.incidents_of(problem), examined)
+    return any(is_named(guest, failure) or may_be_unnamed(guest, failure) for failure in failures)
 
 
 def guest_health(guest: Located, view: View) -> State | None:

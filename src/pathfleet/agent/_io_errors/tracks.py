@@ -116,7 +116,8 @@ class Tracks:
         """The value for the store. A single track with all failures needs no second copy."""
         tracks = tuple(filter(None, (track.published for track in self.apart)))
         whole = self.whole.published
-        if not tracks:
+        is_recent_apart = any(track.recent.value for track in self.apart)
+        if not tracks or (self.whole.recent.value and not is_recent_apart):  # a restart can restore only the whole
             return whole
         newest = replace(tracks[-1], began=0)
         if len(tracks) == 1 and whole in (None, newest):
@@ -141,9 +142,8 @@ class Tracks:
         reasons = {error.lun: reason_of(error.answer) for error, _ in hits if error.answer}
         shares = defaultdict[tuple[str, str], list[Hit]](list)
         for error, users in hits:
-            reason = (
-                reason_of(error.answer) if error.answer else reasons.get(error.lun) or self._last_reason(error.lun)
-            )
+            of_lun = reasons.get(error.lun) or self._last_reason(error.lun)
+            reason = reason_of(error.answer) if error.answer else of_lun
             shares[reason, arrays.get(error.lun, "")].append((error, users))
         is_news = False
         for (reason, _), own_hits in shares.items():
@@ -237,12 +237,9 @@ class Tracks:
 
     def see_cluster(self, node: str, columns: Mapping[str, Column], mutes: Iterable[Mute], now: float) -> None:
         """Drop the unchecked users that are acknowledged, or restarted on another node."""
-        known, before = tuple(mutes), self._unchecked_apart()
+        known = tuple(mutes)
         for track, marks in self._marks(node):
             track.unchecked.see_cluster(node, columns, known, now, marks)
-        remaining = self._unchecked_apart()
-        self.whole.unchecked.drop(before[name] for name in before.keys() - remaining.keys())
-
-    def _unchecked_apart(self) -> dict[str, User]:
-        values = filter(None, (track.unchecked.value for track in self.apart))
-        return {identity(user): user for value in values for failure in value.failures for user in failure.users}
+        # the whole does not notice the acknowledgment of a single track
+        apart = {identity(user) for track in self.apart for user in track.unchecked.users}
+        self.whole.unchecked.drop([user for user in self.whole.unchecked.users if identity(user) not in apart])

@@ -23,7 +23,7 @@ def reason_of(answer: Event) -> str:
 
 def reasons_of(value: FailedIo) -> frozenset[str]:
     """Return the reasons of the recent and the unchecked failures of a value. Errors without an answer have none."""
-    reasons = set()
+    reasons = set[str]()
     for failure in value.stages:
         reasons.update(reason_of(event) for event in failure.events if is_answer(event))
         if failure.lost_paths:

@@ -81,7 +81,8 @@ def lun_arrays(san: Snapshot, fabric: Questions) -> dict[str, tuple[str, str]]:
         if group.paths:
             array = graph.array_of[graph.first_of(group.paths).target]
             luns_by_array.setdefault(array, set()).add(group.luns)
-    names, arrays = fabric.names, {}
+    names = fabric.names
+    arrays: dict[str, tuple[str, str]] = {}
     for array, groups in luns_by_array.items():
         arrays |= dict.fromkeys(set[str]().union(*groups), (f"array:{array}", names.array(array)))
     return arrays
