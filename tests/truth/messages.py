@@ -382,7 +382,7 @@ class Reader:
                 if problem.code == "lun-not-served" and self._is_being_removed(problem):
                     delay = _REMOVAL_SECONDS
                 told = [item for item in service.announced if _is_about(item, problem, wwid)]
-                is_refused = not service.refused.keys().isdisjoint((problem.id, f"{problem.code}:{wwid}"))
+                is_refused = not service.refused.keys().isdisjoint((_alert_id(problem), f"{problem.code}:{wwid}"))
                 excuse = (is_refused and Excuse.REFUSED) or self._is_told_as_down(service, problem)
                 text = f"{problem.severity} {problem.id} {wwid or ''}".strip()
                 if not any(severity in (item.severity, "warning") for item in told):
@@ -490,8 +490,13 @@ def _is_left_of(item, problem):
     return is_shared and item.kind == problem.code and not {*problem.nodes}.isdisjoint(item.nodes)
 
 
+def _alert_id(problem):
+    """All incidents of failed I/O share one alert."""
+    return "io-failed:cluster" if problem.code == "io-failed" else problem.id
+
+
 def _is_about(item, problem, wwid=None):
-    if item.id == problem.id:
+    if item.id == _alert_id(problem):
         return True
     return (
         not problem.cause
