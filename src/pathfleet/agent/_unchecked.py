@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 
 from msgspec.structs import replace
@@ -12,12 +12,12 @@ from pathfleet.core._unchecked import (
     RunningGuests,
     has_older_member,
     identity,
+    is_covered,
     is_new_instance,
     with_failure,
     without,
 )
-from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.rules.failed_io import is_acknowledged
+from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, STAND_INS, FailedIo, Unchecked, joined_events
 from pathfleet.core.report.users import GROUP, GUEST, User, Users
@@ -32,6 +32,11 @@ class UncheckedUsers:
         self._unread: set[str] = set()
         #: When an acknowledgment without a date was first seen.
         self.acknowledged_at: float | None = None
+
+    @property
+    def users(self) -> list[User]:
+        """The users of all failures."""
+        return [user for failure in self.value.failures for user in failure.users] if self.value else []
 
     def see_acknowledgment(self, now: float, *, is_acknowledged: bool) -> None:
         """Note whether the failures are acknowledged without a date."""
@@ -49,8 +54,7 @@ class UncheckedUsers:
 
     def lacks(self, users: Iterable[User]) -> bool:
         """Return whether one of these guests, mounts or pools has not failed yet, or was restarted since."""
-        failures = self.value.failures if self.value else ()
-        known = {identity(user) for failure in failures for user in failure.users}
+        known = set(map(identity, self.users))
         named = (user for user in users if user.kind != GROUP and (user.kind, user.name) not in STAND_INS)
         return not known or not known.issuperset(map(identity, named))
 
@@ -86,15 +90,20 @@ class UncheckedUsers:
         self._unread.clear()
         self._drop(lambda user: is_new_instance(running.get(identity(user), user), user))
 
-    def see_cluster(self, node: str, columns: Mapping[str, Column], mutes: Iterable[Mute], now: float) -> None:
-        """Drop the users that are acknowledged, or restarted on another node. Without a view, `columns` is empty."""
+    def see_cluster(
+        self, node: str, columns: Mapping[str, Column], mutes: Iterable[Mute], now: float, marks: Collection[str]
+    ) -> None:
+        """Drop the users that are acknowledged with one of the `marks`, or restarted on another node.
+
+        Without a view, `columns` is empty.
+        """
         if self.value is None:
             return
         is_mixed = has_older_member(columns.values())
         own = columns[node].published.failed_io if node in columns else None
         if is_mixed and own and not own.is_shown(now) and own.serial == self.value.serial:
             self.value = replace(self.value, is_alert_closed=True)
-        if not is_acknowledged(node, self.value.serial, mutes):
+        if not is_covered(marks, (mute for mute in mutes if mute.until == FOREVER)):
             self.acknowledged_at = None
         elif is_mixed or not columns:
             # an older node deletes the acknowledgment, which would look like an undo
@@ -104,6 +113,11 @@ class UncheckedUsers:
         elif now - self.acknowledged_at >= SHOWN_SECONDS:
             self.value = None
         self._drop(partial(RunningGuests(columns).is_restarted_elsewhere, node))
+
+    def drop(self, users: Iterable[User]) -> None:
+        """Drop these users, whatever their LUNs."""
+        names = set(map(identity, users))
+        self._drop(lambda user: identity(user) in names)
 
     def _drop(self, is_over: Callable[[User], bool]) -> None:
         if self.value:
