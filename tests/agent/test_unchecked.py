@@ -4,9 +4,11 @@ import asyncio
 
 import pytest
 
+from pathfleet.agent._unchecked import UncheckedUsers
 from pathfleet.agent.failed_io import Failures
 from pathfleet.core import wire
 from pathfleet.core.report import failed_io
+from pathfleet.core.report.failed_io import FailedIo, Unchecked
 from pathfleet.core.report.users import GROUP, GUEST, MOUNT, RESUMED, User, Users
 from tests.agent.readings import reading
 from tests.system.processes import LUNS, host
@@ -123,3 +125,10 @@ def test_a_failure_of_the_store_prolongs_only_an_error_that_may_not_have_been_se
     failures.note_published(published_until)
     failures.prolong(900)
     assert stored(failures).is_shown(1100) == is_error_again
+
+
+@pytest.mark.parametrize(("luns", "is_left"), [("x", False), ("xy", False), ("y", True)])
+def test_a_later_failure_replaces_a_user_only_with_all_its_luns(luns, is_left):
+    unchecked = UncheckedUsers(Unchecked("1", (FailedIo(1, 2, 1, (User(GUEST, WIKI, frozenset("x")),)),)))
+    unchecked.drop([User(GUEST, WIKI, frozenset(luns))])
+    assert bool(unchecked.users) == is_left

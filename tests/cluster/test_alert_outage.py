@@ -232,3 +232,14 @@ async def test_results_of_the_same_second_leave_the_record_as_it_is(tmp_path):
     await san.until(FIRST_TURN)
     known = Record(routes={"mail": RouteState(1120, failing=1121, error="full"), "hook": RouteState(1120)})
     assert san.nodes["a"].with_results(known) == known
+
+
+@pytest.mark.parametrize("is_known_old", [False, True])
+async def test_a_report_of_an_agent_without_the_record_gets_its_end_although_it_has_missed_a_failure(
+    tmp_path: Path, is_known_old: bool
+) -> None:
+    node = San(tmp_path).nodes["a"]
+    for now in range(0, FIRST_TURN + 1, 5):
+        await node.step("no store", Now(1000 + now, (), ROUTES), NODES, Record(), is_known_old=is_known_old)
+    await node.back(Record(outages=1))
+    assert bool(node.into(Record(outages=1)).alerts) == is_known_old

@@ -33,7 +33,7 @@ FAULTS = [
 ]
 UNMAPPED = frozenset([Fault("unmap", "pve2", DEMO.luns[0].name)])
 #: These depend on when a view first saw something.
-HISTORY = {"since", "settled", "steady-since"}
+HISTORY = {"since", "settled", "steady-since", "background"}
 
 
 @cache

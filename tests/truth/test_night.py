@@ -10,7 +10,7 @@ from tests.truth.night import fleet_after
 pytestmark = pytest.mark.system
 
 QUEUED = r"Queued I/O can fail in about \d\d s, at "
-NONE_FAILED = r"I/O (of VM .*|on .*) waited for up to (4|5)\d s\. None failed on the hosts?\.$"
+NONE_FAILED = r"I/O (of VM .*|on .*) was queued for about (4|5)\d s\. None failed on the hosts?\.$"
 #: The events that a mailbox gets, the first lines of the last page about paths, and the first line of its end.
 NIGHT = {
     "wrong-cable": (
@@ -20,7 +20,7 @@ NIGHT = {
             QUEUED,
             r"Cause: pve2 host2 \(fabric B\): link is down",
             "First step: check cable and SFP",
-            r"Also: Switch 1 of fabric A is down \(...\): stop the work",
+            r"Also: Switch 1 of fabric A is down \(...\): stop its maintenance",
         ],
         NONE_FAILED,
     ),
@@ -41,18 +41,28 @@ NIGHT = {
     ),
     "failed-store": (
         ["error", "error", "end", "end"],
-        ["pve2 has no path to 3 LUNs: VM 104", QUEUED, "Seen from pve2 alone", "First step: check its adapters"],
+        [
+            "pve2 has no path to 3 LUNs: VM 104",
+            QUEUED,
+            "Cause, as far as pve2 can tell",
+            "First step: check its adapters",
+        ],
         NONE_FAILED,
     ),
     "other-nic": (
         ["error", "error", "end"],
         ["pve3 has no path to 3 LUNs: VM 107", QUEUED, "Cause: pve3 hba1 .* link is down", "First step: check cable"],
-        r"I/O of VM 107 \(wiki\) and VM 108 \(erp\) was interrupted for up to 10\d s",
+        r"I/O of VM 107 \(wiki\) and VM 108 \(erp\) was interrupted for about 10\d s",
     ),
     "dropped-frames": (
         ["error", "warning", "end"],
-        ["4 nodes have stalled I/O", "I/O waits", "Cause: Target port", "First step: if other paths work, disable"],
-        r"I/O on .* for up to 1\d\d s",
+        [
+            "4 nodes have stalled I/O",
+            "It is unknown when",
+            "Cause: Target port",
+            "First step: if other paths work, disable",
+        ],
+        r"I/O on .* for about 1\d\d s",
     ),
     "wrong-secret": (
         ["warning", "error", "end"],

@@ -19,7 +19,7 @@ from pathfleet.core._unchecked import (
 )
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.report.failed_io import SHOWN_SECONDS, STAND_INS, FailedIo, Unchecked, joined_events
+from pathfleet.core.report.failed_io import SHOWN_SECONDS, STAND_INS, FailedIo, Unchecked, joined_events, joined_users
 from pathfleet.core.report.users import GROUP, GUEST, User, Users
 
 
@@ -115,9 +115,9 @@ class UncheckedUsers:
         self._drop(partial(RunningGuests(columns).is_restarted_elsewhere, node))
 
     def drop(self, users: Iterable[User]) -> None:
-        """Drop these users, whatever their LUNs."""
-        names = set(map(identity, users))
-        self._drop(lambda user: identity(user) in names)
+        """Drop the users that are among these with all their LUNs."""
+        luns = {identity(user): user.luns for user in joined_users(users)}
+        self._drop(lambda user: identity(user) in luns and user.luns <= luns[identity(user)])
 
     def _drop(self, is_over: Callable[[User], bool]) -> None:
         if self.value:

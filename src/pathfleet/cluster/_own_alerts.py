@@ -160,7 +160,9 @@ class OwnAlerts:
             if why := self._store_failure_to_report():
                 senders = self._state.senders or (self._node,)
                 known = Record(outages=self._state.store_failures)
-                await self._alerts.outage.step(why, self._now(()), senders, known)
+                await self._alerts.outage.step(
+                    why, self._now(()), senders, known, is_known_old=not self._alerts.has_record
+                )
 
     def _store_failure_to_report(self) -> str | None:
         """Return why the store fails, None if it works or if that needs no message from this node."""
@@ -267,16 +269,22 @@ class OwnAlerts:
             targets = await self._alerts.deliver(route, message)
         except PathfleetError as error:
             log.warning("alert-not-delivered route=%s message=%s error=%s", route.target, message.id, error)
-            now = int(time.time())
-            if isinstance(error, PartlyDelivered) and not error.reached:  # there must be no other try
-                self._finish(message, delivery("partly", now, str(error), targets=error.targets))
-                return
-            reached = error.reached if isinstance(error, PartlyDelivered) else ()
-            refused = outbox.refused(self._state.record, name, str(error), now, message.id, reached=reached)
-            self._state = replace(self._state, record=refused)
+            if not isinstance(error, PartlyDelivered):
+                self._try_again_later(name, message, error, known_receivers=())
+            elif error.reached:
+                self._try_again_later(name, message, error, known_receivers=error.reached)
+            else:  # it is unknown which receivers have it, so another try would send them a copy
+                self._finish(message, delivery("partly", int(time.time()), str(error), targets=error.targets))
         else:
             log.info("alert-delivered route=%s message=%s title=%r", route.target, message.id, message.title)
             self._finish(message, delivery("sent", int(time.time()), targets=targets))
+
+    def _try_again_later(
+        self, name: str, message: Message, error: PathfleetError, known_receivers: tuple[str, ...]
+    ) -> None:
+        now = int(time.time())
+        refused = outbox.refused(self._state.record, name, str(error), now, message.id, reached=known_receivers)
+        self._state = replace(self._state, record=refused)
 
     def _finish(self, message: Message, delivery: deliveries.Delivery) -> None:
         self._state = replace(

@@ -73,7 +73,7 @@ class Sighting:
 
     def is_announced(self, routes: Mapping[str, Route]) -> bool:
         """Return whether the cluster has sent it, or holds this node's own alert until a cause has settled."""
-        return _own_impact.is_held(self.shared, self.condition) or bool(self.informed(routes))
+        return _own_impact.is_in_cluster_record(self.shared, self.condition) or bool(self.informed(routes))
 
     def uninformed(self, routes: Mapping[str, Route]) -> set[str]:
         """Return the routes that need a message. One that fails is no reason to repeat it to the others."""

@@ -66,6 +66,8 @@ class Outage:
         self._file = file
         self._since: int | None = None
         self._turn = -1
+        #: The report was prepared without the record, so its number of earlier outages may be out of date.
+        self._is_count_old = False
         #: The record must not take the message over while this node sends it.
         self._sending = asyncio.Lock()
         #: The alert, its message for the routes that have not accepted it, and the number of earlier outages.
@@ -81,9 +83,15 @@ class Outage:
         waiting = {route for message in self._report.messages for route in message.to}
         return tuple(route for alert in self._report.alerts.values() for route in alert.to if route not in waiting)
 
-    async def step(self, why: str, now: Now, nodes: Sequence[str], known: Record) -> None:
-        """Prepare the message if the failure lasts, and send it if it is the turn of this node."""
+    async def step(
+        self, why: str, now: Now, nodes: Sequence[str], known: Record, *, is_known_old: bool = False
+    ) -> None:
+        """Prepare the message if the failure lasts, and send it if it is the turn of this node.
+
+        `is_known_old`: the `known` record is from before the start of the agent.
+        """
         async with self._sending:
+            self._is_count_old = is_known_old
             await self._step(why, now, nodes, known)
 
     async def _step(self, why: str, now: Now, nodes: Sequence[str], known: Record) -> None:
@@ -123,6 +131,8 @@ class Outage:
         condition = replace(condition, action=f"run `pathfleet store check` on {self._node}", remedy=_MEANWHILE)
         found = follow(Record(), replace(now, conditions=(condition,), page=None, history_page=None))
         cluster = sorted(f"{name} {route.added}" for name, route in now.routes.items())
+        if self._is_count_old:  # with the id of an earlier failure, a mail program would hide the message
+            cluster.append(str(now.time // 3600))
         name = message_id("begin", _ID, str(known.outages), *cluster)
         return Record(
             {_ID: replace(found.alerts[_ID], message=name)},
@@ -168,6 +178,9 @@ class Outage:
     async def back(self, known: Record) -> None:
         """Forget the failure after the store works again, unless the record still needs the report."""
         async with self._sending:
+            if self._is_count_old and self._report.alerts and _ID not in known.alerts:  # it still needs its end
+                await self._keep(replace(self._report, outages=known.outages))
+            self._is_count_old = False
             if self._report.alerts and (known.outages != self._report.outages or await self._was_never_due()):
                 await self._keep(Record())
             if not self._report.alerts:

@@ -175,13 +175,13 @@ class ClusterSender:
     def reported(self) -> Mapping[str, Alert]:
         """Return by id the alerts that were announced and have not ended, or that would be if there were a route."""
         self._unsent = self._unsent or Record()
-        known = self._unsent if self._is_unused() else mixed.own_part(self.record)
+        known = self._unsent if self._has_no_routes_or_record() else mixed.own_part(self.record)
         announced = {name: each for name, each in known.alerts.items() if each.message and not each.muted}
         if not any(alert.part_of for alert in announced.values()):  # which saves the search for problems
             return announced
         return rows.visible(announced, self.conditions.agreed(known).conditions)
 
-    def _is_unused(self) -> bool:
+    def _has_no_routes_or_record(self) -> bool:
         return not self.routes and self.record == Record()
 
     def _overview(self, known: Record, chosen: Mapping[str, Route]) -> Overview:
@@ -218,9 +218,11 @@ class ClusterSender:
             self._read_at = changes
         await self.outage.back(self.record)
         if self._unsent is not None:
-            is_unused = self._is_unused()
-            self._unsent = follow(self._unsent, self._present(self.conditions.current())) if is_unused else Record()
-        if self._is_unused() or (self._is_later and self._place()) or self._has_wrong_clock():
+            if self._has_no_routes_or_record():
+                self._unsent = follow(self._unsent, self._present(self.conditions.current()))
+            else:
+                self._unsent = Record()
+        if self._has_no_routes_or_record() or (self._is_later and self._place()) or self._has_wrong_clock():
             return
         if later := self.later_senders():
             await self._send_for(later)

@@ -405,12 +405,19 @@ def test_an_alert_without_the_newer_fields_is_neither_slow_nor_left_to_proxmox()
 
 
 @pytest.mark.parametrize(
-    ("severity", "is_over", "longest_pause"), [("error", False, 45), ("error", True, 1800), ("warning", False, 1800)]
+    ("state", "longest_pause"),
+    [
+        pytest.param({}, 45, id="it goes on"),
+        pytest.param({"severity": "warning"}, 1800, id="it is a warning now"),
+        pytest.param({"muted": 50}, 1800, id="it is acknowledged"),
+        pytest.param(None, 1800, id="it has ended"),
+    ],
 )
-def test_a_page_about_a_lasting_error_is_tried_each_minute(severity, is_over, longest_pause):
-    item = Item("key", "array:1", "array", severity, "title")
-    page = Message("page", "begin", severity, 0, "title", "text", ("mail",), alerts=(item,))
-    known = Record(messages=(page, replace(page, id="end", event="end"))[: 1 + is_over])
+def test_a_page_about_a_lasting_error_is_tried_each_minute(state, longest_pause):
+    item = Item("key", "array:1", "array", "error", "title")
+    page = Message("page", "begin", "error", 0, "title", "text", ("mail",), alerts=(item,))
+    alert = Alert("title", "array", "error", 0, message=page.id, items=(item,))
+    known = Record({} if state is None else {item.id: replace(alert, **state)}, (page,))
     for _ in range(10):
         known = outbox.refused(known, "mail", "503", 100, page.id)
     assert known.routes["mail"].refused[page.id].next_try == 100 + longest_pause

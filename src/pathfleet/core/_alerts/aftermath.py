@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from msgspec import Struct
@@ -32,9 +32,15 @@ def aftermath_of(interruption: Interruption, columns: Mapping[str, Column], offs
         failure = column.published.failed_io if column else None
         if failure and failure.latest >= start - _EARLY_SECONDS:
             failed[node] = failure
-        elif column is None or not _has_watched_since(column, start):
+        elif column is None or not (_has_watched_since(column, start) and _has_paths(column, interruption.luns)):
             unwatched.append(node)
     return Aftermath(failed, tuple(unwatched))
+
+
+def _has_paths(column: Column, luns: Iterable[str]) -> bool:
+    """Return whether a node can use its share of some LUNs again. It reports their failed I/O only then."""
+    own = [column.maps.get(wwid) for wwid in luns if wwid in column.maps or wwid in column.had]
+    return bool(own) and all(map_ is not None and map_.paths_active > 0 for map_ in own)
 
 
 def _has_watched_since(column: Column, start: int) -> bool:

@@ -9,13 +9,13 @@ from collections.abc import Collection, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import grouping
+from pathfleet.core._alerts import grouping, outcome
 from pathfleet.core._alerts.rows import Rows, item_of, titled
 from pathfleet.core.alerts import _deadline, wording
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.now import Ending, Now, ending_of
 from pathfleet.core.alerts.record import Alert, Message
-from pathfleet.core.alerts.state import CLOSING, NO_ERROR, OVER_SECONDS, State, entered, in_state, state_of
+from pathfleet.core.alerts.state import CLOSING, OVER_SECONDS, State, entered, in_state, state_of
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.report.examination import split
 
@@ -99,14 +99,17 @@ def _ends(routes_by_row: Mapping[str, Collection[str]], rows: Rows, eased: Rows,
 
 
 def _is_repaired(row: Alert, now: Now) -> bool:
-    return state_of(row) not in NO_ERROR and ending_of(row, now) is Ending.REPAIRED
+    """Return whether the problem of a row is over because of a repair, unlike one that is only downgraded."""
+    return state_of(row) is State.ENDING and ending_of(row, now) is Ending.REPAIRED
 
 
 def _end(rows: Rows, eased: Rows, to: tuple[str, ...], now: Now) -> Message:
     """Return the end of some rows. It also names the causes of their outage that go on as warnings."""
     lasting = [eased[name] for name in sorted(_belonging_to(rows, eased) - rows.keys())]
-    message = _with_keys(wording.end(_without_parts(rows), to, now, lasting), rows, now)
-    return _quiet(message, now) if all(map(_has_only_aged, _without_parts(rows).values())) else message
+    described = _without_parts(rows)
+    message = wording.end(described, to, now, lasting, outcome.of([*rows.values(), *lasting], now))
+    message = _with_keys(message, rows, now)
+    return _quiet(message, now) if all(map(_has_only_aged, described.values())) else message
 
 
 def _downgrades(lowered: Rows, ending: Rows, now: Now) -> Iterator[Message]:

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
-from typing import TYPE_CHECKING
+from collections.abc import Collection, Iterable, Sequence
+from typing import Final, NamedTuple
 
-from msgspec.structs import replace
-
+from pathfleet.core._failed_io.incidents import Incident
+from pathfleet.core._failed_io.reasons import LOST_PATHS
 from pathfleet.core._failed_io.together import as_one
+from pathfleet.core._logs.events import Event
+from pathfleet.core._logs.kinds import kind_of
 from pathfleet.core._unchecked import IO_FAILED, may_alert
-from pathfleet.core.doctor.findings import SEVERITIES, Examined
+from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
 from pathfleet.core.doctor.rules.failed_io import (
     failures,
     io_failed,
@@ -19,9 +21,19 @@ from pathfleet.core.doctor.rules.failed_io import (
     unaccepted,
 )
 from pathfleet.core.problems.outputs import Problem
+from pathfleet.core.words import first_few, listed
 
-if TYPE_CHECKING:
-    from pathfleet.core.alerts.conditions import Condition
+_LOST_PATHS: Final = "all paths were gone for longer than I/O was queued"
+_REASONS_NAMED: Final = 3
+
+
+class Details(NamedTuple):
+    """The fields of the `Condition` of failed I/O with these names."""
+
+    evidence: str
+    diagnosis: str
+    check: str
+    marks: tuple[str, ...] = ()
 
 
 def with_failed_io_as_one(problems: Collection[Problem], examined: Examined) -> list[Problem]:
@@ -39,20 +51,36 @@ def _urgency(problem: Problem) -> tuple[bool, int]:
     return problem.mute is not None, SEVERITIES.index(problem.severity)
 
 
-def short_ids_of(condition: Condition, problems: Iterable[Problem]) -> list[str]:
-    """Return the short ids of the problems that a condition describes."""
-    if condition.kind != IO_FAILED:
-        return [condition.short_id]
-    urgency = condition.muted, SEVERITIES.index(condition.severity)
+def short_ids_of(problems: Iterable[Problem], severity: Severity, *, is_muted: bool) -> list[str]:
+    """Return the short ids of the problems that the alert describes while it has this severity."""
+    urgency = is_muted, SEVERITIES.index(severity)
     return [problem.short_id for problem in problems if problem.code == IO_FAILED and _urgency(problem) == urgency]
 
 
-def with_all_users(condition: Condition, problem: Problem, examined: Examined) -> Condition:
-    """Return the condition of failed I/O with all users, for which its problem has no room."""
+def details_of(problem: Problem, examined: Examined) -> Details:
+    """Return what the alert needs beyond its problem, which has no room for all users."""
     matches = [match for match in io_failed.find(examined) if match.incident in problem.incidents]
-    text = " ".join([*(f"{match.seen}." for match in matches), problem.meaning])
-    if condition.severity == "warning":
-        return replace(condition, effect=text, evidence=text, check=text)
+    evidence = " ".join([*(f"{match.seen}." for match in matches), problem.meaning])
+    diagnosis = _diagnosis(examined.incidents_of(problem), examined)
+    if problem.severity == "warning":
+        return Details(evidence, diagnosis, check=evidence)
     check = f"{to_check(unaccepted(examined))} {problem.meaning}"
-    marks = marks_of(failures(examined) | off_clock_failures(examined))
-    return replace(condition, effect=text, evidence=text, marks=marks, check=check)
+    return Details(evidence, diagnosis, check, marks_of(failures(examined) | off_clock_failures(examined)))
+
+
+def _diagnosis(incidents: Sequence[Incident], examined: Examined) -> str:
+    """Return the line with the reasons of some incidents, or an empty text unless each has one."""
+    if not incidents or not all(incident.reasons for incident in incidents):
+        return ""
+    return f"Cause: {first_few([_reason(incident, examined) for incident in incidents], _REASONS_NAMED)}"
+
+
+def _reason(incident: Incident, examined: Examined) -> str:
+    """Return a clause such as `the array has no space left, for LUN bulk of array me5`."""
+    meanings = (
+        _LOST_PATHS if kind == LOST_PATHS else kind_of(Event(kind)).meaning for kind in sorted(incident.reasons)
+    )
+    labels = sorted({examined.label(wwid) for track in incident.tracks for wwid in track.luns})
+    luns = f"{'LUNs' if labels[1:] else 'LUN'} {listed(labels)}"
+    arrays = f" of array {listed(incident.arrays.values())}" if incident.arrays else ""
+    return f"{' and '.join(meanings)}, for {luns}{arrays}"

@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.length import shortened_to
-from pathfleet.core.alerts.record import FAILING_TRIES, Message, Record, Refusal, RouteState, still_waiting
+from pathfleet.core.alerts.record import FAILING_TRIES, Item, Message, Record, Refusal, RouteState, still_waiting
 from pathfleet.core.wire import STALE
 
 #: A route that fails is tried again for this time.
@@ -45,13 +45,20 @@ def due(record: Record, now: int) -> dict[str, Message]:
 
 
 def _brief(message: Message) -> Message:
+    """Return a message with a text that any server takes."""
     text = shortened_to(message.text, lambda text: len(text) <= _BRIEF, message.outline)
     if message.outline is None:
         return replace(message, text=text)
-    before, after = dict(enumerate(message.text.split("\n\n"))), text.split("\n\n")
-    places = {key: after.index(before[n]) for key, n in message.outline.places.items() if before.get(n) in after}
-    # the users to check are now in its summary
+    places = _renumbered(message.outline.places, message.text, text)
+    # shortening has added the `checks` to the text, and must not add them again
     return replace(message, text=text, outline=replace(message.outline, checks=(), places=places))
+
+
+def _renumbered(places: Mapping[str, int], whole_text: str, short_text: str) -> dict[str, int]:
+    """Return by key the number of each alert's paragraph in a shortened text, if that still has it."""
+    whole = dict(enumerate(whole_text.split("\n\n")))
+    kept = short_text.split("\n\n")
+    return {key: kept.index(whole[number]) for key, number in places.items() if whole.get(number) in kept}
 
 
 def _next(waiting: Sequence[Message], refusals: Mapping[str, Refusal], now: int) -> Message | None:
@@ -105,7 +112,7 @@ def refused(
     # an earlier release may have tried it
     first = Refusal(before.failing, now, before.tries) if before.failing and not before.refused else Refusal(now, now)
     refusal = before.refused.get(tried.id, first) if tried else first
-    longest_pause = _PAGE_RETRY_SECONDS if tried and _is_open_page(tried, record, route) else _LAST_RETRY_SECONDS
+    longest_pause = _PAGE_RETRY_SECONDS if tried and _is_open_page(tried, record) else _LAST_RETRY_SECONDS
     pause = min(_FIRST_RETRY_SECONDS << min(refusal.tries, 16), longest_pause)
     refusal = replace(refusal, last=now, tries=refusal.tries + 1, next_try=now + pause)
     refusal = replace(refusal, reached=tuple(sorted({*refusal.reached, *reached})))
@@ -120,14 +127,13 @@ def refused(
     return replace(record, messages=messages, routes={**record.routes, route: state})
 
 
-def _is_open_page(message: Message, record: Record, route: str) -> bool:
-    """Return whether a message announces an error whose end does not wait behind it."""
+def _is_open_page(message: Message, record: Record) -> bool:
+    """Return whether a message announces an error that goes on, and that no admin has acknowledged."""
     if message.event != "begin":
         return False
-    later = record.messages[record.messages.index(message) :]
-    ends = (end for end in later if end.event == "end" and route in end.to)
-    ended = {item.key for end in ends for item in end.alerts}
-    return any(item.severity == "error" and item.key not in ended for item in message.alerts)
+    keys = {item.key for item in message.alerts if item.severity == "error"}
+    errors = (alert for alert in record.alerts.values() if alert.severity == "error" and not alert.muted)
+    return any(item.key in keys for alert in errors for item in alert.items)
 
 
 def _is_continued(earlier: Message, later: Message) -> bool:
@@ -152,26 +158,49 @@ def _passed(messages: Sequence[Message], route: str, taken: str) -> Iterator[Mes
 
 
 def _outdated(message: Message, later: Message) -> Iterator[Message]:
-    """Yield a message without the alerts of a `later` one. Without any, it is still sent for its harm."""
-    keys = {each.key for each in later.alerts}
-    left = tuple(each for each in message.alerts if keys and each.key not in keys)
-    tag = f"[{message.cluster}] " if message.cluster else ""
+    """Yield what is left of a waiting message after a `later` one about the same alerts has arrived first."""
+    superseded = {item.key for item in later.alerts}
+    # a message of release 0.2 lists no alerts, and supersedes all
+    left = tuple(item for item in message.alerts if superseded and item.key not in superseded)
     if left:
-        gone = "; ".join(each.title for each in message.alerts if each.key in keys)
-        first, more = left[0], f", and {len(left) - 1} more" if left[1:] else ""
-        ended = "Resolved" if message.is_resolved else "Closed"
-        state = {"end": ended, "reminder": "Still open"}.get(message.event, first.severity)
-        text = f"This message is late. A newer one has replaced what it says about: {gone}.\n{message.text}"
-        title = f"{state}: {first.title}{more}"
-        topic = first.title + more if message.event == "begin" or message.is_resolved else title
-        if outline := message.outline:  # the first paragraph now also names other alerts
-            outline = replace(outline, places={key: place for key, place in outline.places.items() if place})
-        message = replace(message, title=tag + title, topic=topic, outline=outline)
-        yield replace(message, text=text, severity=first.severity, key=first.key, alerts=left)
-    elif message.event != "reminder":
-        topic = f"Outdated: {message.topic}"
-        text = f"This message is late. A newer one has replaced it.\n{message.text}"
-        yield replace(message, event="end", title=tag + topic, topic=topic, text=text, about=None, key="", alerts=())
+        yield _partly_superseded(message, left)
+    elif message.event != "reminder":  # unlike a reminder, it may be the only news of some harm
+        yield _wholly_superseded(message)
+
+
+def _partly_superseded(message: Message, left: tuple[Item, ...]) -> Message:
+    """Return a message that now begins, continues or ends only the alerts that are `left`."""
+    first = left[0]
+    subject = f"{first.title}, and {len(left) - 1} more" if left[1:] else first.title
+    ending = "Resolved" if message.is_resolved else "Closed"
+    state = {"end": ending, "reminder": "Still open"}.get(message.event, first.severity)
+    title = f"{state}: {subject}"
+    gone = "; ".join(item.title for item in message.alerts if item not in left)
+    outline = message.outline
+    if outline:  # the first paragraph now also names other alerts
+        outline = replace(outline, places={key: place for key, place in outline.places.items() if place})
+    return replace(
+        message,
+        title=_cluster_tag(message) + title,
+        topic=subject if message.event == "begin" or message.is_resolved else title,
+        text=f"This message is late. A newer one has replaced what it says about: {gone}.\n{message.text}",
+        outline=outline,
+        severity=first.severity,
+        key=first.key,
+        alerts=left,
+    )
+
+
+def _wholly_superseded(message: Message) -> Message:
+    """Return a message as an end without alerts, which changes no incident."""
+    topic = f"Outdated: {message.topic}"
+    text = f"This message is late. A newer one has replaced it.\n{message.text}"
+    title = _cluster_tag(message) + topic
+    return replace(message, event="end", title=title, topic=topic, text=text, about=None, key="", alerts=())
+
+
+def _cluster_tag(message: Message) -> str:
+    return f"[{message.cluster}] " if message.cluster else ""
 
 
 def of_routes(record: Record, routes: Mapping[str, object]) -> Record:

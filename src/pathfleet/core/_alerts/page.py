@@ -38,11 +38,12 @@ def _summary(conditions: Sequence[Condition], harms: Sequence[Harm], now: Now) -
     if worst:
         lines = [" ".join(f"{harm.text}." for harm in worst), _time_left(conditions, worst, now), _cause(first)]
     else:
-        lines = [f"{_with_id(first)}.", "" if harms else first.effect]
+        lines = [f"{_with_id(first.title, first)}.", "" if harms else first.effect]
     if first.action:
         lines.append(f"First step: {first.action}.")
     for other in others:
-        lines.append(f"Also: {_with_id(other)}: {other.action}." if other.action else f"Also: {_with_id(other)}.")
+        problem = _with_id(other.title, other)
+        lines.append(f"Also: {problem}: {other.action}." if other.action else f"Also: {problem}.")
     lines += [f"{harm.severity.capitalize()}: {harm.text}." for harm in harms if harm not in worst]
     return [line for line in lines if line]
 
@@ -58,20 +59,20 @@ def _time_left(conditions: Sequence[Condition], harms: Iterable[Harm], now: Now)
             text += f", at {datetime.fromtimestamp(queue.queued_until, now.zone):%H:%M:%S %Z}"
         return f"{text[0].upper()}{text[1:]}."
     if "stalled" in kinds:
-        return "I/O waits. It is unknown when it fails over, or fails."
+        return "It is unknown when that I/O fails over, or fails."
     return ""
 
 
 def _cause(condition: Condition) -> str:
     if condition.diagnosis:
-        return f"{condition.diagnosis}."
+        return f"{_with_id(condition.diagnosis, condition)}."
     if condition.cause is None:
-        return f"Problem: {_with_id(condition)}."
-    return f"{'Possible cause' if condition.is_provisional else 'Cause'}: {_with_id(condition)}."
+        return f"Problem: {_with_id(condition.title, condition)}."
+    return f"{'Possible cause' if condition.is_provisional else 'Cause'}: {_with_id(condition.title, condition)}."
 
 
-def _with_id(condition: Condition) -> str:
-    return f"{condition.title} ({condition.short_id})" if condition.short_id else condition.title
+def _with_id(text: str, condition: Condition) -> str:
+    return f"{text} ({condition.short_id})" if condition.short_id else text
 
 
 def _details(condition: Condition, summary: Sequence[str], *, has_harm: bool) -> list[str]:

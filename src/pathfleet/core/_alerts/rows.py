@@ -99,7 +99,7 @@ def observed(rows: Mapping[str, Alert], now: Now) -> Rows:
     for name, row in rows.items():
         if name not in after:
             after[name] = _while_absent(name, row, rows, now)
-    return {name: outcome.followed(row, now) for name, row in after.items() if row}
+    return outcome.followed({name: row for name, row in after.items() if row}, now)
 
 
 def _while_present(row: Alert | None, condition: Condition, now: Now) -> Alert | None:
@@ -110,7 +110,10 @@ def _while_present(row: Alert | None, condition: Condition, now: Now) -> Alert |
     if condition.muted:
         return _while_muted(row, condition, now)
     if row.message:
-        row = _with_unsent_news(row, condition, now)
+        row = replace(row, is_narrowed=False)
+        row = _with_owed_routes(row, condition, now)
+        row = failed_io.waiting(condition, row, now.time)  # further guests or failures need a message
+        row = _deadline.with_places(row, condition)  # further nodes and LUNs need none
     else:
         row = replace(titled(row, condition), kind=condition.kind, nodes=condition.nodes)
     return moved(row, Sighting.MILDER if _is_milder(row, condition, now) else Sighting.PRESENT, now.time)
@@ -128,20 +131,21 @@ def _while_muted(row: Alert, condition: Condition, now: Now) -> Alert | None:
     return moved(row, Sighting.MILDER if was_outage else Sighting.MUTED, now.time)
 
 
-def _with_unsent_news(row: Alert, condition: Condition, now: Now) -> Alert:
-    """Return an announced row with the times since which its routes lack some news of its problem."""
-    is_unshown = bool(grouping.owed_routes(condition, row, now.routes))
-    row = replace(row, unshown=(row.unshown or now.time) if is_unshown else None, is_narrowed=False)
-    row = failed_io.waiting(condition, row, now.time)
-    return _deadline.with_places(row, condition)
+def _with_owed_routes(row: Alert, condition: Condition, now: Now) -> Alert:
+    """Return a row that notes since when Proxmox VE no longer reports a problem which was left to it."""
+    if not grouping.owed_routes(condition, row, now.routes):
+        return replace(row, unshown=None)
+    return replace(row, unshown=row.unshown or now.time)
 
 
 def _is_milder(row: Alert, condition: Condition, now: Now) -> bool:
-    """Return whether an error has become a warning. It only looks so if a node without a path has fallen silent."""
+    """Return whether an error has really become a warning."""
     if row.severity != "error" or condition.severity == "error":
         return False
+    # a node that falls silent takes its outage out of sight, which is no improvement
     last_reports = (other for other in now.conditions if other.kind == LAST_REPORT_FAILED)
-    return not is_harming(row.nodes, last_reports)
+    has_silent_victim = is_harming(row.nodes, last_reports)
+    return not has_silent_victim
 
 
 def _while_absent(name: str, row: Alert, rows: Mapping[str, Alert], now: Now) -> Alert | None:
@@ -168,12 +172,14 @@ def _keeps_its_start(name: str, row: Alert, now: Now) -> bool:
 
 def _sighting(name: str, row: Alert, now: Now) -> Sighting:
     """Return what it means that the problem of a row is not found."""
-    if _has_only_silent_nodes(row, now) or _continuation(name, row, now):
+    if _has_only_silent_nodes(row, now):
+        return Sighting.UNKNOWN
+    if _problem_with_same_harm(name, row, now):  # its users still suffer, whatever became of its cause
         return Sighting.UNKNOWN
     heir = now.heir(name)
-    if heir is None:
-        return Sighting.GONE
-    if heir == name and _is_given_up(row, now):
+    is_repaired = heir is None
+    is_own_heir = heir == name  # its connections still fail, but no current problem includes them
+    if is_repaired or (is_own_heir and _is_given_up(row, now)):
         return Sighting.GONE
     return Sighting.HARMLESS if _has_lost_its_harm(name, row, now) else Sighting.UNKNOWN
 
@@ -204,7 +210,7 @@ def _may_share_luns(item: Item, condition: Condition) -> bool:
     return not are_all_listed or not set(item.luns).isdisjoint(condition.luns)
 
 
-def _continuation(name: str, row: Alert, now: Now) -> str | None:
+def _problem_with_same_harm(name: str, row: Alert, now: Now) -> str | None:
     """Return the current problem with the same harm as an included row.
 
     This does not depend on the SAN, so it also works for a node's own alert, and for a cause that was wrong.
@@ -232,7 +238,7 @@ def heirs(rows: Mapping[str, Alert], now: Now) -> dict[str, str]:
             continue
         heir = now.heir(name)
         if heir not in present:
-            heir = _continuation(name, row, now)
+            heir = _problem_with_same_harm(name, row, now)
         if heir:
             by_row[name] = heir
     return by_row
@@ -250,5 +256,8 @@ def with_parts(rows: Mapping[str, Alert], now: Now) -> Rows:
 
 
 def _can_include(wider: Alert, row: Alert) -> bool:
-    """Return whether the end of a wider row can be that of another one. An error must end with its harm."""
-    return bool(wider.message) and (wider.severity == "error" or row.severity != "error")
+    """Return whether a row may wait for the end of a wider one."""
+    if not wider.message:
+        return False
+    # under a warning, an error would stay open on the pager long after I/O has returned
+    return wider.severity == "error" or row.severity != "error"

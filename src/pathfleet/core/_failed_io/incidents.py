@@ -7,25 +7,26 @@ from __future__ import annotations
 
 import zlib
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core._failed_io.reasons import reasons_of
 from pathfleet.core._unchecked import IO_FAILED, RunningGuests, has_older_member, node_mark, track_mark
+from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo
 from pathfleet.core.typed import in_order
-
-if TYPE_CHECKING:
-    from pathfleet.core.problems.examined import Examined
 
 #: Earlier releases have one problem, and all nodes must agree on whether its alert is muted.
 _FIRST_RELEASE: Final = (0, 7)
 #: Failures with a longer pause between them are two incidents, as they are two tracks on one node.
 _PAUSE_SECONDS: Final = SHOWN_SECONDS
+
+#: By WWID, the id and the name of the array of a LUN.
+_LunArrays = Mapping[str, tuple[str, str]]
 
 
 class NodeTrack(Struct, frozen=True):
@@ -79,48 +80,49 @@ class Incident(Struct, frozen=True):
         return [(track.node, track.recent) for track in self.tracks if track.recent]
 
 
-def incidents(examined: Examined) -> tuple[Incident, ...]:
+def incidents(columns: Mapping[str, Column], find_arrays: Callable[[], _LunArrays], now: int) -> tuple[Incident, ...]:
     """Return the incidents with a recent failure or an unchecked user, the newest first."""
-    if not any(column.published.failed_io for column in examined.columns.values()):
+    if not any(column.published.failed_io for column in columns.values()):
         return ()
-    is_one = has_older_member(examined.columns.values(), _FIRST_RELEASE)
-    tracks = list(_tracks(examined, as_wholes=is_one))
+    is_one = has_older_member(columns.values(), _FIRST_RELEASE)
+    tracks = list(_tracks(columns, now, as_wholes=is_one))
     if not tracks:
         return ()
-    groups = [tracks] if is_one else _grouped(tracks, examined)
+    lun_arrays = find_arrays()
+    groups = [tracks] if is_one else _grouped(tracks, lun_arrays, now)
     groups.sort(key=lambda group: -min(track.start for track in group))
-    return tuple(_incident(group, examined) for group in groups)
+    return tuple(_incident(group, lun_arrays) for group in groups)
 
 
-def _tracks(examined: Examined, *, as_wholes: bool) -> Iterator[NodeTrack]:
-    guests = RunningGuests(examined.columns)
-    for node in in_order(examined.columns):
-        whole = examined.columns[node].published.failed_io
+def _tracks(columns: Mapping[str, Column], now: int, *, as_wholes: bool) -> Iterator[NodeTrack]:
+    guests = RunningGuests(columns)
+    for node in in_order(columns):
+        whole = columns[node].published.failed_io
         if whole is None:
             continue
         values = [replace(whole, began=0, tracks=())] if as_wholes else whole.tracks or [whole]
         for value in values:
-            recent = replace(value, unchecked=None) if value.is_shown(examined.now) else None
+            recent = replace(value, unchecked=None) if value.is_shown(now) else None
             unchecked = guests.unchecked(node, value)
             if recent or unchecked:
                 yield NodeTrack(node, value, recent, unchecked, track_mark(node, value), node_mark(node, whole.serial))
 
 
-def _grouped(tracks: Iterable[NodeTrack], examined: Examined) -> list[list[NodeTrack]]:
+def _grouped(tracks: Iterable[NodeTrack], lun_arrays: _LunArrays, now: int) -> list[list[NodeTrack]]:
     alike = defaultdict[tuple[frozenset[str], frozenset[str]], list[NodeTrack]](list)
     for track in tracks:
-        arrays = frozenset(_arrays([track], examined))
+        arrays = frozenset(_arrays([track], lun_arrays))
         alike[reasons_of(track.value), arrays].append(track)
     explained, unexplained = [], []
     for (reasons, _), own_tracks in alike.items():
-        groups = _at_one_time(own_tracks, examined.now)
+        groups = _at_one_time(own_tracks, now)
         if reasons:
             explained += groups
         else:
             unexplained += groups
     alone = []
     for group in unexplained:  # the kernel of one node can suppress the answer that another one logs
-        if host := next((other for other in explained if _explains(other, group, examined.now)), None):
+        if host := next((other for other in explained if _explains(other, group, now)), None):
             host.extend(group)
         else:
             alone.append(group)
@@ -151,15 +153,14 @@ def _luns(tracks: Iterable[NodeTrack]) -> frozenset[str]:
     return frozenset[str]().union(*(track.luns for track in tracks))
 
 
-def _arrays(tracks: Iterable[NodeTrack], examined: Examined) -> dict[str, str]:
-    known = examined.lun_arrays
-    return dict(sorted({known[wwid] for wwid in _luns(tracks) if wwid in known}))
+def _arrays(tracks: Iterable[NodeTrack], lun_arrays: _LunArrays) -> dict[str, str]:
+    return dict(sorted({lun_arrays[wwid] for wwid in _luns(tracks) if wwid in lun_arrays}))
 
 
-def _incident(tracks: Sequence[NodeTrack], examined: Examined) -> Incident:
+def _incident(tracks: Sequence[NodeTrack], lun_arrays: _LunArrays) -> Incident:
     """Return an incident. Its id has the minute of its start, and a checksum of its reasons and arrays."""
     reasons = frozenset[str]().union(*(reasons_of(track.value) for track in tracks))
-    arrays = _arrays(tracks, examined)
+    arrays = _arrays(tracks, lun_arrays)
     start = datetime.fromtimestamp(min(1 << 36, *(track.start for track in tracks)), UTC)
     checksum = zlib.crc32(" ".join((*sorted(reasons), *arrays)).encode(errors="replace"))
     places = {node: place for place, node in enumerate(in_order({track.node for track in tracks}))}

@@ -129,18 +129,22 @@ def scheduled(conditions: Sequence[Condition], paged: Paged) -> list[Condition]:
     for condition in conditions:
         if paged.is_overdue(condition):
             result.append(replace(condition, is_overdue=True, is_provisional=not condition.settled, settled=True))
-        elif _awaits_trigger(condition, settling_since):
+        elif _waits_for_newer_cause(condition, settling_since):
             result.append(replace(condition, settled=False))
         else:
             result.append(replace(condition, not_before=_not_before(condition, paged)))
     return result
 
 
-def _awaits_trigger(condition: Condition, settling_since: Mapping[str, int]) -> bool:
-    """Return whether an old fault shares its outage with a new one that has not settled, and must be named too."""
+def _waits_for_newer_cause(condition: Condition, settling_since: Mapping[str, int]) -> bool:
+    """Return whether an old fault must wait for the new one that took its users' last path, to share one page.
+
+    `settling_since`: for each user of an outage whose cause has not settled, when that cause appeared.
+    """
     if condition.impact is None or condition.appeared is None:
         return False
     newest = max((settling_since.get(user, 0) for user in condition.impact.users), default=0)
+    # causes that appear within one diagnosis are the same failure
     return newest - condition.appeared > DIAGNOSIS_SECONDS
 
 

@@ -31,8 +31,8 @@ _STARTING_SECONDS: Final = 15
 class Impact(Struct, frozen=True):
     """The marks of the nodes and LUNs of an outage (`places`), and of all that runs on them (`users`).
 
-    `overdue`: those marks that have waited long enough for a diagnosis. `nodes`: those with users, by name, and their
-    `guests`.
+    `overdue`: those marks that have waited long enough for a diagnosis. `nodes`, `luns` and `guests` are those in
+    use, by name.
     """
 
     places: frozenset[str]
@@ -40,6 +40,7 @@ class Impact(Struct, frozen=True):
     overdue: frozenset[str] = frozenset()
     nodes: frozenset[str] = frozenset()
     guests: frozenset[str] = frozenset()
+    luns: frozenset[str] = frozenset()
 
     @property
     def marks(self) -> frozenset[str]:
@@ -88,7 +89,8 @@ class Impacts:
             return None
         if problem.code == IO_FAILED:
             return self._of_failed_io()
-        places, users, nodes, guests = set[str](), set[str](), set[str](), set[str]()
+        places, users = set[str](), set[str]()
+        nodes, guests, in_use = set[str](), set[str](), set[str]()
         for effect in (_NO_PATH, _STALLED):
             lost = self._lost(problem, luns, effect)
             places.update(mark(f"{effect} {name}") for name in set(lost).union(*lost.values()))
@@ -96,13 +98,15 @@ class Impacts:
                 for user in self._users_of(node, wwids):
                     users.add(mark(node))  # stands for those that it cannot name
                     nodes.add(node)
+                    in_use |= user.luns & wwids
                     if user.kind != UNNAMED:
                         users.add(mark(f"{node} {user.name}"))
                     if user.kind == GUEST:
                         guests.add(user.name)
         users.update(self._on_bare_disks(problem))
         if users or (places and problem.cause):
-            return Impact(frozenset(places), frozenset(users), nodes=frozenset(nodes), guests=frozenset(guests))
+            names = frozenset(nodes), frozenset(guests), frozenset(in_use)
+            return Impact(frozenset(places), frozenset(users), frozenset(), *names)
         return None
 
     def awaits_use(self, problem: Problem, luns: Collection[str]) -> bool:

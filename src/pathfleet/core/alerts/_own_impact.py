@@ -95,6 +95,7 @@ def joined(
         overdue=users,
         nodes=frozenset(_union(impact.nodes for impact in impacts)),
         guests=frozenset(_union(impact.guests for impact in impacts)),
+        luns=frozenset(_union(impact.luns for impact in impacts)),
     )
     alone = (_LATE if has_store else _ALONE).format(node=node)
     own = Condition(
@@ -115,7 +116,7 @@ def joined(
         action=first.action,
     )
     if first.kind == IO_FAILED:
-        return own
+        return replace(own, diagnosis=first.diagnosis)
     certain = [problem for problem in problems_of(conditions, problems) if _is_certain(problem)]
     return replace(
         own,
@@ -127,15 +128,18 @@ def joined(
 
 
 def _is_certain(problem: Problem) -> bool:
-    """Return whether one node alone can know this: its own link is down, or its log has the reason."""
-    is_at_node = problem.cause is not None and CauseId.parse(problem.cause).kind in AT_NODE
-    return is_at_node or bool(problem.events) or problem.cause is None
+    """Return whether one node can know that a problem is true, without the reports of the others."""
+    if problem.cause is None:  # it blames no part, and only states what the node has found
+        return True
+    is_own_link = CauseId.parse(problem.cause).kind in AT_NODE
+    has_reason_in_log = bool(problem.events)
+    return is_own_link or has_reason_in_log
 
 
 def _diagnosis(certain: Sequence[Problem], node: str) -> str:
     if not certain:
         return f"The cause is unknown, because {node} alone cannot tell its own connections from the array"
-    return f"Seen from {node} alone: {'; '.join(problem.title for problem in certain[:_CAUSES_NAMED])}"
+    return f"Cause, as far as {node} can tell: {'; '.join(problem.title for problem in certain[:_CAUSES_NAMED])}"
 
 
 def waiting_routes(shared: Record, own: Condition) -> set[str]:
@@ -162,8 +166,11 @@ def announcements(shared: Record, own: Condition) -> list[Alert]:
     return alerts if is_complete else []
 
 
-def is_held(shared: Record, own: Condition) -> bool:
-    """Return whether the cluster has a node's own alert with all its users. It looks closing until it is `adopted`."""
+def is_in_cluster_record(shared: Record, own: Condition) -> bool:
+    """Return whether the cluster has a node's own alert with all its users.
+
+    Its state does not count. No problem of the cluster has its id, so it seems to end until it is `adopted`.
+    """
     alert = shared.alerts.get(own.id)
     return alert is not None and users_of(own).issubset(split(alert.impact))
 

@@ -9,7 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._released import names_of
-from pathfleet.core._alerts.failed_io_condition import short_ids_of, with_all_users, with_failed_io_as_one
+from pathfleet.core._alerts.failed_io_condition import details_of, short_ids_of, with_failed_io_as_one
 from pathfleet.core._alerts.until_0_6.former_errors import as_all_nodes_judge
 from pathfleet.core._unchecked import has_older_member
 from pathfleet.core._use.reports import active_users, last_reported
@@ -139,7 +139,10 @@ class Condition(Struct, frozen=True):
 
 
 def for_rules(conditions: Iterable[Condition], now: float) -> tuple[Condition, ...]:
-    """Return the conditions for the metric `pathfleet_alert`, whether or not their delay has passed."""
+    """Return the conditions for the metric `pathfleet_alert`, which an admin's own rules for Prometheus read.
+
+    It has them before their delay has passed, so `now` does not matter. Programs for earlier releases pass it.
+    """
     del now
     unmuted = (condition for condition in conditions if not condition.muted)
     return tuple(shown for shown in unmuted if shown.settled or (shown.impact and shown.impact.overdue))
@@ -286,7 +289,7 @@ def of_problems(
             is_background=bool(cause and cause.background),
             beside_harm=cause.doubts if cause and _only_lacks_paths(cause) else None,
         )
-        whole = with_all_users(whole, problem, examined) if kind == IO_FAILED else whole
+        whole = _of_failed_io(whole, problem, examined) if kind == IO_FAILED else whole
         if problem.code == LAST_REPORT_FAILED:
             whole = replace(whole, luns=tuple(sorted(lost_by_last_report(examined.columns[problem.nodes[0]]))))
         for each in _lun_by_lun(whole, problem, own, examined) if problem.is_by_lun else [whole]:
@@ -377,6 +380,11 @@ def _with_guests(condition: Condition, problem: Problem, examined: Examined) -> 
     return replace(condition, guests=text, marks=tuple(map(mark, names[:LISTED])))
 
 
+def _of_failed_io(condition: Condition, problem: Problem, examined: Examined) -> Condition:
+    details = details_of(problem, examined)
+    return replace(condition, effect=details.evidence, **details._asdict())
+
+
 def _is_by_proxmox(problem: Problem, cause: CauseEntry | None, examined: Examined) -> bool:
     if cause and (cause.state != "down" or cause.disks):
         return False
@@ -394,7 +402,10 @@ def problems_of(conditions: Iterable[Condition], problems: Iterable[Problem]) ->
     luns: dict[str, dict[Severity, set[str]]] = {}
     problems = list(problems)
     for condition in conditions:
-        for short_id in short_ids_of(condition, problems):
+        short_ids = [condition.short_id]
+        if condition.kind == IO_FAILED:  # one alert has several problems
+            short_ids = short_ids_of(problems, condition.severity, is_muted=condition.muted)
+        for short_id in short_ids:
             luns.setdefault(short_id, {}).setdefault(condition.severity, set()).update(condition.luns)
     return [
         _of_luns(replace(problem, severity=severity), wwids)

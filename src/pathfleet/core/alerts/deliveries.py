@@ -25,6 +25,7 @@ FILE: Final = "pathfleet-deliveries.json"
 #: one sender with a wrong date would empty the list.
 _SIZE_LIMIT: Final = 256 * 1024
 _NAMES_KEPT: Final = 50
+_GAPS_KEPT: Final = 50
 _FAILED_KEPT: Final = 4
 _TEXT_KEPT: Final = 300
 #: A delivery keeps this number of characters of each key.
@@ -201,10 +202,14 @@ def _without(known: _File, entries: Iterable[Delivery]) -> _File:
 
 def _with_gap(known: _File, start: int, end: int) -> _File:
     """Add a gap. Those that overlap become one, and so do the oldest of too many."""
-    gaps, joined = sorted((*known.gaps, (start, end))), list[tuple[int, int]]()
-    for place, (first, last) in enumerate(gaps):
-        if joined and (first <= joined[-1][1] or place <= len(gaps) - _NAMES_KEPT):
-            joined[-1] = joined[-1][0], max(joined[-1][1], last)
+    gaps = sorted((*known.gaps, (start, end)))
+    surplus = len(gaps) - _GAPS_KEPT
+    joined = gaps[:1]
+    for place, (first, last) in enumerate(gaps[1:], start=1):
+        previous_first, previous_last = joined[-1]
+        overlaps = first <= previous_last
+        if overlaps or place <= surplus:
+            joined[-1] = previous_first, max(previous_last, last)
         else:
             joined.append((first, last))
     return replace(known, gaps=tuple(joined))

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from msgspec.structs import replace
 
 from pathfleet.core._alerts import ends, news, rows
 from pathfleet.core._alerts.until_0_6.follow import follow as follow_as_0_6
 from pathfleet.core.alerts import _deadline, relapses
 from pathfleet.core.alerts._failovers import with_failovers
+from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.now import Now
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.room import fitted
@@ -21,15 +24,17 @@ def follow(record: Record, now: Now) -> Record:
     """Return the next record, with the messages that are due now."""
     if now.has_older_member or now.is_mixed:
         return follow_as_0_6(record, now)
-    record, now = relapses.noted(record, now)
+    record, now = relapses.noted(record, now)  # Proxmox VE does not report a LUN that fails again
     alerts = rows.flatten(record.alerts, now)
-    paged = _deadline.Paged(alerts, now.time)
-    now = replace(now, conditions=fitted(_deadline.scheduled(now.conditions, paged), alerts))
+    already_paged = _deadline.Paged(alerts, now.time)
+    now = replace(now, conditions=_prepared(now.conditions, alerts, already_paged))
 
     alerts = rows.observed(alerts, now)
-    alerts, updates = news.with_better_causes(alerts, paged, now)
+    alerts, updates = news.with_better_causes(alerts, already_paged, now)
+    # ends come before beginnings, because a row that outlasts a wider one is news
     alerts, endings = ends.ended(alerts, now)
     alerts, beginnings = news.announced(alerts, now)
+    # only an announced row can include others
     alerts = rows.with_parts(alerts, now)
     reminders = news.reminders(alerts, record.reminded, now)
 
@@ -43,3 +48,8 @@ def follow(record: Record, now: Now) -> Record:
         reminded=record.reminded | dict.fromkeys(reminders, now.time),
     )
     return with_failovers(record.alerts, following, now)
+
+
+def _prepared(conditions: Sequence[Condition], alerts: rows.Rows, paged: _deadline.Paged) -> tuple[Condition, ...]:
+    """Return the conditions with the times at which they are due, and combined if the record has no room for all."""
+    return fitted(_deadline.scheduled(conditions, paged), alerts)

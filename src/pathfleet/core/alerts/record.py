@@ -55,16 +55,19 @@ class Item(Struct, frozen=True):
 
 
 class Interruption(Struct, frozen=True, omit_defaults=True):
-    """The time for which the users of an outage on some `nodes` were without I/O. `guests`: the first few of them.
+    """The time for which the users of an outage on some `nodes` were without I/O.
 
-    `was_queued`: the nodes were known to hold that I/O, and kept reporting. `is_background`: that of its cause.
+    `guests` and `luns` are the first few of them. `was_queued`: the nodes were known to hold that I/O, and kept
+    reporting. `queued_until`: when the first of them can stop holding it. `is_background`: that of its cause.
     """
 
     start: Time
     nodes: tuple[str, ...]
     guests: tuple[str, ...] = ()
+    luns: tuple[str, ...] = ()
     end: Time | None = None
     was_queued: bool = False
+    queued_until: Time | None = None
     is_background: bool = False
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Final
 from urllib.parse import urlencode
@@ -24,6 +24,7 @@ from pathfleet.core.quantities import duration_text
 from pathfleet.core.words import listed
 
 _SHOWN: Final = 20
+_NO_OUTCOME: Final = outcome.Outcome()
 _EASED: Final = "Downgraded to warning: "
 _STAYS_A_WARNING: Final = (
     "It has not happened again. It stays a warning until its guests were restarted and its file "
@@ -125,18 +126,23 @@ def reminder(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now) -> Mess
     shown = [*alerts.values()][:_SHOWN]
     parts = [f"{alert.title}.\nSince {moment(alert.since, now.zone)}." for alert in shown]
     message = _message("reminder", alerts, _topic(f"Still open: {shown[0].title}", len(alerts)), parts, now)
-    return replace(message, to=to, id=message_id("reminder", *_about("reminder", alerts, f"{now.time} {to}")))
+    return replace(message, to=to, id=message_id("reminder", *_id_parts("reminder", alerts, f"{now.time} {to}")))
 
 
-def end(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now, lasting: Sequence[Alert] = ()) -> Message:
-    """Return the message about alerts that are over, or no longer errors. It begins with the outcome of their outage.
+def end(
+    alerts: Mapping[str, Alert],
+    to: tuple[str, ...],
+    now: Now,
+    lasting: Sequence[Alert] = (),
+    result: outcome.Outcome = _NO_OUTCOME,
+) -> Message:
+    """Return the message about alerts that are over, or no longer errors. It begins with the `result` of their outage.
 
     `lasting`: the further causes of that outage, which stay open as warnings.
     """
     alerts = dict(sorted(alerts.items(), key=lambda named: _place_in_end(named[1])))
     over = [alert for alert in alerts.values() if state_of(alert) not in NO_ERROR]
     ending = _common_ending(over, now) if over else None
-    result = outcome.of([*alerts.values(), *lasting], now)
     first = next(iter(alerts.values()))
     topic = _topic(first.title, len(over or alerts)) + _clean(f". {result.headline}" if result.headline else "")
 
@@ -170,16 +176,25 @@ def message_id(event: str, *about: str) -> str:
 UNPAGED: Final = message_id("unpaged")
 
 
-def _about(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iterator[str]:
-    """Yield what tells a message from others about the same alerts. All releases must agree on it."""
+def _id_parts(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iterator[str]:
+    """Yield what tells a message from others about the same alerts. All releases must agree on it exactly."""
+
+    def noted(word: str, times: Iterable[int | None]) -> list[str]:
+        return [f"{word} {time}" for time in times if time]
+
+    rows = alerts.values()
     yield from (f"{name} {alert.since}" for name, alert in sorted(alerts.items()))
     yield from occasion
-    news = {"unmuted": "muted", "spread": "spread", "unshown": "unshown", "marked": "marked", "again": "outlasted"}
-    for word, field in (*(news.items() if event == "begin" else ()), ("eased", "eased")):
-        yield from (f"{word} {time}" for alert in alerts.values() if (time := getattr(alert, field)))
-    if event == "end":  # their start is that of their heir, which can outlast several
-        yield from (f"narrowed {alert.over}" for alert in alerts.values() if alert.is_narrowed)
-    if event == "begin" and any(alert.message for alert in alerts.values()):
+    if event == "begin":  # each of these is a reason to announce an alert again
+        yield from noted("unmuted", (row.muted for row in rows))
+        yield from noted("spread", (row.spread for row in rows))
+        yield from noted("unshown", (row.unshown for row in rows))
+        yield from noted("marked", (row.marked for row in rows))
+        yield from noted("again", (row.outlasted for row in rows))
+    yield from noted("eased", (row.eased for row in rows))
+    if event == "end":  # by the rules of 0.6, several of these can have the same start
+        yield from (f"narrowed {row.over}" for row in rows if row.is_narrowed)
+    if event == "begin" and any(row.message for row in rows):
         yield "worse"
 
 
@@ -194,7 +209,7 @@ def _message(event: Event, alerts: Mapping[str, Alert], topic: str, parts: list[
     severity = "" if event == "end" else f"{first.severity}: "
     tag = f"[{now.cluster}] {severity}" if now.cluster else ""
     return Message(
-        message_id(event, *_about(event, alerts)),
+        message_id(event, *_id_parts(event, alerts)),
         event,
         first.severity,
         now.time,

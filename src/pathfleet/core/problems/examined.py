@@ -245,7 +245,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         """The incidents of failed I/O, the newest first."""
         from pathfleet.core._failed_io.incidents import incidents  # noqa: PLC0415 - as in `last_users`
 
-        return incidents(self)
+        return incidents(self.columns, lambda: self.lun_arrays, self.now)
 
     def incidents_of(self, problem: Problem) -> list[Incident]:
         """Return the incidents of a problem about failed I/O. That of an older release has all."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
@@ -83,7 +84,7 @@ def explained(match: Match, failed: _Failures, examined: Examined) -> Match:
     repairs = _repairs(reasons, examined, lost_paths=lost_paths)
     prevention = [_QUEUE_LONGER] if lost_paths else []
     problem_id = match.incident if match.key else ALL_FAILED_IO
-    end = [] if examined.is_audit else [f"Finally run `pathfleet accept {problem_id} --acknowledge`."]
+    end = [] if examined.is_audit else [f"Finally run `pathfleet accept {shlex.quote(problem_id)} --acknowledge`."]
     steps = dict.fromkeys([*repairs, *caveats, *_checks(failed, stopped, pools), *end, *prevention])
     return replace(
         match,

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterator
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -15,12 +16,14 @@ from pathfleet.core.fabric._causes.causes import Cause
 from pathfleet.core.fabric._causes.document import CauseEntry, Cells
 from pathfleet.core.fabric._maintenance import records
 from pathfleet.core.fabric._maintenance.placement import PlacedWindow, Placement
-from pathfleet.core.fabric._maintenance.window_status import PLANNED, STOP_ACTION, STOP_REMEDY
+from pathfleet.core.fabric._maintenance.window_status import PLANNED, STOP_REMEDY
 from pathfleet.core.fabric._model import path_states
 from pathfleet.core.fabric._model.graph import Graph, Outage
 from pathfleet.core.fabric._model.ids import LOGIN
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.report.users import GROUP
+
+_UNDO_ACTION: Final = "stop its maintenance, and bring it back"
 
 
 def split_outage(outage: Outage, placement: Placement) -> Iterator[Outage]:
@@ -95,7 +98,7 @@ def mark_cause(entry: CauseEntry, cause: Cause, placement: Placement, parts_seen
     window = _window_for_part(cause, placement)
     if window and entry.severity == "error":
         remedy = f"It is in maintenance. {STOP_REMEDY} {entry.remedy}"
-        return replace(entry, action=STOP_ACTION, remedy=remedy, note=records.entry(window).purpose, in_window=True)
+        return replace(entry, action=_UNDO_ACTION, remedy=remedy, note=records.entry(window).purpose, in_window=True)
     return entry
 
 
