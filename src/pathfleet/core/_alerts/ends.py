@@ -109,7 +109,7 @@ def _end(rows: Rows, eased: Rows, to: tuple[str, ...], now: Now) -> Message:
     described = _without_parts(rows)
     message = wording.end(described, to, now, lasting, outcome.of([*rows.values(), *lasting], now))
     message = _with_keys(message, rows, now)
-    return _quiet(message, now) if all(map(_has_only_aged, described.values())) else message
+    return _quiet(message, now) if all(map(_is_aged_failed_io, described.values())) else message
 
 
 def _downgrades(lowered: Rows, ending: Rows, now: Now) -> Iterator[Message]:
@@ -122,11 +122,11 @@ def _downgrades(lowered: Rows, ending: Rows, now: Now) -> Iterator[Message]:
         message = _with_keys(wording.beginning(described, batch.to, now), batch.rows, now)
         ending_there = {name: row for name, row in ending.items() if set(row.to).issuperset(batch.to)}
         named_in_end = _belonging_to(ending_there, described)
-        has_news = any(name not in named_in_end and not _has_only_aged(row) for name, row in described.items())
+        has_news = any(name not in named_in_end and not _is_aged_failed_io(row) for name, row in described.items())
         yield message if has_news else _quiet(message, now)
 
 
-def _has_only_aged(row: Alert) -> bool:
+def _is_aged_failed_io(row: Alert) -> bool:
     """Return whether failed I/O becomes a warning, which it does after a fixed time."""
     return row.kind == IO_FAILED and state_of(row) is State.EASING
 

@@ -78,7 +78,7 @@ def refusal_of(record: Record, route: str, message: str) -> Refusal | None:
 
 
 def tries(record: Record, now: int) -> int:
-    """Return how often a message that is due has been refused, at most."""
+    """Return the highest number of refusals among the messages that are due."""
     found = (refusal_of(record, route, each.id) for route, each in due(record, now).items())
     return max((each.tries for each in found if each), default=0)
 
@@ -151,20 +151,20 @@ def _passed(messages: Sequence[Message], route: str, taken: str) -> Iterator[Mes
         is_still_true = (each.event, later.event) == ("begin", "reminder")
         if route in each.to and _is_continued(each, later) and not is_still_true:
             yield from _without([each], route, {each.id})
-            yield from _outdated(replace(each.with_topic(), to=(route,)), later)
+            yield from _remainder_after(replace(each.with_topic(), to=(route,)), later)
         else:
             yield each
     yield from messages[place:]
 
 
-def _outdated(message: Message, later: Message) -> Iterator[Message]:
-    """Yield what is left of a waiting message after a `later` one about the same alerts has arrived first."""
+def _remainder_after(message: Message, later: Message) -> Iterator[Message]:
+    """Yield what must still be sent of a waiting message after a `later` one about the same alerts has arrived."""
     superseded = {item.key for item in later.alerts}
-    # a message of release 0.2 lists no alerts, and supersedes all
-    left = tuple(item for item in message.alerts if superseded and item.key not in superseded)
-    if left:
+    left = tuple(item for item in message.alerts if item.key not in superseded)
+    is_from_0_2 = not later.alerts  # such a message lists no alerts, and supersedes all
+    if left and not is_from_0_2:
         yield _partly_superseded(message, left)
-    elif message.event != "reminder":  # unlike a reminder, it may be the only news of some harm
+    elif message.event != "reminder":  # it is sent although nothing is left, because no other may describe the harm
         yield _wholly_superseded(message)
 
 

@@ -111,7 +111,7 @@ def _while_present(row: Alert | None, condition: Condition, now: Now) -> Alert |
         return _while_muted(row, condition, now)
     if row.message:
         row = replace(row, is_narrowed=False)
-        row = _with_owed_routes(row, condition, now)
+        row = _with_unshown_since(row, condition, now)
         row = failed_io.waiting(condition, row, now.time)  # further guests or failures need a message
         row = _deadline.with_places(row, condition)  # further nodes and LUNs need none
     else:
@@ -131,9 +131,10 @@ def _while_muted(row: Alert, condition: Condition, now: Now) -> Alert | None:
     return moved(row, Sighting.MILDER if was_outage else Sighting.MUTED, now.time)
 
 
-def _with_owed_routes(row: Alert, condition: Condition, now: Now) -> Alert:
-    """Return a row that notes since when Proxmox VE no longer reports a problem which was left to it."""
-    if not grouping.owed_routes(condition, row, now.routes):
+def _with_unshown_since(row: Alert, condition: Condition, now: Now) -> Alert:
+    """Return a row with the time since which Proxmox VE has not shown a problem that was left to it."""
+    is_unshown = bool(grouping.owed_routes(condition, row, now.routes))  # its routes then need our own message
+    if not is_unshown:
         return replace(row, unshown=None)
     return replace(row, unshown=row.unshown or now.time)
 
@@ -150,9 +151,9 @@ def _is_milder(row: Alert, condition: Condition, now: Now) -> bool:
 
 def _while_absent(name: str, row: Alert, rows: Mapping[str, Alert], now: Now) -> Alert | None:
     """Return the row of a problem that is not found now, None if it is forgotten."""
-    if not row.message and not _keeps_its_start(name, row, now):
+    if not row.message and not _is_kept_unannounced(name, row, now):
         return None
-    sighting = _sighting(name, row, now)
+    sighting = _sighting_of_absent(name, row, now)
     wider = rows.get(row.part_of or "")
     if wider is None or state_of(wider) in CLOSING:
         return moved(row, sighting, now.time)
@@ -163,24 +164,27 @@ def _while_absent(name: str, row: Alert, rows: Mapping[str, Alert], now: Now) ->
     return moved(replace(row, is_narrowed=is_narrowed), sighting, now.time)
 
 
-def _keeps_its_start(name: str, row: Alert, now: Now) -> bool:
-    """Return whether an unannounced row stays for a while. A flapping part does, because a failure can hide it."""
-    if mode_of(name) is not Mode.UNSTEADY:
+def _is_kept_unannounced(name: str, row: Alert, now: Now) -> bool:
+    """Return whether an unannounced row is kept while its problem is absent, so that its delay does not restart."""
+    if mode_of(name) is not Mode.UNSTEADY:  # only a flapping part can be absent for a while, and still have its fault
         return False
-    return state_of(row) is State.WAITING or now.time - entered(row) < UNSTEADY_SECONDS
+    if state_of(row) is State.HIDDEN:
+        return now.time - entered(row) < UNSTEADY_SECONDS
+    return True
 
 
-def _sighting(name: str, row: Alert, now: Now) -> Sighting:
+def _sighting_of_absent(name: str, row: Alert, now: Now) -> Sighting:
     """Return what it means that the problem of a row is not found."""
     if _has_only_silent_nodes(row, now):
         return Sighting.UNKNOWN
     if _problem_with_same_harm(name, row, now):  # its users still suffer, whatever became of its cause
         return Sighting.UNKNOWN
     heir = now.heir(name)
-    is_repaired = heir is None
-    is_own_heir = heir == name  # its connections still fail, but no current problem includes them
-    if is_repaired or (is_own_heir and _is_given_up(row, now)):
+    if heir is None:  # it is repaired
         return Sighting.GONE
+    if heir == name and _is_given_up(row, now):  # it still fails, but an admin has decommissioned its paths
+        return Sighting.GONE
+    # it still fails, or is hidden by a wider problem
     return Sighting.HARMLESS if _has_lost_its_harm(name, row, now) else Sighting.UNKNOWN
 
 
@@ -244,7 +248,7 @@ def heirs(rows: Mapping[str, Alert], now: Now) -> dict[str, str]:
     return by_row
 
 
-def with_parts(rows: Mapping[str, Alert], now: Now) -> Rows:
+def with_included_rows(rows: Mapping[str, Alert], now: Now) -> Rows:
     """Return the rows, with each hidden one as `part_of` its heir if that is announced."""
     muted = {condition.id for condition in now.conditions if condition.muted}
     after = dict(rows)

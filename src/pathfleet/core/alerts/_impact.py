@@ -49,15 +49,19 @@ class Impact(Struct, frozen=True):
 
 
 class LastMaps:
-    """Keeps the column of each node from just before it lost a map, for as long as that is missing."""
+    """Keeps the report of each node from just before it lost a map, for as long as that map is missing.
+
+    A node reports no users of a LUN without a map, so only that report has them.
+    """
 
     def __init__(self) -> None:
-        self._previous: Mapping[str, Column] = {}
-        self._kept: dict[str, Column] = {}
+        #: Both have a column, which is all that a node reports, by node.
+        self._last_seen: Mapping[str, Column] = {}
+        self._before_loss: dict[str, Column] = {}
 
     def follow(self, columns: Mapping[str, Column]) -> Mapping[str, Column]:
         """Take the current columns, and return the kept ones."""
-        for node, previous in self._previous.items():
+        for node, previous in self._last_seen.items():
             column = columns.get(node)
             if column is previous:
                 continue
@@ -65,17 +69,17 @@ class LastMaps:
             if column and not column.doubt and column.published.boot == previous.published.boot:
                 missing = column.had.keys() - column.maps.keys()
             if not missing:
-                self._kept.pop(node, None)
+                self._before_loss.pop(node, None)
             elif not previous.doubt and not missing.isdisjoint(previous.maps):
-                self._kept[node] = previous
-        self._previous = columns
-        return self._kept
+                self._before_loss[node] = previous
+        self._last_seen = columns
+        return self._before_loss
 
 
 class Impacts:
     """The impacts of the problems of one moment.
 
-    `earlier` has the columns from before LUNs went missing, because a node reports no users of a LUN without a map.
+    `earlier` has the columns that `LastMaps` keeps.
     """
 
     def __init__(self, examined: Examined, earlier: Mapping[str, Column]) -> None:

@@ -169,7 +169,7 @@ def announcements(shared: Record, own: Condition) -> list[Alert]:
 def is_in_cluster_record(shared: Record, own: Condition) -> bool:
     """Return whether the cluster has a node's own alert with all its users.
 
-    Its state does not count. No problem of the cluster has its id, so it seems to end until it is `adopted`.
+    An ending row counts too. The cluster has no problem with this id, so the row looks over until `adopted` runs.
     """
     alert = shared.alerts.get(own.id)
     return alert is not None and users_of(own).issubset(split(alert.impact))

@@ -141,7 +141,7 @@ class Condition(Struct, frozen=True):
 def for_rules(conditions: Iterable[Condition], now: float) -> tuple[Condition, ...]:
     """Return the conditions for the metric `pathfleet_alert`, which an admin's own rules for Prometheus read.
 
-    It has them before their delay has passed, so `now` does not matter. Programs for earlier releases pass it.
+    A cause that has not settled is left out, unless its outage is overdue. Delays do not count, so `now` is unused.
     """
     del now
     unmuted = (condition for condition in conditions if not condition.muted)

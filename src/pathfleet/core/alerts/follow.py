@@ -12,7 +12,7 @@ from pathfleet.core.alerts import _deadline, relapses
 from pathfleet.core.alerts._failovers import with_failovers
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.now import Now
-from pathfleet.core.alerts.record import Record
+from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.alerts.room import fitted
 from pathfleet.core.alerts.state import OVER_SECONDS
 from pathfleet.core.alerts.wording import message_id
@@ -24,10 +24,10 @@ def follow(record: Record, now: Now) -> Record:
     """Return the next record, with the messages that are due now."""
     if now.has_older_member or now.is_mixed:
         return follow_as_0_6(record, now)
-    record, now = relapses.noted(record, now)  # Proxmox VE does not report a LUN that fails again
-    alerts = rows.flatten(record.alerts, now)
+    record, now = relapses.noted(record, now)  # a LUN that fails again cannot be left to Proxmox VE
+    alerts = rows.flatten(record.alerts, now)  # an older release may have written several alerts in one row
     already_paged = _deadline.Paged(alerts, now.time)
-    now = replace(now, conditions=_prepared(now.conditions, alerts, already_paged))
+    now = replace(now, conditions=_with_due_times(now.conditions, alerts, already_paged))
 
     alerts = rows.observed(alerts, now)
     alerts, updates = news.with_better_causes(alerts, already_paged, now)
@@ -35,21 +35,27 @@ def follow(record: Record, now: Now) -> Record:
     alerts, endings = ends.ended(alerts, now)
     alerts, beginnings = news.announced(alerts, now)
     # only an announced row can include others
-    alerts = rows.with_parts(alerts, now)
+    alerts = rows.with_included_rows(alerts, now)
     reminders = news.reminders(alerts, record.reminded, now)
 
-    # pages must not wait, and a warning that goes on must be the last word
-    pages = [message for message in beginnings if message.severity == "error"]
-    warnings = [message for message in beginnings if message.severity != "error"]
     following = replace(
         record,
         alerts=alerts,
-        messages=(*record.messages, *updates, *pages, *endings, *warnings, *reminders.values()),
+        messages=(*record.messages, *updates, *_in_sending_order(beginnings, endings), *reminders.values()),
         reminded=record.reminded | dict.fromkeys(reminders, now.time),
     )
     return with_failovers(record.alerts, following, now)
 
 
-def _prepared(conditions: Sequence[Condition], alerts: rows.Rows, paged: _deadline.Paged) -> tuple[Condition, ...]:
+def _with_due_times(
+    conditions: Sequence[Condition], alerts: rows.Rows, paged: _deadline.Paged
+) -> tuple[Condition, ...]:
     """Return the conditions with the times at which they are due, and combined if the record has no room for all."""
     return fitted(_deadline.scheduled(conditions, paged), alerts)
+
+
+def _in_sending_order(beginnings: Sequence[Message], endings: Sequence[Message]) -> list[Message]:
+    """Return errors first, because they are urgent. Warnings follow the ends, or the last word would be "Resolved"."""
+    errors = [message for message in beginnings if message.severity == "error"]
+    warnings = [message for message in beginnings if message.severity != "error"]
+    return [*errors, *endings, *warnings]

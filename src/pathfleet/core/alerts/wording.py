@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Final
 from urllib.parse import urlencode
@@ -177,25 +177,29 @@ UNPAGED: Final = message_id("unpaged")
 
 
 def _id_parts(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iterator[str]:
-    """Yield what tells a message from others about the same alerts. All releases must agree on it exactly."""
+    """Yield what tells a message from others about the same alerts. All releases must agree on it exactly.
 
-    def noted(word: str, times: Iterable[int | None]) -> list[str]:
-        return [f"{word} {time}" for time in times if time]
-
+    `occasion`: the time and routes of a reminder, whose alerts are the same each time.
+    """
     rows = alerts.values()
     yield from (f"{name} {alert.since}" for name, alert in sorted(alerts.items()))
     yield from occasion
-    if event == "begin":  # each of these is a reason to announce an alert again
-        yield from noted("unmuted", (row.muted for row in rows))
-        yield from noted("spread", (row.spread for row in rows))
-        yield from noted("unshown", (row.unshown for row in rows))
-        yield from noted("marked", (row.marked for row in rows))
-        yield from noted("again", (row.outlasted for row in rows))
-    yield from noted("eased", (row.eased for row in rows))
-    if event == "end":  # by the rules of 0.6, several of these can have the same start
+    if event == "begin":
+        yield from _reasons_to_announce_again(rows)
+    yield from (f"eased {row.eased}" for row in rows if row.eased)
+    if event == "end":  # by the rules of 0.6, a flapping part can end more than once with the same start
         yield from (f"narrowed {row.over}" for row in rows if row.is_narrowed)
-    if event == "begin" and any(row.message for row in rows):
+    was_announced_before = any(row.message for row in rows)
+    if event == "begin" and was_announced_before:
         yield "worse"
+
+
+def _reasons_to_announce_again(rows: Collection[Alert]) -> Iterator[str]:
+    yield from (f"unmuted {row.muted}" for row in rows if row.muted)
+    yield from (f"spread {row.spread}" for row in rows if row.spread)
+    yield from (f"unshown {row.unshown}" for row in rows if row.unshown)
+    yield from (f"marked {row.marked}" for row in rows if row.marked)
+    yield from (f"again {row.outlasted}" for row in rows if row.outlasted)
 
 
 def _message(event: Event, alerts: Mapping[str, Alert], topic: str, parts: list[str], now: Now) -> Message:
