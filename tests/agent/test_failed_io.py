@@ -70,11 +70,11 @@ def test_a_failure_under_way_outlasts_the_agent_but_not_the_boot(tmp_path, boot,
     failures = Failures(tmp_path, "first")
     failures.see(reading("off", "failed"), USERS, 100)
     asyncio.run(failures.keep())
-    for expected in is_told, False:
+    for _ in range(2):  # it counts once, and is kept until its time is over
         failures = Failures(tmp_path, boot)
         failures.see(reading("off"), None, 500)
         found = failures.found
-        assert (found and (found.start, found.users)) == ((100, USERS.users) if expected else None)
+        assert (found and (found.start, found.times, found.users)) == ((100, 1, USERS.users) if is_told else None)
         asyncio.run(failures.keep())
 
 

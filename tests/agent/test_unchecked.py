@@ -71,6 +71,8 @@ def test_a_restart_before_the_failure_does_not_count_although_the_report_lacked_
 def test_they_outlast_the_agent_and_guests_also_the_boot(tmp_path, boot, left):
     asyncio.run(fail(Failures(tmp_path, "first"), running()).keep())
     failures = Failures(tmp_path, boot)
+    assert bool(failures.found) == (boot == "first")
+    failures.expire(5000)
     failures.prolong(5000)
     assert names(failures) == left
     assert not stored(failures).is_shown(5000)

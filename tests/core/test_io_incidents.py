@@ -97,7 +97,8 @@ def test_the_alert_has_the_open_errors_with_the_newest_first():
             False,
         )
         (subject,) = subjects([condition], problems(now), now, {}, {}).values()
-        assert subject == "; ".join(problem.title for problem in described)
+        assert subject == described[0].title + ", and 1 more" * len(described[1:])
+        assert len(condition.further) == len(described[1:])
         words = condition.action + condition.remedy + condition.effect
         assert ("space" in words) == ("VM bulk" in condition.check) == (full in described)
         assert ("VM gold" in condition.check) == (lost in described)

@@ -4,7 +4,10 @@ import asyncio
 
 import pytest
 
+from pathfleet import member
+from tests.api.site import delivered
 from tests.truth.admin import FC, rehearse, site
+from tests.truth.receivers import PAGER, Receivers, add_pager
 
 pytestmark = pytest.mark.system
 ALL = "io-failed:cluster"
@@ -116,5 +119,29 @@ def test_only_the_incident_whose_errors_go_on_returns():
             await admin.types(f"accept {command} --acknowledge", code=None)
             await asyncio.sleep(45)
             assert await acknowledged(admin) == expected, command
+
+    rehearse(TWO_ARRAYS, work)
+
+
+def test_the_alert_gives_each_incident_its_own_id_and_first_step(monkeypatch):
+    receivers = Receivers()
+    monkeypatch.setattr(member, "deliver_with", receivers.deliver)
+    monkeypatch.setattr("pathfleet.cli.alerts.deliver", delivered)
+
+    async def work(admin):
+        await add_pager(admin)
+        await fills_and_loses_paths(admin, pause=60)
+        await asyncio.sleep(30)
+        full, lost = await incidents(admin)
+        *_, page = (sent for sent in receivers.accepted[PAGER] if sent.alerts[0].id == ALL)
+        lines = {line.partition(":")[0]: line for line in page.text.splitlines()[:5]}
+        assert lines["Cause"].endswith(f"({lost['short-id']}).")
+        assert lines["First step"] == f"First step: {lost['action']}."
+        assert lines["Also"].endswith(f"({full['short-id']}): {full['action']}.")
+
+        await admin.types(f"accept {lost['short-id']} --acknowledge --yes")
+        await asyncio.sleep(10)
+        listed = (await admin.types("alerts list", code=None)).out
+        assert (full["short-id"] in listed, lost["short-id"] in listed) == (True, False)
 
     rehearse(TWO_ARRAYS, work)

@@ -350,3 +350,20 @@ def test_a_node_whose_reports_hang_does_not_page_in_turn_with_the_others(receive
         assert len(receivers.pages()) <= 2, [page.title for page in receivers.pages()]
 
     rehearse(site(hosts=2), work)
+
+
+def test_failed_io_is_sent_although_the_agent_restarts_before_the_store_has_it(receivers):
+    async def work(admin):
+        await add_pager(admin)
+        await admin.breaks("store", "store", wait=0)
+        await cut_off(admin, "pve2", wait=50)
+        await reconnect(admin, "pve2", wait=16)
+        await admin.restarts("pve2")
+        await asyncio.sleep(70)
+        assert "io-failed" in receivers.open_incidents()
+        (end,) = (sent for sent in receivers.accepted[PAGER] if sent.event == "end")
+        assert "Some of it failed. Check VM 102 (mail) on pve2" in end.text
+        await admin.repairs("store", "store", wait=40)
+        assert (await admin.problem("io-failed"))["severity"] == "error"
+
+    rehearse(site(hosts=2), work)

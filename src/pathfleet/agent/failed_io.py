@@ -40,7 +40,6 @@ class _Content(Struct, frozen=True):
     version: int = 1
     unchecked: Unchecked | None = None
     logged: Progress = Progress()
-    #: The recent failure if messages show it, because those are not judged again.
     recent: FailedIo | None = None
     tracks: tuple[SavedTrack, ...] = ()
 

@@ -230,7 +230,9 @@ def _problems(ctx: click.Context, found: Overview) -> Sequence[Problem]:
 
 
 def _lines(found: Overview, problems: Sequence[Problem], width: int | None) -> Iterator[Line]:
-    by_id = {f"{each.code}:{name}": each for each in reversed(problems) for name in (*each.luns, "cluster")}
+    # of several problems with one alert, the first that is not muted has its id and action
+    unmuted_first = sorted(problems, key=lambda problem: problem.mute is not None)
+    by_id = {f"{each.code}:{name}": each for each in reversed(unmuted_first) for name in (*each.luns, "cluster")}
     by_id |= {each.id: each for each in problems}
     yield from problem_lines([_as_problem(each, by_id.get(each.id)) for each in found.alerts], (), width)
     for line in _remarks(found):

@@ -157,18 +157,20 @@ class OwnAlerts:
         """Send a lasting failure of the store when it is this node's turn, until cancelled."""
         while True:
             await asyncio.sleep(_STEP_SECONDS)
-            if why := self._store_failure_to_report():
-                senders = self._state.senders or (self._node,)
-                known = Record(outages=self._state.store_failures)
-                await self._alerts.outage.step(
-                    why, self._now(()), senders, known, is_known_old=not self._alerts.has_record
-                )
+            why = self._live.outage or self._report.store_error
+            if not why or self._is_quorum_away():
+                continue
+            self._copy_from_cluster_sender()
+            senders = self._state.senders or (self._node,)
+            if self._node in senders:
+                known, is_old = Record(outages=self._state.store_failures), not self._alerts.has_record
+                now = replace(self._now(()), routes=self._routes_for_store_failure)
+                await self._alerts.outage.step(why, now, senders, known, is_known_old=is_old)
 
-    def _store_failure_to_report(self) -> str | None:
-        """Return why the store fails, None if it works or if that needs no message from this node."""
-        why = self._live.outage or self._report.store_error
-        is_sender = self._node in self._state.senders or not self._state.senders
-        return why if why and is_sender and not self._is_quorum_away() else None
+    @property
+    def _routes_for_store_failure(self) -> Mapping[str, Route]:
+        """The routes. In a large cluster, the cluster's sender reads them sooner than this one."""
+        return self._alerts.routes or self._state.routes
 
     def _is_quorum_away(self) -> bool:
         """Return whether clean shutdowns have left no majority, as each reboot does in a cluster of two nodes."""
@@ -178,7 +180,7 @@ class OwnAlerts:
 
     async def send_store_failure(self, route: Route, message: Message) -> str | None:
         """Deliver the message about a failure of the store. Return the reason if it needs another try."""
-        name = next((name for name, known in self._state.routes.items() if known == route), route.target)
+        name = next((name for name, known in self._routes_for_store_failure.items() if known == route), route.target)
         return await self._alerts.try_once(name, route, message)
 
     def _now(self, conditions: tuple[Condition, ...]) -> Now:
@@ -305,7 +307,7 @@ class OwnAlerts:
             await asyncio.sleep(_STEP_SECONDS)
             try:
                 self._copy_files()
-                self._copy_senders()
+                self._copy_from_cluster_sender()
                 await self._read()
                 if not self.store_trouble:
                     await self._hand_over()
@@ -320,7 +322,7 @@ class OwnAlerts:
         cluster = live.notes.names.get(CLUSTER) or live.name or f"cluster of {first_node}"
         self._state = replace(self._state, cluster=cluster, files=dict(live.files.contents))
 
-    def _copy_senders(self) -> None:
+    def _copy_from_cluster_sender(self) -> None:
         """Keep what all nodes need to send the same message about a failure of the store, and only one of them."""
         if self._live.ready or self._is_large():
             self._state = replace(self._state, senders=tuple(self._alerts.sender_names()))

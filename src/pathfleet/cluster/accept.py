@@ -39,7 +39,7 @@ from pathfleet.store.large import extras
 log = logging.getLogger(__name__)
 
 _NO_REASON: Final = "accepted"
-_END_MUTE: Final = "End its mute, so that it counts again."
+_END_MUTE: Final = "End its acknowledgment or mute, so that it counts again."
 #: The time in which a change reaches the view, and the pause between two looks at their reports.
 _EFFECT_SECONDS: Final = 15.0
 _LOOK_SECONDS: Final = 0.5

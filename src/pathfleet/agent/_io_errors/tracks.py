@@ -61,9 +61,8 @@ class Track:
 
     @property
     def saved(self) -> SavedTrack:
-        """What must outlast the agent. That includes a recent failure with messages, which are not judged again."""
-        recent = self.recent.value
-        return SavedTrack(self.began, self.unchecked.value, recent if recent and recent.events else None)
+        """What must outlast the agent. That includes the recent failure, which the store may not have taken."""
+        return SavedTrack(self.began, self.unchecked.value, self.recent.value)
 
     @property
     def serial(self) -> str | None:

@@ -29,12 +29,20 @@ def aftermath_of(interruption: Interruption, columns: Mapping[str, Column], offs
     for node in interruption.nodes:
         column = columns.get(node)
         start = interruption.start + offsets.get(node, 0)
-        failure = column.published.failed_io if column else None
+        failure = _last_failure(column) if column else None
         if failure and failure.latest >= start - _EARLY_SECONDS:
             failed[node] = failure
         elif column is None or not (_has_watched_since(column, start) and _has_paths(column, interruption.luns)):
             unwatched.append(node)
     return Aftermath(failed, tuple(unwatched))
+
+
+def _last_failure(column: Column) -> FailedIo | None:
+    """Return the last failed I/O of a node. Once that is no error, only its unchecked users are known."""
+    value = column.published.failed_io
+    if value and not value.users and value.unchecked and value.unchecked.failures:
+        return value.unchecked.failures[-1]
+    return value
 
 
 def _has_paths(column: Column, luns: Iterable[str]) -> bool:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from pathfleet.core._failed_io.incidents import Incident
 from pathfleet.core._failed_io.reasons import LOST_PATHS
 from pathfleet.core._failed_io.together import as_one
@@ -21,10 +23,10 @@ from pathfleet.core.doctor.rules.failed_io import (
     unaccepted,
 )
 from pathfleet.core.problems.outputs import Problem
-from pathfleet.core.words import first_few, listed
+from pathfleet.core.words import listed
 
 _LOST_PATHS: Final = "all paths were gone for longer than I/O was queued"
-_REASONS_NAMED: Final = 3
+_INCIDENTS_NAMED: Final = 3
 
 
 class Details(NamedTuple):
@@ -44,7 +46,14 @@ def with_failed_io_as_one(problems: Collection[Problem], examined: Examined) -> 
     first = min(incidents, key=_urgency, default=None)
     described = [problem for problem in incidents if first and _urgency(problem) == _urgency(first)]
     kept = (problem for problem in problems if problem.code != IO_FAILED or problem is first)
-    return [as_one(described) if problem is first else problem for problem in kept]
+    return [_led_by_first(described) if problem is first else problem for problem in kept]
+
+
+def _led_by_first(problems: Sequence[Problem]) -> Problem:
+    """Return problems as one whose subject and first step are those of the first."""
+    first, *others = problems
+    title = f"{first.title}, and {len(others)} more" if others else first.title
+    return replace(as_one(problems), title=title, action=first.action)
 
 
 def _urgency(problem: Problem) -> tuple[bool, int]:
@@ -69,10 +78,17 @@ def details_of(problem: Problem, examined: Examined) -> Details:
 
 
 def _diagnosis(incidents: Sequence[Incident], examined: Examined) -> str:
-    """Return the line with the reasons of some incidents, or an empty text unless each has one."""
-    if not incidents or not all(incident.reasons for incident in incidents):
+    """Return the line with the reason of the first incident, or an empty text if that is unknown."""
+    if not incidents or not incidents[0].reasons:
         return ""
-    return f"Cause: {first_few([_reason(incident, examined) for incident in incidents], _REASONS_NAMED)}"
+    return f"Cause: {_reason(incidents[0], examined)}"
+
+
+def further_lines(problem: Problem, problems: Iterable[Problem]) -> tuple[str, ...]:
+    """Return a line for each further incident that the alert of a `problem` has."""
+    described = (other for other in problems if other.code == IO_FAILED and {*other.incidents} <= {*problem.incidents})
+    further = (other for other in described if other.short_id != problem.short_id)
+    return tuple(f"Also: {other.title} ({other.short_id}): {other.action}." for other in further)[:_INCIDENTS_NAMED]
 
 
 def _reason(incident: Incident, examined: Examined) -> str:

@@ -41,6 +41,7 @@ def _summary(conditions: Sequence[Condition], harms: Sequence[Harm], now: Now) -
         lines = [f"{_with_id(first.title, first)}.", "" if harms else first.effect]
     if first.action:
         lines.append(f"First step: {first.action}.")
+    lines += [line for condition in conditions for line in condition.further]
     for other in others:
         problem = _with_id(other.title, other)
         lines.append(f"Also: {problem}: {other.action}." if other.action else f"Also: {problem}.")
@@ -99,7 +100,7 @@ def _are_all_named(guests: Sequence[str], lines: Sequence[str]) -> bool:
 
 def _not_said_yet(line: str, said: set[str]) -> str:
     """Return a line without the sentences that are among the `said` ones, and add its own to these."""
-    sentences = [sentence for sentence in _BETWEEN_SENTENCES.split(line) if sentence not in said]
+    sentences = [sentence for sentence in dict.fromkeys(_BETWEEN_SENTENCES.split(line)) if sentence not in said]
     said.update(sentences)
     return " ".join(sentences)
 

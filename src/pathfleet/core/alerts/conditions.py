@@ -9,7 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._released import names_of
-from pathfleet.core._alerts.failed_io_condition import details_of, short_ids_of, with_failed_io_as_one
+from pathfleet.core._alerts.failed_io_condition import details_of, further_lines, short_ids_of, with_failed_io_as_one
 from pathfleet.core._alerts.until_0_6.former_errors import as_all_nodes_judge
 from pathfleet.core._unchecked import has_older_member
 from pathfleet.core._use.reports import active_users, last_reported
@@ -82,7 +82,7 @@ class Condition(Struct, frozen=True):
 
     These are for its message. `is_background`: that of its cause. `beside_harm`: what its `evidence` adds to its
     harm, None for all of it. `guest_names`: all that `guests` lists, if known. `diagnosis`: the line about its cause,
-    if that is not its title.
+    if that is not its title. `further`: lines about the further problems that share its alert.
     """
 
     id: str
@@ -121,6 +121,7 @@ class Condition(Struct, frozen=True):
     beside_harm: str | None = None
     guest_names: tuple[str, ...] = ()
     diagnosis: str = ""
+    further: tuple[str, ...] = ()
 
     @property
     def part_down(self) -> str:
@@ -247,7 +248,7 @@ def of_problems(
     if more is None:
         more = {record.id: record.for_alerts() for record in records(examined)}
     problems = [_as_after_routine(problem, more.get(problem.id)) for problem in problems]
-    problems = with_failed_io_as_one(problems, examined)
+    separate, problems = problems, with_failed_io_as_one(problems, examined)
     causes = {cause.id: cause for cause in examined.causes}
     impacts, flapping_delay = Impacts(examined, earlier or {}), _flapping_delay(examined.causes)
     found: dict[str, Condition] = {}
@@ -289,7 +290,8 @@ def of_problems(
             is_background=bool(cause and cause.background),
             beside_harm=cause.doubts if cause and _only_lacks_paths(cause) else None,
         )
-        whole = _of_failed_io(whole, problem, examined) if kind == IO_FAILED else whole
+        if kind == IO_FAILED:
+            whole = replace(_of_failed_io(whole, problem, examined), further=further_lines(problem, separate))
         if problem.code == LAST_REPORT_FAILED:
             whole = replace(whole, luns=tuple(sorted(lost_by_last_report(examined.columns[problem.nodes[0]]))))
         for each in _lun_by_lun(whole, problem, own, examined) if problem.is_by_lun else [whole]:

@@ -25,8 +25,13 @@
 
   /** Failed I/O stays a problem after its end, until an admin has checked the guests. */
   function isProblemOf(fault: Outage, problem: Problem): boolean {
-    if (fault["first-over"]) return problem.code === "io-failed" && !problem.mute && problem.nodes.some((node) => fault.nodes.includes(node));
+    if (fault["first-over"]) return problem.code === "io-failed" && !problem.mute && sharesLun(fault, problem);
     return fault.end === null && problem.id === fault.id;
+  }
+
+  function sharesLun({ nodes, harm }: Outage, { cells }: Problem): boolean {
+    const luns = (harm ?? []).flatMap((each) => each.luns);
+    return cells.some((cell) => cell.nodes.some((node) => nodes.includes(node)) && cell.luns.some((wwid) => luns.includes(wwid)));
   }
 
   /** The keyboard goes on in the panel, unless it is in a filter. */

@@ -425,7 +425,7 @@ def _as_error(
         where += f", most recently on {listed(map(examined.label, last))}"
         title += f", most recently to {len(last)} of these LUNs"
     if match.key:  # only the users tell several incidents apart
-        title += f": {users_in_short(failed)}"
+        title += f": {users_in_short([failure for failure in failed if not failure.is_accepted] or failed)}"
     seen = (
         f"I/O failed{how_often} between {start:%H:%M:%S} and {end:%H:%M:%S} UTC on {where}. "
         f"Check {_names(_unaccepted(failed).items())}"
