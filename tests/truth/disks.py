@@ -13,7 +13,7 @@ from tests.truth.processes import Processes
 
 _MINUTE = 60
 _GUEST = re.compile(r"VM [0-9]+")
-_WITHOUT_PATH = re.compile(r"Guests (?:without a path|on these LUNs): [^.]*")
+_WITHOUT_PATH = re.compile(r"(?:Guests (?:without a path|on these LUNs)|(?:has|have) no path to [^.:]*): [^.;]*")
 
 
 class MovingGuests(Guests):

@@ -56,7 +56,8 @@ async def test_a_full_pool_pages_once_beside_a_flapping_cable(tmp_path, array, s
         await fleet.admin.breaks("db", "full", wait=DEADLINE_SECONDS)
         (page,) = messages_about(fleet, "io-failed")
         assert page.severity == "error"
-        assert IS_FULL in page.text
+        assert IS_FULL in page.title
+        assert "Cause: the array has no space left, for LUN " in page.text
         assert "add space on the array" in page.text
         assert "VM 101" in page.text
         assert of_message(page, "pager", "sent", 0).failed == (fleet.admin.wwid("db"),)

@@ -31,7 +31,9 @@ def test_an_unused_lun_is_one_warning_until_it_gets_a_user(receivers):
             assert "no known user" in text
             assert "I/O" not in text
         assert "failed=1;0;;" in (await admin.types("status --one-line", code=1)).out
-        assert "no known user" in (await admin.types("history --outages")).out
+        night = (await admin.types("history --outages")).out
+        assert "no known user" in night
+        assert "is not presented to any node, ongoing" in night
 
         await admin.breaks("pve1", "agent", wait=100)
         await admin.repairs("pve1", "agent", wait=70)

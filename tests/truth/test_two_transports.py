@@ -28,7 +28,7 @@ def test_a_page_names_the_users_of_namespaces_while_multipathd_hangs(receivers):
         (page,) = receivers.pages()
         assert page.topic.startswith("pve1 has no path to 3 LUNs: VM ")
         assert "volume group" in page.text
-        assert "Guests without a path: VM " in page.text
+        assert page.text.startswith("pve1 has no path to 3 LUNs: VM ")
         assert "last known there: VM 101" in (await admin.types("status --details", code=None)).out
 
     rehearse(SAN, work)

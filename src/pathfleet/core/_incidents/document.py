@@ -28,7 +28,8 @@ class Incident(Struct, frozen=True, rename="kebab"):
     """Faults that belong together, from `start` to `end`, which is null while one lasts. Times are epoch seconds.
 
     `id`, `short-id` and `title` are those of its main fault, which began `at` that time. `other-titles` are those of
-    the other faults. `harm` has the worst kind, that of the main fault, all that interrupted I/O, and unknown state.
+    the other faults. `harm` has the worst kind, that of the main fault, all that interrupted I/O or goes on, and
+    unknown state.
     `other-guests` counts the guests with a lesser impact. `is-incomplete`: some impact or guests were not recorded.
     `remaining-title`: that of a fault which lasts although the main one has ended.
 

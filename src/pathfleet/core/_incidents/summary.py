@@ -80,7 +80,12 @@ def _main_first(fault: Outage) -> tuple[float, ...]:
     if harms := interruptions(fault):
         # of two alike, the later took the last path
         return severity, 0, _rank(harms[0]), fault.kind != "cause", -fault.start
-    return severity, 2, fault.start - end_of(fault), fault.start
+    return severity, 2, fault.start - _end_of_harm(fault), fault.start
+
+
+def _end_of_harm(fault: Outage) -> float:
+    """Return when the harm of a fault ended. That is before its own end if a wider cause took its place."""
+    return max(map(end_of, fault.harm or ()), default=end_of(fault))
 
 
 def _rank(harm: PastHarm) -> int:
@@ -106,7 +111,8 @@ def _shown_and_lesser(harms: Iterable[PastHarm], main: Outage) -> tuple[list[lis
     always_shown = {"unknown", main.harm[0].kind} if main.harm else {"unknown"}
     shown, lesser = list[list[PastHarm]](), list[PastHarm]()
     for kind, same_kind in by_kind.items():
-        if not shown or same_kind[0].severity == "error" or kind in always_shown:
+        is_ongoing = any(harm.end is None for harm in same_kind)
+        if not shown or same_kind[0].severity == "error" or kind in always_shown or is_ongoing:
             shown.append(same_kind)
         else:
             lesser += same_kind

@@ -121,7 +121,7 @@ def joined(
     return replace(
         own,
         beside_harm="",
-        guest_names=tuple(impact.guests),
+        guest_names=_union([impact.guests]),
         diagnosis=_diagnosis(certain, node),
         action=certain[0].action if certain else _UNKNOWN_ACTION.format(node=node),
     )

@@ -37,6 +37,7 @@ from pathfleet.core.problems._same_fact import partners
 from pathfleet.core.problems.record import ForAlerts
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.users import GUEST
+from pathfleet.core.typed import in_order
 from pathfleet.core.words import listed
 
 #: How long a cause must last before it is reported. Errors have settled, or are overdue.
@@ -359,7 +360,7 @@ def _with_impact(condition: Condition, problem: Problem, impacts: Impacts, exami
         guests = listed(impacts.guests(problem, condition.luns, besides=silent), LISTED)
         label = "Last known guests on these LUNs" if is_past else "Guests on these LUNs"
         condition = replace(condition, guests=f"{label}: {guests}. {probable}".strip() if guests else probable)
-    return replace(condition, impact=impact, guest_names=() if probable else tuple(impact.guests))
+    return replace(condition, impact=impact, guest_names=() if probable else tuple(in_order(impact.guests)))
 
 
 def _with_guests(condition: Condition, problem: Problem, examined: Examined) -> Condition:
