@@ -1,8 +1,10 @@
 """Multipath health and configuration for your whole cluster."""
 
+import sys
 from importlib import import_module
 from typing import TYPE_CHECKING
 
+from pathfleet._released import OldModules
 from pathfleet._version import __version__ as __version__
 
 if TYPE_CHECKING:
@@ -13,6 +15,8 @@ if TYPE_CHECKING:
     from pathfleet.library import read_captures, read_cluster, read_node
 
 __all__ = ["Answer", "Audit", "PathfleetError", "Status", "read_captures", "read_cluster", "read_node"]
+
+sys.meta_path.insert(0, OldModules())
 
 _MODULES = {
     "Answer": "core.paths.listing",

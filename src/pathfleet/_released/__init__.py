@@ -1,11 +1,13 @@
-"""Public names of releases that the code no longer uses, or that moved.
+"""Keep the modules and public names of releases importable after they moved, or after the code stopped using them.
 
-Each has a row in `MOVED`, and its old module ends with:
+A module that moves gets a row in `modules.py`. Its old name then gives the same module object as the new one.
+
+A single name that moves gets a row in `MOVED`. If its old module is still in its released place, that ends with:
 
     if not TYPE_CHECKING:
         __getattr__ = names_of(__name__)
 
-The modules of this package are adapters. Nothing else imports them.
+The other modules of this package are adapters. Nothing else imports them.
 """
 
 from __future__ import annotations
@@ -13,7 +15,11 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from importlib import import_module
+from importlib.machinery import ModuleSpec
+from types import CodeType, ModuleType
 from typing import Final
+
+from pathfleet._released.modules import MODULES
 
 #: From `old module:name` to `new module`, or to `new module:new name`. Modules are below `pathfleet`. Keep it sorted.
 MOVED: Final = {
@@ -155,6 +161,49 @@ MOVED: Final = {
     "system.lun:mount_entries": "system.stack",
     "system.multipathd:daemon_alive": "_released.checks",
 }
+
+
+class OldModules:
+    """The finder and loader for the old names in `MODULES`.
+
+    It must be the first in `sys.meta_path`. Python would else take a folder that an upgrade has left for a package.
+    """
+
+    def find_spec(self, name: str, _path: object = None, _target: object = None) -> ModuleSpec | None:
+        """Return a specification for an old name, and None for all others."""
+        package, _, old = name.partition(".")
+        if package != "pathfleet" or old not in MODULES:
+            return None
+        return ModuleSpec(name, self, is_package=MODULES[old] is None)  # type: ignore[arg-type]  # its ABC loads slowly
+
+    def create_module(self, spec: ModuleSpec) -> ModuleType:
+        """Return the module at its new place, or an empty one if it has none."""
+        successor = _successor(spec.name)
+        module = import_module(successor) if successor else ModuleType(spec.name)
+        if moved_from(spec.name):
+            vars(module)["__getattr__"] = names_of(spec.name)
+        spec.loader_state = module.__spec__ or spec
+        return module
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Give the module its own specification back, which Python has replaced by that of the old name."""
+        module.__spec__ = vars(module)["__spec__"].loader_state
+
+    def get_code(self, name: str) -> CodeType:
+        """Return the code for `python -m`. An agent of release 0.6 delivers alerts that way until it is restarted."""
+        program = f"import runpy; runpy.run_module({_successor(name)!r}, run_name='__main__', alter_sys=True)"
+        return compile(program, name, "exec")
+
+
+def _successor(module_name: str) -> str | None:
+    new = MODULES[module_name.removeprefix("pathfleet.")]
+    return f"pathfleet.{new}" if new else None
+
+
+def released_name(module_name: str) -> str:
+    """Return the name that a module had in releases."""
+    old_names = (old for old, new in MODULES.items() if f"pathfleet.{new}" == module_name)
+    return next((f"pathfleet.{old}" for old in old_names), module_name)
 
 
 def moved_from(module_name: str) -> list[str]:

@@ -8,6 +8,7 @@ from typing import Any, Final
 import msgspec
 from starlette.responses import Response
 
+from pathfleet._released import released_name
 from pathfleet._version import __version__
 from pathfleet.api.envelope import Failure
 from pathfleet.api.operation import Operation
@@ -65,13 +66,24 @@ def document(operations: Sequence[Operation]) -> Json:
     paths: dict[str, Json] = {}
     for operation in operations:
         paths.setdefault(operation.path, {})[operation.method.lower()] = _operation(operation, of_type)
-    return {
+    whole = {
         "openapi": "3.1.0",
         "info": {"title": "pathfleet", "version": __version__, "description": _ABOUT},
         "servers": [{"url": PREFIX}],
         "paths": paths,
         "components": {"schemas": components, "securitySchemes": _SECURITY},
     }
+    return _with_released_names(whole)
+
+
+def _with_released_names(whole: Json) -> Json:
+    """Keep the names of schemas, which generated clients use. If two types share a name, msgspec adds their modules."""
+    text = msgspec.json.encode(whole).decode()
+    for name in whole["components"]["schemas"]:
+        module, _, type_name = name.rpartition(".")
+        if module:
+            text = text.replace(f'{name}"', f'{released_name(module)}.{type_name}"')
+    return dict(msgspec.json.decode(text))
 
 
 def _number_booleans(components: Json, answers: Iterable[Json]) -> None:
