@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._released import names_of
-from pathfleet.agent.own_maps import collector as collector  # noqa: PLC0414 - also a name of this module
+from pathfleet.agent._maps.own_maps import collector as collector  # noqa: PLC0414 - also a name of this module
 from pathfleet.api.ask import Asker
 from pathfleet.api.client import Client
 from pathfleet.api.own_agent import AGENT_SECONDS

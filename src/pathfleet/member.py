@@ -12,28 +12,28 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from pathfleet.agent._device_names import DeviceNames
-from pathfleet.agent._errors_watch import read_users_of_errors, watch_acknowledgment
-from pathfleet.agent._io_recorder import IoRecorder
-from pathfleet.agent._log import LogWatch
-from pathfleet.agent._node_ports import PortReader
-from pathfleet.agent._own_outages import OwnOutages
-from pathfleet.agent._own_report import OwnReport
-from pathfleet.agent._reboots.clock_steps import ClockSteps
-from pathfleet.agent._storages.plugin_disks import PluginDisks
-from pathfleet.agent._unchecked_watch import watch_unchecked
+from pathfleet.agent._boot.clock_steps import ClockSteps
+from pathfleet.agent._fabric.node_ports import PortReader
+from pathfleet.agent._fabric.sessions import KnownSessions
+from pathfleet.agent._history.own_outages import OwnOutages
+from pathfleet.agent._history.recorder import Recorder
+from pathfleet.agent._io_errors.errors_watch import read_users_of_errors, watch_acknowledgment
+from pathfleet.agent._io_errors.unchecked_watch import watch_unchecked
+from pathfleet.agent._logs.watch import LogWatch
+from pathfleet.agent._maps.collector import Collector, Snapshot
+from pathfleet.agent._maps.device_names import DeviceNames
+from pathfleet.agent._maps.on_demand import OnDemand
+from pathfleet.agent._maps.open_maps import watch_open_maps
+from pathfleet.agent._maps.own_maps import read_for_command
+from pathfleet.agent._report.examination import Examiner, context
+from pathfleet.agent._report.last_lvm_scan import LastScan
+from pathfleet.agent._report.loop import NOT_COLLECTING, Agent, UeventSource
+from pathfleet.agent._report.without_store import OwnReport
+from pathfleet.agent._storage.plugin_disks import PluginDisks
+from pathfleet.agent._traffic.recorder import IoRecorder
+from pathfleet.agent._use.publisher import Reader, publish_users
 from pathfleet.agent._use.removals import release_unused
 from pathfleet.agent._use.unmounts import follow_unmounts
-from pathfleet.agent.collect import Collector, Snapshot
-from pathfleet.agent.examination import Examiner, context
-from pathfleet.agent.history import Recorder
-from pathfleet.agent.last_scan import LastScan
-from pathfleet.agent.loop import NOT_COLLECTING, Agent, UeventSource
-from pathfleet.agent.on_demand import OnDemand
-from pathfleet.agent.open_maps import watch_open_maps
-from pathfleet.agent.own_maps import read_for_command
-from pathfleet.agent.sessions import KnownSessions
-from pathfleet.agent.users import Reader, publish_users
 from pathfleet.api import history
 from pathfleet.api._own_alerts import ask_permit
 from pathfleet.api._use.unused import ask_unused

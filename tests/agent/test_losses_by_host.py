@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from pathfleet.agent._losses.by_host import LossesByHost
+from pathfleet.agent._fabric.losses_by_host import LossesByHost
 from pathfleet.core.fabric.outage_log import Entry, Log
 from pathfleet.system._iscsid import Iscsid
 from pathfleet.system.connections import Connections

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._reboots.reboots import SYSTEM_STATE, is_system_stopping
+from pathfleet.agent._boot.reboots import SYSTEM_STATE, is_system_stopping
 from pathfleet.settings import load
 from pathfleet.system.dropins import Files
 from tests import hostile

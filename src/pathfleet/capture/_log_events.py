@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.agent._log_devices import Devices
+from pathfleet.agent._logs.devices import Devices
 from pathfleet.capture.model import Capture, paths
 from pathfleet.capture.subsystems import WHOLE, with_disk
 from pathfleet.capture.tree import Tree

@@ -7,8 +7,8 @@ from typing import Final, Protocol
 
 from msgspec.structs import replace
 
-from pathfleet.agent import connections
-from pathfleet.agent.kernel import KernelPaths
+from pathfleet.agent._fabric import connections
+from pathfleet.agent._maps.kernel import KernelPaths
 from pathfleet.capture._users import mounts_on, stops_on
 from pathfleet.capture.model import Capture, Doubt, paths
 from pathfleet.capture.tree import Unwatched

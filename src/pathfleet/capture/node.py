@@ -8,7 +8,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from pathfleet.agent.kernel import KernelPaths
+from pathfleet.agent._maps.kernel import KernelPaths
 from pathfleet.capture import _script_log, ssh
 from pathfleet.capture._log_events import with_log
 from pathfleet.capture._users import with_openers

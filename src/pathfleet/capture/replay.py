@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet._version import __version__
-from pathfleet.agent.connections import Connections
+from pathfleet.agent._fabric.connections import Connections
 from pathfleet.capture import boot, scsi, topology
 from pathfleet.capture import facts as captured
 from pathfleet.capture._failed_io import failed_io_of

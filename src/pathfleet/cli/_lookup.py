@@ -79,7 +79,7 @@ class Lookup:
 
     async def _devices(self, node: str, name: str) -> list[NodeDevice]:
         from pathfleet import library
-        from pathfleet.agent._device_names import DeviceNames
+        from pathfleet.agent._maps.device_names import DeviceNames
 
         if node != self._current.node:
             raise Unreachable(f"cannot query {node} without the agent of this node; run the command on {node}")

@@ -10,8 +10,8 @@ from pathlib import Path
 import click
 
 from pathfleet import library
-from pathfleet.agent.collect import Snapshot
-from pathfleet.agent.loop import Agent, summary
+from pathfleet.agent._maps.collector import Snapshot
+from pathfleet.agent._report.loop import Agent, summary
 from pathfleet.cli import local, logs
 from pathfleet.cli.maps import exit_code
 from pathfleet.errors import StoreError

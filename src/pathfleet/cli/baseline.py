@@ -14,7 +14,7 @@ from click.shell_completion import CompletionItem
 from msgspec import Struct
 
 from pathfleet import library
-from pathfleet.agent.collect import Collector
+from pathfleet.agent._maps.collector import Collector
 from pathfleet.cli import local, render
 from pathfleet.cli.client import DEADLINE_SECONDS, Client
 from pathfleet.cli.peers import Peers

@@ -15,7 +15,7 @@ import click
 from click.core import ParameterSource
 from msgspec.structs import replace
 
-from pathfleet.agent.history_tables import duration
+from pathfleet.agent._history.tables import duration
 from pathfleet.api.ask import Asker
 from pathfleet.cli import history_outages, local, render
 from pathfleet.cli._incidents import rows as incident_rows

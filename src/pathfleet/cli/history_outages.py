@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Sequence
 
-from pathfleet.agent.history_tables import duration
+from pathfleet.agent._history.tables import duration
 from pathfleet.cli.problem_lines import event_text
 from pathfleet.cli.render import STYLES
 from pathfleet.core._logs.events import LogEvent

@@ -8,7 +8,7 @@ import click
 from msgspec.structs import replace
 
 from pathfleet import saved
-from pathfleet.agent.collect import Snapshot
+from pathfleet.agent._maps.collector import Snapshot
 from pathfleet.capture import replay, texts
 from pathfleet.capture.model import LACKS, MAPS_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture
 from pathfleet.cli import render

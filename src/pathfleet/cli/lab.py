@@ -12,7 +12,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from pathfleet import library, saved
-from pathfleet.agent.collect import Snapshot
+from pathfleet.agent._maps.collector import Snapshot
 from pathfleet.cli import local, render
 from pathfleet.cluster import live
 from pathfleet.core.matrix.column import Column

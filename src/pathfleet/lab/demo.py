@@ -22,14 +22,14 @@ from typing import Self
 
 import msgspec
 
-from pathfleet.agent._io_recorder import write_samples
-from pathfleet.agent._reboots.reboots import Reboots
-from pathfleet.agent.baseline import Baseline
-from pathfleet.agent.collect import Collector
-from pathfleet.agent.connections import Connections
-from pathfleet.agent.known_maps import KnownMaps
-from pathfleet.agent.loop import Agent
-from pathfleet.agent.traffic import Traffic
+from pathfleet.agent._boot.reboots import Reboots
+from pathfleet.agent._fabric.connections import Connections
+from pathfleet.agent._maps.baseline import Baseline
+from pathfleet.agent._maps.collector import Collector
+from pathfleet.agent._maps.known_maps import KnownMaps
+from pathfleet.agent._report.loop import Agent
+from pathfleet.agent._traffic.meter import Traffic
+from pathfleet.agent._traffic.recorder import write_samples
 from pathfleet.api.server import OPERATIONS
 from pathfleet.cluster.access import Access, Role
 from pathfleet.core.alerts import deliveries

@@ -14,7 +14,7 @@ from typing import get_args
 import msgspec
 from msgspec import Struct
 
-from pathfleet.agent.collect import Snapshot
+from pathfleet.agent._maps.collector import Snapshot
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.paths.health import Verdict
 from pathfleet.core.paths.nvme import Namespace

@@ -1,1 +1,1 @@
-"""The failed I/O of this node."""
+"""Notice failed I/O on this node, find its users, and remember it until it is acknowledged."""

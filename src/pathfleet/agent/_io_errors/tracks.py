@@ -12,9 +12,9 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.agent._failure_users import FailureUsers
-from pathfleet.agent._recent_failure import RecentFailure
-from pathfleet.agent._unchecked import UncheckedUsers
+from pathfleet.agent._io_errors.failure_users import FailureUsers
+from pathfleet.agent._io_errors.recent_failure import RecentFailure
+from pathfleet.agent._io_errors.unchecked_users import UncheckedUsers
 from pathfleet.core._failed_io.reasons import LOST_PATHS, arrays_by_lun, reason_of, reasons_of
 from pathfleet.core._logs.failure import failure_of
 from pathfleet.core._logs.lun_errors import LunError

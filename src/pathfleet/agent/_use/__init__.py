@@ -1,1 +1,1 @@
-"""What an agent does about the use of LUNs."""
+"""Publish the users of this node's LUNs, and remember them across a failure."""

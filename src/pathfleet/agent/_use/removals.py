@@ -6,8 +6,8 @@ import asyncio
 from collections.abc import Awaitable, Callable, Collection
 from typing import Final
 
-from pathfleet.agent.collect import Collector
-from pathfleet.agent.users import READ_SECONDS
+from pathfleet.agent._maps.collector import Collector
+from pathfleet.agent._use.publisher import READ_SECONDS
 
 _STEP_SECONDS: Final = 5.0
 #: By then, all nodes have reported their users again. A shutdown, which also detaches LUNs, has stopped the agent.

@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from pathfleet.agent.history_tables import duration
+from pathfleet.agent._history.tables import duration
 from pathfleet.api.ask import Asker
 from pathfleet.cli import history_outages, render
 from pathfleet.cli.render import STYLES, Line

@@ -5,7 +5,7 @@
 | away        | 15 minutes from a clean shutdown | its silence, its stopped services and its logouts              |
 | booting     | 3 minutes from a routine boot    | services and paths that are not up, unless a LUN is waited for |
 
-The agent of the node decides what is clean and routine, in `agent._reboots.reboots`.
+The agent of the node decides what is clean and routine, in `agent._boot.reboots`.
 """
 
 from __future__ import annotations

@@ -10,9 +10,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.agent import history_outages
-from pathfleet.agent import history_tables as tables
-from pathfleet.agent.history import NAME
+from pathfleet.agent._history import faults, tables
+from pathfleet.agent._history.recorder import NAME
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.episodes import Episode
 from pathfleet.core.fabric._model.ids import CauseId
@@ -41,7 +40,7 @@ def write_history(state_directory: Path, san: San, incidents: Sequence[Incident]
             _add_cause(ids, incident, episode)
             for group in grouped(_lun_changes(san, incident)):
                 tables.add(ids, group.time, group.change, group.nodes, group.luns)
-            history_outages.add(db, [episode], [(start, now)])
+            faults.add(db, [episode], [(start, now)])
 
     path = state_directory / NAME
     with closing(SQLiteFile(path, tables.SCHEMA, version=tables.VERSION, read_only=False, patience_seconds=1)) as file:

@@ -1,0 +1,1 @@
+"""The ports, connections and sessions of this node, including those that it has lost."""

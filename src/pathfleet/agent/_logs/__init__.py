@@ -1,0 +1,1 @@
+"""Tie the events in this node's journal to its LUNs and ports."""

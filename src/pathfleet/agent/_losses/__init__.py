@@ -1,1 +1,0 @@
-"""Why this node lost its connections."""
