@@ -44,20 +44,22 @@ from pathfleet.api.operation import Operation
 from pathfleet.api.relay import Relay
 from pathfleet.api.server import OPERATIONS, Server
 from pathfleet.api.service import Service
-from pathfleet.cluster import alert_deliveries, drift, luns
-from pathfleet.cluster._own_alerts import OwnAlerts
-from pathfleet.cluster._storages.keeping import keep_storage_luns
-from pathfleet.cluster.accept import end_with_problems
-from pathfleet.cluster.access import Access, new_secret
-from pathfleet.cluster.alert_outage import Outage
-from pathfleet.cluster.alerts import ClusterSender
-from pathfleet.cluster.fabric_notes import keep_ids
-from pathfleet.cluster.forgotten import end_with_returns, follow_kept_users
-from pathfleet.cluster.holders import Holders
-from pathfleet.cluster.live import Live, NoView
-from pathfleet.cluster.maintenance import end_expired
-from pathfleet.cluster.platform import platform_of
-from pathfleet.cluster.scaled_live import ScaledLive
+from pathfleet.cluster._alerts import deliveries
+from pathfleet.cluster._alerts.node_sender import OwnAlerts
+from pathfleet.cluster._alerts.sender import ClusterSender
+from pathfleet.cluster._alerts.store_failure import Outage
+from pathfleet.cluster._config import drift
+from pathfleet.cluster._doctor.accept import end_with_problems
+from pathfleet.cluster._fabric.maintenance import end_expired
+from pathfleet.cluster._fabric.notes import keep_ids
+from pathfleet.cluster._platform.platform import platform_of
+from pathfleet.cluster._storage import lun_list
+from pathfleet.cluster._storage.learned_luns import keep_storage_luns
+from pathfleet.cluster._store.tokens import Access, new_secret
+from pathfleet.cluster._view.forgotten import end_with_returns, follow_kept_users
+from pathfleet.cluster._view.holders import Holders
+from pathfleet.cluster._view.live import Live, NoView
+from pathfleet.cluster._view.scaled_live import ScaledLive
 from pathfleet.core._use.ended import unusable_luns
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.doctor.rules.failed_io import luns_with_errors
@@ -234,7 +236,7 @@ class Member:
             self._live,
             routes=self._alerts.known_routes,
             peers=partial(history.recording_peers, self._live, self._peers, self._settings.node, self._holders),
-            correct_deliveries=partial(alert_deliveries.correct_times, self._store),
+            correct_deliveries=partial(deliveries.correct_times, self._store),
             own_outages=own_outages.episodes,
         )
         if self._holders:
@@ -305,7 +307,7 @@ class Member:
             executor=self._executor,
             examine=self._examiner.examine,
             effective=partial(drift.effective, Multipathd(settings.multipathd_socket)),
-            disks=partial(luns.of_this_node, Path(settings.sysfs)),
+            disks=partial(lun_list.of_this_node, Path(settings.sysfs)),
             expected=self,
             alerts=self._alerts,
             history=self._recorder,
@@ -430,7 +432,7 @@ def _cluster_tasks(store: Store, live: Live, alerts: ClusterSender, holders: Hol
     tasks: dict[str, Body] = {name: partial(holders.duty, body) for name, body in duties.items()}
     tasks |= {"live": holders.follow, "role": holders.run}
     # 3 MiB that other stores do not need; this runs at the start
-    from pathfleet.cluster.etcd_upkeep import Upkeep  # noqa: PLC0415
+    from pathfleet.cluster._etcd.upkeep import Upkeep  # noqa: PLC0415
     from pathfleet.store.etcd import EtcdStore  # noqa: PLC0415
     from pathfleet.system.etcd_service import EtcdService  # noqa: PLC0415
 

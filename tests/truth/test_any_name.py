@@ -152,7 +152,7 @@ def test_the_search_has_the_device_of_each_node_that_it_asked(array, monkeypatch
             assert (await search(demo, line)).matches == (nic,), line
         assert [match.node for match in (await search(demo, lun.device)).matches] == ["pve1", "pve2", "pve3"]
         assert "pve1 hba0 (fabric A): up" in await output(demo, f"status {path.ports[0].label.split()[1]}")
-        monkeypatch.setattr("pathfleet.cluster._lookup._LIMIT", 2)
+        monkeypatch.setattr("pathfleet.cluster._lookup.search._LIMIT", 2)
         answer = await search(demo, lun.device)
         assert (len(answer.matches), len(answer.unasked)) == (2, 1)
 

@@ -47,7 +47,7 @@ MOVED: Final = {
     "cluster.config_effects:with_guests": "_released.map_users",
     "cluster.config_effects:with_users": "_released.map_users",
     "cluster.expected_luns:ExpectedLuns": "_released.expected_luns",
-    "cluster.forgotten:is_removed": "cluster.node_values",
+    "cluster.forgotten:is_removed": "cluster._view.node_values",
     "cluster.guests:of_map_names": "_released.map_users",
     "cluster.guests:refuse_lun": "_released.guard",
     "cluster.guests:refuse_volume": "_released.guard",

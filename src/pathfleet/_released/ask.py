@@ -8,7 +8,7 @@ from typing import TypeVar
 from pathfleet.api.ask import Asker
 from pathfleet.api.own_agent import OwnAgent
 from pathfleet.cli.causes import _causes
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._view.live import Live
 from pathfleet.core.fabric._causes.document import CausesDocument
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pathfleet.cluster.expected_luns import read_files
+from pathfleet.cluster._view.cluster_files import read_files
 from pathfleet.core.cluster_files import ClusterFiles
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.store import Store

@@ -1,4 +1,4 @@
-"""The separate checks for users of release 0.4, on top of `cluster.guard`."""
+"""The separate checks for users of release 0.4, on top of `cluster._storage.guard`."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from collections.abc import Collection, Mapping
 
 from msgspec.structs import replace
 
-from pathfleet.cluster import guard, retire
-from pathfleet.cluster.guard import _holders, _records
-from pathfleet.cluster.left_out import unchecked
-from pathfleet.cluster.retire import _EVERYWHERE, Scope, _refuse_state, _refuse_users
+from pathfleet.cluster._storage import guard, retire
+from pathfleet.cluster._storage.guard import _holders, _records
+from pathfleet.cluster._storage.retire import _EVERYWHERE, Scope, _refuse_state, _refuse_users
+from pathfleet.cluster._storage.silent_nodes import unchecked
 from pathfleet.core import typed
 from pathfleet.core.guests.usage import Target, Usage
 from pathfleet.core.storage.storagecfg import Storage

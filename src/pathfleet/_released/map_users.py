@@ -8,8 +8,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.cluster.guests import _unread, read
-from pathfleet.cluster.nodes import Nodes
+from pathfleet.cluster._platform.guest_changes import _unread, read
+from pathfleet.cluster._view.node_tasks import Nodes
 from pathfleet.core.config.names import Kept
 from pathfleet.core.config.renames import Rename
 from pathfleet.core.guests.configs import Guests

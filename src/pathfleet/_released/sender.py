@@ -5,10 +5,10 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from pathfleet.cluster.alert_outage import Ask, Elsewhere, Outage
-from pathfleet.cluster.alert_routes import Deliver
-from pathfleet.cluster.alerts import ClusterSender
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._alerts.routes import Deliver
+from pathfleet.cluster._alerts.sender import ClusterSender
+from pathfleet.cluster._alerts.store_failure import Ask, Elsewhere, Outage
+from pathfleet.cluster._view.live import Live
 from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.store import Store

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from pathfleet.api.cluster import ready
 from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.node_known import last_ports
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.known_node import last_ports
 from pathfleet.core._guest_table import GuestFilter, GuestTable, guest_table
 from pathfleet.core._node_ports import NodePorts, placed
 from pathfleet.errors import CannotTell, NotFound, PathfleetError

@@ -12,7 +12,7 @@ from pathfleet.api.cluster import ready
 from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.traffic import with_names
-from pathfleet.cluster.access import Role
+from pathfleet.cluster._store.tokens import Role
 from pathfleet.core.traffic._history import SCALES, IoHistory, NodeIoHistory, Span, merged, port_ids
 from pathfleet.core.typed import in_order
 from pathfleet.errors import BadRequest, CannotTell, NotFound, PathfleetError

@@ -11,8 +11,8 @@ from pathfleet.api._incidents.lookup import with_incidents
 from pathfleet.api.cluster import ready
 from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster._lookup import look_up
-from pathfleet.cluster.access import Role
+from pathfleet.cluster._lookup.search import look_up
+from pathfleet.cluster._store.tokens import Role
 from pathfleet.core._lookup.answer import NameMatches, NodeDevice
 from pathfleet.errors import CannotTell, NotFound
 

@@ -12,8 +12,8 @@ from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
 from pathfleet.api.traffic import polling_interval
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.nodes import asked
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.node_tasks import asked
 from pathfleet.core.config._lun_settings import LunSettings, SettingsOnNodes, grouped, settings_of
 from pathfleet.core.config.names import Seen
 from pathfleet.core.paths._timers import Stall

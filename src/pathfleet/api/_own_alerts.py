@@ -11,8 +11,8 @@ from msgspec import Struct
 from pathfleet.api.exchange import Agent, Failure
 from pathfleet.api.forward import ANSWER_LIMIT, ROLE_HEADER, Peers, trusted
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster.access import NODE, Role
-from pathfleet.cluster.holders import Holders
+from pathfleet.cluster._store.tokens import NODE, Role
+from pathfleet.cluster._view.holders import Holders
 from pathfleet.core.alerts._permits import Permit, Permits
 from pathfleet.core.view import Status
 from pathfleet.errors import PathfleetError

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from pathfleet.api.exchange import Agent, NoAnswerInTime
 from pathfleet.api.forward import trusted
-from pathfleet.cluster.live import Live
-from pathfleet.cluster.maintenance import RollCall
+from pathfleet.cluster._fabric.maintenance import RollCall
+from pathfleet.cluster._view.live import Live
 from pathfleet.core.fabric._impact.answer import Impact
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix.column import Column

@@ -10,10 +10,10 @@ from pathfleet.api.cluster import ready
 from pathfleet.api.expected import Accepted, accept_on, record
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster.accept import Acceptance, Acceptor, described, implied_action
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.doctor import REASON_LIMIT
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._doctor.accept import Acceptance, Acceptor, described, implied_action
+from pathfleet.cluster._doctor.diagnosis import REASON_LIMIT
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.live import Live
 from pathfleet.core.doctor.accepting import Action
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.wire import Time

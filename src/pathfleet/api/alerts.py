@@ -12,12 +12,12 @@ from msgspec import Meta, Struct
 from pathfleet.api.config_change import DryRun
 from pathfleet.api.forward import Peers
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster import alert_routes
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.alert_outage import Elsewhere
-from pathfleet.cluster.alert_routes import Sent
-from pathfleet.cluster.live import Live
-from pathfleet.cluster.nodes import Step
+from pathfleet.cluster._alerts import routes as alert_routes
+from pathfleet.cluster._alerts.routes import Sent
+from pathfleet.cluster._alerts.store_failure import Elsewhere
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.live import Live
+from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core.alerts import routes
 from pathfleet.core.alerts.overview import Overview
 from pathfleet.core.alerts.routes import Route

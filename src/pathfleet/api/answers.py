@@ -16,11 +16,12 @@ from pathfleet.api.operation import Call, operation
 from pathfleet.api.own_agent import OTHER_SETTINGS, sources_mark
 from pathfleet.api.service import Service
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster import in_use, maintenance
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.live import Live
-from pathfleet.cluster.maintenance import WindowProgress
-from pathfleet.cluster.node_known import NodeKnown, known_of
+from pathfleet.cluster._fabric import maintenance
+from pathfleet.cluster._fabric.maintenance import WindowProgress
+from pathfleet.cluster._storage import in_use
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.known_node import NodeKnown, known_of
+from pathfleet.cluster._view.live import Live
 from pathfleet.core.answers import Summary
 from pathfleet.core.fabric._maintenance.window_status import STEADY_SECONDS
 from pathfleet.core.fabric.impact_text import WordedImpact, worded

@@ -22,9 +22,9 @@ from pathfleet.api.operation import Call, Operation
 from pathfleet.api.own_agent import SETTINGS_HEADER
 from pathfleet.api.relay import NotHolder, Relay
 from pathfleet.api.service import Service
-from pathfleet.cluster.access import USER, Principal
-from pathfleet.cluster.author import name_of_user, written_by
-from pathfleet.cluster.live import NoView
+from pathfleet.cluster._config.author import name_of_user, written_by
+from pathfleet.cluster._store.tokens import USER, Principal
+from pathfleet.cluster._view.live import NoView
 from pathfleet.errors import Forbidden, NotAllowed, NotFound
 
 log = logging.getLogger(__name__)

@@ -16,7 +16,7 @@ from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
-    from pathfleet.cluster.live import Live
+    from pathfleet.cluster._view.live import Live
     from pathfleet.core.view import Status
     from pathfleet.store import Store
 
@@ -72,7 +72,7 @@ class Asker:
 
     async def view(self, store: Store) -> Live:
         """Return all reports from the store, with what only the agent knows. Raises StoreError."""
-        from pathfleet.cluster import live
+        from pathfleet.cluster._view import live
         from pathfleet.core.view import Status
 
         found = await live.look(store, node=self._current.node)
@@ -103,7 +103,7 @@ class Asker:
 
         Only an agent knows since when there is a cause, and whether the store accepts reports.
         """
-        from pathfleet.cluster import live
+        from pathfleet.cluster._view import live
 
         members = await store.members()  # the agent may not have noticed yet that the store fails
         works = members.quorate and not members.refusal

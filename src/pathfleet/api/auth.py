@@ -18,7 +18,7 @@ from pathfleet.api.forward import CLIENT_HEADER, ROLE_HEADER
 from pathfleet.api.node_proof import Proofs
 from pathfleet.api.session import CSRF_HEADER, Sessions, proven
 from pathfleet.api.tickets import TICKET_HEADER, Tickets
-from pathfleet.cluster.access import NODE, USER, Access, Principal, Role, digest
+from pathfleet.cluster._store.tokens import NODE, USER, Access, Principal, Role, digest
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.node import is_first_release
 from pathfleet.errors import Forbidden, StoreUnavailable, TooMany, Unauthorized, Unreachable

@@ -16,8 +16,8 @@ from starlette.responses import Response, StreamingResponse
 from pathfleet._version import __version__
 from pathfleet.api.envelope import JSONResponse, envelope, takes_gzip
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.live import Live
 from pathfleet.core import typed
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.guest_status import FoundGuests

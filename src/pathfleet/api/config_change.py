@@ -18,14 +18,14 @@ from msgspec.structs import replace
 from pathfleet.api.nodes import disks
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster import config, config_write
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.allowlist import plan_addition
-from pathfleet.cluster.author import COMMENT_LIMIT, written_by
-from pathfleet.cluster.config_effects import Changed
-from pathfleet.cluster.config_plan import Plan, check
-from pathfleet.cluster.node_lists import resolved
-from pathfleet.cluster.nodes import Step
+from pathfleet.cluster._config import config_files, write
+from pathfleet.cluster._config.allowlist import plan_addition
+from pathfleet.cluster._config.author import COMMENT_LIMIT, written_by
+from pathfleet.cluster._config.effects import Changed
+from pathfleet.cluster._config.node_lists import resolved
+from pathfleet.cluster._config.plan import Plan, check
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core.config import configuration, renames
 from pathfleet.core.config.properties import BY_NAME, PROPERTIES, Property
 from pathfleet.core.config.syntax import Diagnostic
@@ -177,7 +177,7 @@ async def set_defaults(call: Call, body: DefaultsChange) -> Changed:
     def edit(text: str) -> str:
         return configuration.set_defaults(text, body.values, body.deleted)
 
-    return await carried_out(call, config.plan(call.service.store, edit, digest=body.digest), body)
+    return await carried_out(call, config_files.plan(call.service.store, edit, digest=body.digest), body)
 
 
 @operation("POST", "/cluster/multipath/wwid", needs=Role.ADMIN, summary="Add a LUN to the allowlist", tag="config")
@@ -208,7 +208,7 @@ async def set_wwid(call: Call, wwid: str, body: LunChange) -> Changed:
     def edit(text: str) -> str:
         return configuration.set_wwid(text, wwid, values, body.deleted)
 
-    return await carried_out(call, config.plan(call.service.store, edit, digest=body.digest), body)
+    return await carried_out(call, config_files.plan(call.service.store, edit, digest=body.digest), body)
 
 
 @operation(
@@ -220,7 +220,7 @@ async def set_wwid(call: Call, wwid: str, body: LunChange) -> Changed:
 )
 async def remove_wwid(call: Call, wwid: str, query: Removal) -> Changed:
     """Remove a LUN that no storage uses. Maps in use stay until they are closed."""
-    planned = config.plan_removal(call.service.store, wwid, digest=query.digest, force=query.force)
+    planned = config_files.plan_removal(call.service.store, wwid, digest=query.digest, force=query.force)
     return await carried_out(call, planned, query)
 
 
@@ -237,7 +237,7 @@ async def set_alias(call: Call, wwid: str, body: Alias) -> Changed:
     def edit(text: str) -> str:
         return configuration.set_wwid(text, wwid, {"alias": body.alias})
 
-    return await carried_out(call, config.plan(call.service.store, edit, digest=body.digest), body, naming=wwid)
+    return await carried_out(call, config_files.plan(call.service.store, edit, digest=body.digest), body, naming=wwid)
 
 
 @operation(
@@ -245,7 +245,7 @@ async def set_alias(call: Call, wwid: str, body: Alias) -> Changed:
 )
 async def set_overrides(call: Call, body: OverridesChange) -> Changed:
     """Write a text without errors. multipath.cfg stays."""
-    planned = config.plan_overrides(call.service.store, body.content, digest=body.digest)
+    planned = config_files.plan_overrides(call.service.store, body.content, digest=body.digest)
     return await carried_out(call, planned, body)
 
 
@@ -259,8 +259,8 @@ async def set_overrides(call: Call, body: OverridesChange) -> Changed:
 async def lint(call: Call, body: Text) -> tuple[Diagnostic, ...]:
     """Check a text like a change of the custom configuration, and write nothing. An `error` would reject it."""
     store = call.service.store
-    candidate = replace(await config.read(store), overrides_content=body.content.encode())
-    return await asyncio.to_thread(check, candidate, await config.published(store))
+    candidate = replace(await config_files.read(store), overrides_content=body.content.encode())
+    return await asyncio.to_thread(check, candidate, await config_files.published(store))
 
 
 async def carried_out(
@@ -269,7 +269,7 @@ async def carried_out(
     """Preview a change, and write it unless it is a dry run."""
     plan = await prepared
     confirmed = [renames.read(text) for text in how.renames]
-    work = config_write.carry_out(
+    work = write.carry_out(
         call.service.store, Executors(call), plan, lambda _: confirmed, _log,
         dry_run=how.dry_run, no_canary=how.no_canary or how.at_once is True, naming=naming,
     )  # fmt: skip

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathfleet.api.config_change import Change, carried_out
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster import config_revert
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.config_effects import Changed
-from pathfleet.cluster.config_revert import Detail
+from pathfleet.cluster._config import revert as config_revert
+from pathfleet.cluster._config.effects import Changed
+from pathfleet.cluster._config.revert import Detail
+from pathfleet.cluster._store.tokens import Role
 from pathfleet.core.config import record
 
 

@@ -10,10 +10,10 @@ from msgspec.structs import asdict, replace
 from pathfleet.api.config_change import Change, carried_out
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster import config, config_import, drift
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.config_effects import Changed
-from pathfleet.cluster.config_plan import Plan
+from pathfleet.cluster._config import config_files, drift, importing
+from pathfleet.cluster._config.effects import Changed
+from pathfleet.cluster._config.plan import Plan
+from pathfleet.cluster._store.tokens import Role
 from pathfleet.core import typed
 from pathfleet.core.config.drift import Difference
 from pathfleet.core.config.proposal import Left, NodeFiles
@@ -46,7 +46,7 @@ class ImportedFiles(Changed, frozen=True, rename="kebab"):
 async def import_files(call: Call, body: NewImport) -> ImportedFiles:
     """Import multipath.conf, conf.d, wwids and bindings. The files and existing settings of the cluster stay."""
     store, nodes = call.service.store, Executors(call)
-    made = await config_import.plan(store, await _files(nodes, body.node), without=body.without, nodes=nodes)
+    made = await importing.plan(store, await _files(nodes, body.node), without=body.without, nodes=nodes)
 
     async def checked() -> Plan:
         if made.plan.before.combined_digest != body.digest:
@@ -58,7 +58,7 @@ async def import_files(call: Call, body: NewImport) -> ImportedFiles:
     found = ImportedFiles(**asdict(await carried_out(call, checked(), body)), left=made.left)
     if not body.dry_run:
         return found
-    names = typed.in_order({body.node, *(await store.members()).nodes, *await config.published(store)})
+    names = typed.in_order({body.node, *(await store.members()).nodes, *await config_files.published(store)})
     effective = await drift.compare(made.plan.after, names, nodes.effective)
     # other changes also warn that an import should come first
     return replace(found, effective=effective, warnings=(*made.plan.warnings, *found.review.warnings))
@@ -70,7 +70,7 @@ async def _files(nodes: Executors, node: str) -> NodeFiles:
     except Malformed as error:  # up to release 0.4, there is no such task
         raise Refused(f"{node} cannot send its files; upgrade it, or run `pathfleet config import` there") from error
     with suppress(PathfleetError):  # the preview tells that the effective values are unknown
-        files = config_import.with_policy(files, (await nodes.effective(node)).text)
+        files = importing.with_policy(files, (await nodes.effective(node)).text)
     return files
 
 

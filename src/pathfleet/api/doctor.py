@@ -14,10 +14,10 @@ from pathfleet.api.cluster import ready
 from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import PEER_SECONDS, Executors
-from pathfleet.cluster import doctor
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.doctor import Diagnosis
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._doctor import diagnosis
+from pathfleet.cluster._doctor.diagnosis import Diagnosis
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.live import Live
 from pathfleet.core.doctor.mutes import FORMER_CODES, Mute
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.facts import NodeFacts
@@ -35,7 +35,7 @@ Reason = Annotated[
     str,
     Meta(
         description="Why the problem can wait. Others see it with the mute.",
-        extra_json_schema={"maxLength": doctor.REASON_LIMIT, "pattern": r"\S"},
+        extra_json_schema={"maxLength": diagnosis.REASON_LIMIT, "pattern": r"\S"},
     ),
 ]
 Subject = Annotated[
@@ -87,7 +87,7 @@ async def of_cluster(call: Call, query: DoctorQuery) -> Diagnosis:
     live = call.service.live
     if live.trouble is None:
         ready(live)
-    examine = partial(doctor.of_cluster, call.service.store, Executors(call).facts, time.time, live)
+    examine = partial(diagnosis.of_cluster, call.service.store, Executors(call).facts, time.time, live)
     if not (call.service.relay and call.service.relay.holders.is_large):
         return await examine()
     asker = None if query.fresh else call.asked_node
@@ -113,7 +113,7 @@ async def of_node(call: Call, node: str) -> NodeDiagnosis:
     elif node != call.service.node:
         return await forwarded(call, node, ("doctor",), NodeDiagnosis, deadline_seconds=PEER_SECONDS)
     facts = replace(await Executors(call).facts(node), node=node)
-    found = await doctor.of_node(call.service.store, facts, time.time(), call.service.live)
+    found = await diagnosis.of_node(call.service.store, facts, time.time(), call.service.live)
     return NodeDiagnosis(**asdict(found), facts=facts)
 
 
@@ -138,14 +138,14 @@ async def facts_without_lvm(call: Call, node: str) -> NodeFacts:
 @operation("GET", "/cluster/multipath/doctor/mutes", needs=Role.AUDITOR, summary="Muted problems", tag="cluster")
 async def mutes(call: Call) -> tuple[Mute, ...]:
     """Return all mutes with their end and reason. Some of them may have ended."""
-    return await doctor.muted(call.service.store)
+    return await diagnosis.muted(call.service.store)
 
 
 @operation("POST", "/cluster/multipath/doctor/mutes", needs=Role.OPERATOR, summary="Mute problems", tag="cluster")
 async def mute(call: Call, body: NewMute) -> None:
     """Mute problems on all nodes. Replaces the mute with the same code and subject. Warns of an unknown subject."""
     new = Mute(body.code, body.until, body.reason, body.subject)
-    await doctor.mute(call.service.store, new, int(time.time()), call.warnings.append)
+    await diagnosis.mute(call.service.store, new, int(time.time()), call.warnings.append)
 
 
 @operation(
@@ -153,7 +153,7 @@ async def mute(call: Call, body: NewMute) -> None:
 )
 async def unmute(call: Call, code: str, query: MuteQuery) -> None:
     """Remove the mute with this code and subject. Other mutes stay."""
-    await doctor.unmute(call.service.store, code, query.subject)
+    await diagnosis.unmute(call.service.store, code, query.subject)
 
 
 OPERATIONS = (of_cluster, of_node, facts, facts_without_lvm, mutes, mute, unmute)

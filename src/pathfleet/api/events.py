@@ -19,9 +19,9 @@ from starlette.types import Receive, Scope, Send
 from pathfleet.api.cluster import ready
 from pathfleet.api.envelope import with_numbers
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.journal import Event, Journal
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.live import Live
+from pathfleet.cluster._view.recent_changes import Event, Journal
 from pathfleet.errors import PathfleetError
 
 #: The maximum number of clients at a time. Browsers reconnect automatically.

@@ -11,9 +11,9 @@ from msgspec import Meta, Struct
 
 from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster import config_record
-from pathfleet.cluster.accept import cover_following, not_covered
-from pathfleet.cluster.access import Role
+from pathfleet.cluster._config import record as config_record
+from pathfleet.cluster._doctor.accept import cover_following, not_covered
+from pathfleet.cluster._store.tokens import Role
 from pathfleet.core import typed
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.volumes import Wwid

@@ -12,8 +12,9 @@ from pathfleet.api._roll_call import with_refusing_agents
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster import fabric_notes, in_use
-from pathfleet.cluster.access import Role
+from pathfleet.cluster._fabric import notes
+from pathfleet.cluster._storage import in_use
+from pathfleet.cluster._store.tokens import Role
 from pathfleet.core.fabric._answers import edits
 from pathfleet.core.fabric._answers.components import FabricDocument
 from pathfleet.core.fabric._causes.document import CausesDocument
@@ -168,7 +169,7 @@ async def on_demand(call: Call, body: OnDemand) -> None:
 
 async def _change(call: Call, edit: Callable[[Graph], Notes]) -> None:
     ready(call.service.live)
-    await fabric_notes.change(call.service.store, call.service.live.fabric, edit)
+    await notes.change(call.service.store, call.service.live.fabric, edit)
     await call.service.live.refresh()
 
 

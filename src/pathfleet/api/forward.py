@@ -16,8 +16,8 @@ from typing import Final, TypeVar
 from msgspec.structs import replace
 
 from pathfleet.api.exchange import Agent, Failure
-from pathfleet.cluster.access import Role, digest, secret_for
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._store.tokens import Role, digest, secret_for
+from pathfleet.cluster._view.live import Live
 from pathfleet.core import typed
 from pathfleet.core.report.node import PublishedNodeInfo, is_first_release
 from pathfleet.errors import Malformed, NotFound, PathfleetError, Unreachable

@@ -16,10 +16,11 @@ from pathfleet.api._incidents.reading import ALL, by_id, errors_since, incidents
 from pathfleet.api._lookup import LookupQuery, search
 from pathfleet.api.forward import Peers
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster import alert_deliveries, config_revert
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.holders import Holders
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._alerts import deliveries as alert_deliveries
+from pathfleet.cluster._config import revert
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.holders import Holders
+from pathfleet.cluster._view.live import Live
 from pathfleet.core import quantities, typed
 from pathfleet.core.answers import LastOutage
 from pathfleet.core.evidence import Grounds
@@ -300,7 +301,7 @@ async def _ask(peers: Peers, node: str, after: int) -> Copy:
 async def _configured(store: Store, since: int) -> tuple[list[Entry], str | None]:
     """Return the changes of the configuration, which the store records, or why they are missing."""
     try:
-        changes = await config_revert.changes(store)
+        changes = await revert.changes(store)
     except (StoreError, Malformed) as error:
         return [], f"changes of the configuration are missing: {error}"
     return [

@@ -15,15 +15,15 @@ from msgspec import Meta, Struct
 
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster import discover, lun_preview, luns
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.caution import cautions
-from pathfleet.cluster.discover import Scanned
-from pathfleet.cluster.grow import Grown, grow
-from pathfleet.cluster.left_out import unchecked
-from pathfleet.cluster.lun_preview import Outlook
-from pathfleet.cluster.nodes import Step, Tell
-from pathfleet.cluster.retire import Retired, retire
+from pathfleet.cluster._storage import discover, lun_list, lun_preview
+from pathfleet.cluster._storage.bad_time import cautions
+from pathfleet.cluster._storage.discover import Scanned
+from pathfleet.cluster._storage.grow import Grown, grow
+from pathfleet.cluster._storage.lun_preview import Outlook
+from pathfleet.cluster._storage.retire import Retired, retire
+from pathfleet.cluster._storage.silent_nodes import unchecked
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.node_tasks import Step, Tell
 from pathfleet.core.storage.volumes import Wwid
 from pathfleet.errors import Busy, PathfleetError
 
@@ -117,7 +117,7 @@ async def rescan(call: Call, body: Rescanning) -> RescanCourse:
 async def grow_lun(call: Call, wwid: Wwid, body: Growing) -> GrowCourse:
     """Rescan the paths, resize the maps, then LVM's physical volume. An error has the completed steps in `errors`."""
     store, nodes, here = call.service.store, Executors(call), call.asked_node
-    wwid = await luns.wwid_of(store, wwid)
+    wwid = await lun_list.wwid_of(store, wwid)
     if body.dry_run:
         seen = await lun_preview.of_growing(store, nodes, wwid, first=here, without=body.without)
         return GrowCourse([], outlook=seen, warnings=seen.warnings)
@@ -141,7 +141,7 @@ async def retire_lun(call: Call, wwid: Wwid, body: Retiring) -> RetireCourse:
     An error has the completed steps in `errors`.
     """
     store, nodes = call.service.store, Executors(call)
-    wwid = await luns.spelled(store, wwid)
+    wwid = await lun_list.spelled(store, wwid)
     if body.dry_run:
         seen = await lun_preview.of_retiring(
             store, nodes, wwid, without=body.without, force=body.force, only=body.nodes

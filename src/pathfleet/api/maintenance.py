@@ -11,8 +11,10 @@ from pathfleet.api._roll_call import roll_call
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster import ha, in_use, maintenance
-from pathfleet.cluster.access import Role
+from pathfleet.cluster._fabric import maintenance
+from pathfleet.cluster._platform import ha
+from pathfleet.cluster._storage import in_use
+from pathfleet.cluster._store.tokens import Role
 from pathfleet.core.fabric._maintenance.window_status import STEADY_SECONDS, MaintenanceWindow
 from pathfleet.core.fabric.windows import LONGEST_DAYS, REASON_LIMIT
 from pathfleet.errors import Busy

@@ -29,8 +29,8 @@ from pathfleet.api.metric_families import Families, gauge, info, label, one_of
 from pathfleet.api.openapi import PREFIX
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.traffic_metrics import PortTotals
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.live import Live
 from pathfleet.core.alerts.conditions import Condition, for_rules
 from pathfleet.core.alerts.overview import RouteEntry, entries
 from pathfleet.core.alerts.record import Alert

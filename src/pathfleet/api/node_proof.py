@@ -16,7 +16,7 @@ from typing import Final
 
 from pathfleet.api.exchange import Agent
 from pathfleet.api.forward import trusted
-from pathfleet.cluster.holders import Holders
+from pathfleet.cluster._view.holders import Holders
 from pathfleet.errors import PathfleetError
 
 #: Wrong secrets cause at most one request to a node in this time.

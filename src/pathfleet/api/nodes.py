@@ -8,9 +8,9 @@ from msgspec.structs import asdict, replace
 
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster import luns
-from pathfleet.cluster.access import NODE, Role
-from pathfleet.cluster.luns import LunsSeen
+from pathfleet.cluster._storage import lun_list
+from pathfleet.cluster._storage.lun_list import LunsSeen
+from pathfleet.cluster._store.tokens import NODE, Role
 from pathfleet.core import typed
 from pathfleet.core.fabric._answers.lookup import by_label
 from pathfleet.core.facts import Disk
@@ -140,7 +140,7 @@ async def forwarded(
 )
 async def luns_of_cluster(call: Call) -> LunsSeen:
     """Query the disks of every node. `silent` has the reasons why those of a node are unknown."""
-    return await luns.seen(call.service.store, lambda node: disks(call, node))
+    return await lun_list.seen(call.service.store, lambda node: disks(call, node))
 
 
 @operation(

@@ -20,7 +20,7 @@ from starlette.responses import Response, StreamingResponse
 
 from pathfleet.api import envelope, parameters
 from pathfleet.api.service import Service
-from pathfleet.cluster.access import Principal, Role
+from pathfleet.cluster._store.tokens import Principal, Role
 from pathfleet.core import typed
 from pathfleet.errors import Unauthorized
 

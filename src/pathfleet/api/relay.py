@@ -19,8 +19,8 @@ from pathfleet._handshake import closing_trace
 from pathfleet.api.exchange import transport_errors
 from pathfleet.api.forward import CLIENT_HEADER, ROLE_HEADER, Peers, trusted
 from pathfleet.api.node_proof import Proofs
-from pathfleet.cluster.access import Principal
-from pathfleet.cluster.holders import Holders
+from pathfleet.cluster._store.tokens import Principal
+from pathfleet.cluster._view.holders import Holders
 from pathfleet.errors import PathfleetError, Unreachable
 
 if TYPE_CHECKING:

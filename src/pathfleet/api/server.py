@@ -52,7 +52,7 @@ from pathfleet.api.operation import Call, Operation, operation
 from pathfleet.api.own_agent import settings_mark
 from pathfleet.api.page import Page
 from pathfleet.api.service import Service
-from pathfleet.cluster.access import Role, digest, secret_for
+from pathfleet.cluster._store.tokens import Role, digest, secret_for
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.errors import SettingsError
 from pathfleet.settings import Endpoint, Settings

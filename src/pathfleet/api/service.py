@@ -13,10 +13,10 @@ from pathfleet.api.forward import Peers
 from pathfleet.api.relay import Relay
 from pathfleet.api.session import Sessions
 from pathfleet.api.tickets import Tickets
-from pathfleet.cluster._own_alerts import OwnAlerts
-from pathfleet.cluster.access import Access
-from pathfleet.cluster.alerts import ClusterSender
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._alerts.node_sender import OwnAlerts
+from pathfleet.cluster._alerts.sender import ClusterSender
+from pathfleet.cluster._store.tokens import Access
+from pathfleet.cluster._view.live import Live
 from pathfleet.core._lookup.answer import NodeDevice
 from pathfleet.core._node_ports import NodePorts
 from pathfleet.core.config.drift import Effective

@@ -15,7 +15,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 from starlette.requests import Request
 
-from pathfleet.cluster.access import digest, new_secret
+from pathfleet.cluster._store.tokens import digest, new_secret
 
 #: An open web UI sends requests, so its session stays valid.
 IDLE_SECONDS: Final = 3600.0

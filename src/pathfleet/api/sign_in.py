@@ -12,7 +12,7 @@ from pathfleet.api.auth import secret_of
 from pathfleet.api.envelope import JSONResponse, envelope
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.session import cookie
-from pathfleet.cluster.access import Role, digest
+from pathfleet.cluster._store.tokens import Role, digest
 from pathfleet.errors import BadRequest
 
 _PATH: Final = "/access/session"

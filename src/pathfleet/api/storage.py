@@ -14,13 +14,13 @@ from pathfleet.api.luns import Names
 from pathfleet.api.nodes import NoMapsKnown, forwarded, own_maps
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster import storage as storages_
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.left_out import unchecked
-from pathfleet.cluster.node_lists import resolved
-from pathfleet.cluster.nodes import Step
-from pathfleet.cluster.storage import Plan
-from pathfleet.cluster.volumes import StorageStatus, Volume, Volumes, Wanted
+from pathfleet.cluster._config.node_lists import resolved
+from pathfleet.cluster._storage import storages as storages_
+from pathfleet.cluster._storage.silent_nodes import unchecked
+from pathfleet.cluster._storage.storages import Plan
+from pathfleet.cluster._storage.volumes import StorageStatus, Volume, Volumes, Wanted
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core.paths.listing import MapRow
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Content, Id, NodeNames, Storage, Unfit

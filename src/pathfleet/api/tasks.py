@@ -7,8 +7,8 @@ from typing import Any, Final, TypeVar
 from pathfleet.api.expected import Accepted, accept_on
 from pathfleet.api.nodes import disks, forwarded
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster import progress
-from pathfleet.cluster.access import Role
+from pathfleet.cluster._config import progress
+from pathfleet.cluster._store.tokens import Role
 from pathfleet.core.config.drift import Effective
 from pathfleet.core.facts import Disk, NodeFacts, without_keys
 from pathfleet.core.report.node_luns import ExpectedLun
@@ -47,7 +47,7 @@ async def run_task(call: Call, node: str, body: TaskRequest) -> Reply:
 
 
 class Executors:
-    """The executors of all nodes (`cluster.nodes.Nodes`), used with the role of a request's client."""
+    """The executors of all nodes (`cluster._view.node_tasks.Nodes`), used with the role of a request's client."""
 
     def __init__(self, call: Call) -> None:
         self._call = call

@@ -18,7 +18,7 @@ from starlette.requests import Request
 
 from pathfleet.api.exchange import Agent, Failure
 from pathfleet.api.forward import pinned
-from pathfleet.cluster.access import Principal, Role, digest
+from pathfleet.cluster._store.tokens import Principal, Role, digest
 from pathfleet.errors import Forbidden, PathfleetError, TooMany, Unauthorized, Unreachable
 from pathfleet.settings import Endpoint
 from pathfleet.store.pveproxy import ProxyStore

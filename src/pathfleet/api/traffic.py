@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from pathfleet.api.cluster import ready
 from pathfleet.api.nodes import forwarded, own_maps
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster.access import Role
+from pathfleet.cluster._store.tokens import Role
 from pathfleet.core.config import effective
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.path_names import named_path

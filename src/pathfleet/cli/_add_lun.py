@@ -15,14 +15,15 @@ from pathfleet.cli import _rollout, confirm, local, render
 from pathfleet.cli.config_change import How, carry_out_step, warn, with_members
 from pathfleet.cli.peers import Peers
 from pathfleet.cli.storage_luns import Follower
-from pathfleet.cluster import config, discover, luns, namespaces, storage
-from pathfleet.cluster.allowlist import Unseen, plan_addition
-from pathfleet.cluster.config_effects import Changed
-from pathfleet.cluster.discover import Found
-from pathfleet.cluster.drift import ClusterDrift, Standing
-from pathfleet.cluster.nodes import Step
-from pathfleet.cluster.platform import platform_of
-from pathfleet.cluster.storage import Plan
+from pathfleet.cluster._config import config_files, namespaces
+from pathfleet.cluster._config.allowlist import Unseen, plan_addition
+from pathfleet.cluster._config.drift import ClusterDrift, Standing
+from pathfleet.cluster._config.effects import Changed
+from pathfleet.cluster._platform.platform import platform_of
+from pathfleet.cluster._storage import discover, lun_list, storages
+from pathfleet.cluster._storage.discover import Found
+from pathfleet.cluster._storage.storages import Plan
+from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core import typed
 from pathfleet.core.config.configuration import add_wwid
 from pathfleet.core.storage import storagecfg
@@ -88,7 +89,7 @@ def plan_storage(ctx: click.Context, plan: Plan, without: tuple[str, ...], *, ne
     async def steps(store: Store) -> list[Step]:
         if await _lacks_base(store):
             return [Step(None, f"add the multipath storage {_BASE_STORAGE}"), *unchecked]
-        return unchecked if needs_map else await storage.making(store, nodes, plan, without=without)
+        return unchecked if needs_map else await storages.making(store, nodes, plan, without=without)
 
     return local.in_store(ctx, steps, writing=False)
 
@@ -106,7 +107,7 @@ def scan_and_choose(ctx: click.Context, name: str | None) -> str:
         raise Refused("no LUN was added, because a path may lead to another LUN than its map; run `pathfleet doctor`")
     if name is None:
         return _choose([lun for lun in scanned.luns if not lun.allowed])
-    known = local.in_store(ctx, luns.known_names, writing=False)
+    known = local.in_store(ctx, lun_list.known_names, writing=False)
     wwid = typed.lun(name, [*known, *((lun.wwid, None) for lun in scanned.luns)])
     for lun in scanned.luns:
         if lun.wwid == wwid:
@@ -162,7 +163,7 @@ def ask_name(question: str, check: Callable[[str], object]) -> str | None:
 
 def check_storage_name(ctx: click.Context, name: str) -> None:
     """Raise BadRequest if no new storage and volume group can have this name."""
-    storagecfg.add(local.in_store(ctx, storage.read, writing=False).text, "lvm", name, {"vgname": name})
+    storagecfg.add(local.in_store(ctx, storages.read, writing=False).text, "lvm", name, {"vgname": name})
 
 
 def give_map(ctx: click.Context, wwid: str, alias: str | None, how: How, addition: Addition) -> None:
@@ -171,7 +172,7 @@ def give_map(ctx: click.Context, wwid: str, alias: str | None, how: How, additio
         return
     if not _is_allowed(ctx, wwid, alias):
         addition.change = _allow(ctx, wwid, alias, how)
-    if local.in_store(ctx, config.read, writing=False).by_proxmox:
+    if local.in_store(ctx, config_files.read, writing=False).by_proxmox:
         return  # the change itself has watched the nodes
     addition.rollout = _rollout.follow(ctx)
     standings = {node.state for node in addition.rollout.nodes}
@@ -189,7 +190,7 @@ def _is_namespace(ctx: click.Context, wwid: str, alias: str | None) -> bool:
 
 
 def _is_allowed(ctx: click.Context, wwid: str, alias: str | None) -> bool:
-    configuration = local.in_store(ctx, config.read, writing=False).configuration
+    configuration = local.in_store(ctx, config_files.read, writing=False).configuration
     if wwid not in configuration.wwids:
         return False
     if alias and alias != configuration.aliases.get(wwid):
@@ -206,7 +207,7 @@ def asks(how: How) -> bool:
 
 def _allow(ctx: click.Context, wwid: str, alias: str | None, how: How) -> Changed:
     if alias is None and asks(how):
-        text = local.in_store(ctx, config.read, writing=False).text
+        text = local.in_store(ctx, config_files.read, writing=False).text
         alias = ask_name("Name under /dev/mapper (Enter for none)", lambda name: add_wwid(text, wwid, {"alias": name}))
     disks, values = Peers(local.settings(ctx)).disks, {"alias": alias} if alias else {}
     return carry_out_step(ctx, lambda store: plan_addition(store, disks, wwid, values), how)
@@ -214,7 +215,7 @@ def _allow(ctx: click.Context, wwid: str, alias: str | None, how: How) -> Change
 
 def storage_on(ctx: click.Context, wwid: str, name: str) -> Plan:
     """Return the plan of an lvm storage for the nodes that expect the LUN."""
-    properties = local.in_store(ctx, config.read, writing=False).configuration.wwids.get(wwid, {})
+    properties = local.in_store(ctx, config_files.read, writing=False).configuration.wwids.get(wwid, {})
     return Plan(name, wwid, name, local.settings(ctx).node, with_members(ctx, dict(properties)).get("nodes"))
 
 
@@ -226,12 +227,12 @@ def prepare_storage(ctx: click.Context, wwid: str) -> None:
     async def prepare(store: Store) -> None:
         await nodes.do(settings.node, ActivateMap(wwid))
         if await _lacks_base(store):
-            await storage.add(store, nodes, "multipath", _BASE_STORAGE, {"content": "none"})
+            await storages.add(store, nodes, "multipath", _BASE_STORAGE, {"content": "none"})
             render.say(f"added the multipath storage {_BASE_STORAGE} as the base of lvm storages")
 
     local.in_store(ctx, prepare)
 
 
 async def _lacks_base(store: Store) -> bool:
-    kinds = {known.kind for known in (await storage.read(store)).storages.storages.values()}
+    kinds = {known.kind for known in (await storages.read(store)).storages.storages.values()}
     return "multipath" not in kinds and not platform_of(store).owns_storages

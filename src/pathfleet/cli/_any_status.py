@@ -16,7 +16,7 @@ from pathfleet.errors import BadRequest, NotFound, StoreError
 from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
-    from pathfleet.cluster.live import Live
+    from pathfleet.cluster._view.live import Live
     from pathfleet.core.guest_status import FoundGuests
     from pathfleet.core.lun_status import LunStatus
     from pathfleet.store import Store
@@ -31,7 +31,7 @@ def show_other(
 
     async def of_store(store: Store) -> LunStatus | FoundGuests | NameMatches:
         from pathfleet.cli.peers import Peers
-        from pathfleet.cluster import luns
+        from pathfleet.cluster._storage import lun_list
 
         view, why = await asker.view(store), ""
         if not node:
@@ -42,7 +42,7 @@ def show_other(
         answer = of_agent or await lookup.in_view(view)
         if answer.matches:
             return answer
-        without_map = await luns.without_map(store, Peers(current).disks, name)
+        without_map = await lun_list.without_map(store, Peers(current).disks, name)
         raise NotFound(without_map or lookup.why_not_found(answer) or why)
 
     try:

@@ -24,7 +24,7 @@ from pathfleet.errors import NotFound, Unreachable
 from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
-    from pathfleet.cluster.live import Live
+    from pathfleet.cluster._view.live import Live
     from pathfleet.store import Store
 
 #: The agent waits almost this long for another node.
@@ -49,7 +49,7 @@ class Lookup:
 
     async def in_view(self, view: Live) -> NameMatches:
         """Return the matches without an agent. Raises NotFound, BadRequest."""
-        from pathfleet.cluster._lookup import look_up
+        from pathfleet.cluster._lookup.search import look_up
 
         return await look_up(view, self._text, self._devices, node=self._node, here=self._current.node)
 

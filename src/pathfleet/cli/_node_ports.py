@@ -8,7 +8,7 @@ from typing import Final
 
 from pathfleet.cli import render
 from pathfleet.cli.client import Client
-from pathfleet.cluster.node_known import NodeKnown
+from pathfleet.cluster._view.known_node import NodeKnown
 from pathfleet.core._node_ports import NodePort, NodePorts, PortHardware
 from pathfleet.core.fabric.notes import labeled, port_name
 from pathfleet.errors import PathfleetError

@@ -11,8 +11,8 @@ import click
 
 from pathfleet.cli import local, render
 from pathfleet.cli.remarks import short
-from pathfleet.cluster import drift, rollout_state
-from pathfleet.cluster.drift import ClusterDrift, Standing
+from pathfleet.cluster._config import drift, rollout_state
+from pathfleet.cluster._config.drift import ClusterDrift, Standing
 from pathfleet.core.config.rollout import Roll
 from pathfleet.core.words import count, listed
 from pathfleet.errors import StoreError

@@ -11,7 +11,7 @@ import click
 from pathfleet.api.ask import Asker
 from pathfleet.cli import EXIT_UNAVAILABLE, confirm, local, render
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster.accept import Acceptance, Acceptor, described, implied_action
+from pathfleet.cluster._doctor.accept import Acceptance, Acceptor, described, implied_action
 from pathfleet.core import quantities
 from pathfleet.core.doctor.accepting import Action, Plan
 from pathfleet.errors import Busy, Refused

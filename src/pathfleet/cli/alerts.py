@@ -16,8 +16,8 @@ from pathfleet.cli import confirm, local, render
 from pathfleet.cli.client import Client
 from pathfleet.cli.problem_lines import problem_lines
 from pathfleet.cli.render import Line
-from pathfleet.cluster import alert_routes
-from pathfleet.cluster.alert_routes import Sent
+from pathfleet.cluster._alerts import routes
+from pathfleet.cluster._alerts.routes import Sent
 from pathfleet.core.alerts.by_proxmox import MATCHER
 from pathfleet.core.alerts.overview import AlertEntry, Overview, RouteEntry
 from pathfleet.core.alerts.routes import LOCAL_ROOT, PROXMOX, REMIND_LIMIT, Route
@@ -183,7 +183,7 @@ def add_(
         for caution in found:
             render.say(f"warning: {caution}", err=True)
         confirm.ask(f"Add notification target {name} anyway?", yes=yes)
-    local.in_store(ctx, lambda store: alert_routes.add(store, name, route, deliver))
+    local.in_store(ctx, lambda store: routes.add(store, name, route, deliver))
     target = f"the {_TARGETS[url]}" if url == PROXMOX else route.target
     render.say(f"alerts go to {target}; send a test message with `pathfleet alerts test {name}`", err=True)
     if route.is_proxmox:
@@ -199,11 +199,11 @@ def add_(
 def remove_(ctx: click.Context, name: str, *, dry_run: bool = False, yes: bool = False) -> None:
     """Remove a notification target and the messages that wait for it."""
     if dry_run or confirm.asks(yes=yes):
-        route = local.in_store(ctx, lambda store: alert_routes.named(store, name), writing=False)
+        route = local.in_store(ctx, lambda store: routes.named(store, name), writing=False)
         render.say(f"alerts would no longer go to {route.target}")
     if not dry_run:
         confirm.ask(f"Remove notification target {name}?", yes=yes)
-        local.in_store(ctx, lambda store: alert_routes.remove(store, name))
+        local.in_store(ctx, lambda store: routes.remove(store, name))
 
 
 def _overview(ctx: click.Context) -> Overview:

@@ -60,7 +60,7 @@ def apply(
         return
     if retry or no_canary:  # these start a rollout on all nodes
         from pathfleet.cli.config_change import heed  # noqa: PLC0415 - the executor needs neither
-        from pathfleet.cluster.caution import cautions  # noqa: PLC0415
+        from pathfleet.cluster._storage.bad_time import cautions  # noqa: PLC0415
 
         heed(local.in_store(ctx, cautions, writing=False), "Apply the configuration now?", yes=yes)
     follower = follower_of(current, directory)

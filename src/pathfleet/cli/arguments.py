@@ -14,7 +14,7 @@ class Comment(click.ParamType[str]):
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> str:
         """Return the comment. Fails with a usage error."""
-        from pathfleet.cluster.author import COMMENT_LIMIT  # noqa: PLC0415 - commands without a comment start faster
+        from pathfleet.cluster._config.author import COMMENT_LIMIT  # noqa: PLC0415 - commands without a comment start faster
 
         text = str(value)
         if len(text) > COMMENT_LIMIT:

@@ -18,8 +18,8 @@ from pathfleet.agent._maps.collector import Collector
 from pathfleet.cli import local, render
 from pathfleet.cli.client import DEADLINE_SECONDS, Client
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import config_record
-from pathfleet.cluster.accept import cover_following, not_covered
+from pathfleet.cluster._config import record
+from pathfleet.cluster._doctor.accept import cover_following, not_covered
 from pathfleet.core import typed
 from pathfleet.core.doctor.accepting import FOLLOWS
 from pathfleet.core.doctor.findings import listed
@@ -174,7 +174,7 @@ def _record(ctx: click.Context, accepted: Sequence[ExpectedLun]) -> list[str]:
     if lost:
         try:
             text = f"accepted the paths of {listed(lost)} on {node}"
-            local.in_store(ctx, lambda store: config_record.note(store, text))
+            local.in_store(ctx, lambda store: record.note(store, text))
         except PathfleetError as error:
             warnings.append(f"accepted, but not recorded: {error}")
     if any(lun.is_thinned for lun in accepted):

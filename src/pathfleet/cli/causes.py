@@ -15,7 +15,7 @@ from pathfleet.cli import local, render
 from pathfleet.cli.problem_lines import STYLES as STYLES  # noqa: PLC0414 - also a name of this module
 from pathfleet.cli.problem_lines import problem_lines
 from pathfleet.cli.render import Line
-from pathfleet.cluster import live
+from pathfleet.cluster._view import live
 from pathfleet.core.cluster_size import SMALL
 from pathfleet.core.doctor.harm import ProblemImpact
 from pathfleet.core.doctor.problems import Problem, in_turn

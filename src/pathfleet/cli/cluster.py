@@ -15,10 +15,12 @@ from msgspec.structs import replace
 
 from pathfleet import saved
 from pathfleet.cli import confirm, local, render
-from pathfleet.cluster import config_record, etcd_join, etcd_leave, first_store, store_files
-from pathfleet.cluster.etcd_join import MemberStatus
-from pathfleet.cluster.etcd_node import Machine, Record, file_errors
-from pathfleet.cluster.join_token import CLIENT, Token
+from pathfleet.cluster._config import record as config_record
+from pathfleet.cluster._etcd import first_store, join, leave
+from pathfleet.cluster._etcd.join import MemberStatus
+from pathfleet.cluster._etcd.join_token import CLIENT, Token
+from pathfleet.cluster._etcd.member_files import Machine, Record, file_errors
+from pathfleet.cluster._store import store_files
 from pathfleet.errors import SettingsError, StoreError
 from pathfleet.settings import API_PORT, DEFAULT_FILE, SIZE_LIMIT, Endpoint, Settings
 from pathfleet.store import open_store
@@ -61,7 +63,7 @@ def init_(ctx: click.Context, address: str, *, prints: bool) -> None:
     node = local.settings(ctx).node
     begun = _unfinished(ctx)
     resumes = begun and (begun.node, begun.address) == (node, address) and _is_first(begun)
-    created = etcd_join.refresh(MACHINE) if resumes else etcd_join.init(MACHINE, node, address, _progress)
+    created = join.refresh(MACHINE) if resumes else join.init(MACHINE, node, address, _progress)
     asyncio.run(_configure(ctx, created, prints=prints))
 
 
@@ -78,7 +80,7 @@ def token_(ctx: click.Context, node: str, address: str, *, client: bool | None =
     A member runs etcd. Its token replaces an earlier one. This node adds it to the setting `store`, and restarts
     pathfleet's services. A client runs no etcd, and many can join at a time.
     """
-    found = asyncio.run(etcd_join.token(MACHINE, node, address, _progress, client=client))
+    found = asyncio.run(join.token(MACHINE, node, address, _progress, client=client))
     _progress(f"run `pathfleet cluster join -` on {node} and paste this line, which is secret:")
     click.echo(found.text())
     if found.ident == CLIENT:
@@ -105,7 +107,7 @@ def join_(ctx: click.Context, token: str, *, prints: bool) -> None:
     given = Token.parse(saved.read_line() if token == "-" else token)  # noqa: S105 - a dash
     with file_errors():
         resumes = _unfinished(ctx) and MACHINE.files().certificate.read_text() == given.certificate
-    joined = etcd_join.refresh(MACHINE) if resumes else etcd_join.join(MACHINE, node, given, _progress)
+    joined = join.refresh(MACHINE) if resumes else join.join(MACHINE, node, given, _progress)
     asyncio.run(_configure(ctx, joined, prints=prints))
 
 
@@ -126,7 +128,7 @@ def _is_first(record: Record) -> bool:
 @click.pass_context
 def promote_(ctx: click.Context, *, force: bool, prints: bool) -> None:
     """Make this client a voting member, with an etcd of its own."""
-    asyncio.run(_configure(ctx, etcd_join.promote(MACHINE, _progress, force=force), prints=prints))
+    asyncio.run(_configure(ctx, join.promote(MACHINE, _progress, force=force), prints=prints))
     _progress(_TELL_OTHERS)
 
 
@@ -138,7 +140,7 @@ def demote_(ctx: click.Context, *, prints: bool) -> None:
 
     Fails if they would have no quorum.
     """
-    asyncio.run(_configure(ctx, etcd_leave.demote(MACHINE, _progress), prints=prints))
+    asyncio.run(_configure(ctx, leave.demote(MACHINE, _progress), prints=prints))
     _progress(_TELL_OTHERS)
 
 
@@ -154,17 +156,17 @@ def leave_(ctx: click.Context, member: str | None, force: bool, *, dry_run: bool
     Stops etcd on this node and renames its data and certificates. With MEMBER (a name, ID or peer URL of `members`),
     removes a member that is gone for good.
     """
-    name = asyncio.run(etcd_leave.leaving(MACHINE, member, force=force))
+    name = asyncio.run(leave.leaving(MACHINE, member, force=force))
     if dry_run:
         render.say(f"would remove {name} from the etcd cluster; nothing was changed")
         return
     confirm.ask(f"Remove {render.clean(name)} from the etcd cluster? It needs a new token to return.", yes=yes)
     if member is not None:
-        asyncio.run(etcd_leave.expel(MACHINE, member, _progress, force=force))
+        asyncio.run(leave.expel(MACHINE, member, _progress, force=force))
         _record(ctx, f"removed {name} from the etcd cluster")
         return
     _record(ctx, f"began to remove {name} from the etcd cluster")  # afterwards, this node cannot write
-    for path in asyncio.run(etcd_leave.leave(MACHINE, _progress, force=force)):
+    for path in asyncio.run(leave.leave(MACHINE, _progress, force=force)):
         _progress(f"kept: {path}")
         if (path / "ca.key").exists():
             _progress(f"new tokens need {path / 'ca.key'}; move it to {MACHINE.directory} on another member, if any")
@@ -191,7 +193,7 @@ def settings_(ctx: click.Context, *, prints: bool) -> None:
 
     If this node's own etcd does not respond, the agent uses the next member in that setting.
     """
-    asyncio.run(_configure(ctx, etcd_join.refresh(MACHINE), prints=prints))
+    asyncio.run(_configure(ctx, join.refresh(MACHINE), prints=prints))
     with file_errors():
         if not prints and MACHINE.service.keep_up():
             _progress(f"wrote {MACHINE.service.drop_in}")
@@ -204,7 +206,7 @@ def settings_(ctx: click.Context, *, prints: bool) -> None:
 @render.output_option()
 def members_(output: str) -> None:
     """Show the members of the cluster with their state and health."""
-    found = asyncio.run(etcd_join.members(MACHINE))
+    found = asyncio.run(join.members(MACHINE))
     render.show(found, output, lambda: _print_members(found))
 
 
@@ -215,7 +217,7 @@ def _print_members(found: list[MemberStatus]) -> None:
     else:
         render.print_table(None, columns, map(_row, found))
     if sum(member.state == "started" for member in found) == 2:
-        render.say(etcd_join.TWO_MEMBERS, err=True)
+        render.say(join.TWO_MEMBERS, err=True)
 
 
 def _row(member: MemberStatus) -> tuple[str, ...]:

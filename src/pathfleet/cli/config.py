@@ -19,9 +19,9 @@ from pathfleet.cli.config_migrate import migrate
 from pathfleet.cli.config_overrides import lint, overrides
 from pathfleet.cli.maps import complete_wwid
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import config as cluster_config
-from pathfleet.cluster import drift
-from pathfleet.cluster.drift import ClusterDrift, NodeDrift, Standing
+from pathfleet.cluster._config import config_files as cluster_config
+from pathfleet.cluster._config import drift
+from pathfleet.cluster._config.drift import ClusterDrift, NodeDrift, Standing
 from pathfleet.core.config import properties
 from pathfleet.core.config.map_changes import some
 

@@ -15,14 +15,14 @@ from pathfleet.cli.arguments import Comment
 from pathfleet.cli.confirm import confirmed as confirmed  # noqa: PLC0414 - a released name
 from pathfleet.cli.maps import complete_wwid
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import config, config_write, drift
-from pathfleet.cluster.allowlist import plan_addition
-from pathfleet.cluster.author import written_by
-from pathfleet.cluster.config import Edit
-from pathfleet.cluster.config_effects import Changed, Review
-from pathfleet.cluster.config_plan import Plan
-from pathfleet.cluster.node_lists import resolved
-from pathfleet.cluster.nodes import Step
+from pathfleet.cluster._config import config_files, drift, write
+from pathfleet.cluster._config.allowlist import plan_addition
+from pathfleet.cluster._config.author import written_by
+from pathfleet.cluster._config.config_files import Edit
+from pathfleet.cluster._config.effects import Changed, Review
+from pathfleet.cluster._config.node_lists import resolved
+from pathfleet.cluster._config.plan import Plan
+from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core import typed
 from pathfleet.core.config import configuration, editing, properties
 from pathfleet.core.config.map_changes import some
@@ -122,7 +122,7 @@ def _follow(ctx: click.Context, outcome: Changed, how: How) -> None:
 def _carried_out(ctx: click.Context, prepare: Prepare, how: How, naming: str | None = None) -> Changed:
     async def work(store: Store) -> Changed:
         plan, nodes = await prepare(store), Peers(local.settings(ctx))
-        return await config_write.carry_out(
+        return await write.carry_out(
             store, nodes, plan, partial(_confirm, plan, how), print_step,
             dry_run=how.dry_run, no_canary=how.no_canary, naming=naming,
         )  # fmt: skip
@@ -138,7 +138,7 @@ def _confirm(plan: Plan, how: How, planned: Changed) -> tuple[Rename, ...]:
     review = planned.review
     if review.renames and review.renames == review.implied:
         if not (how.yes or confirm.asks(output=how.output)):
-            warn(config_write.unasked(review.renames))
+            warn(write.unasked(review.renames))
         confirm.ask("Rename these maps?", yes=how.yes, output=how.output)
     elif review.renames:
         if not (how.yes or (how.output == "table" and confirmed("Rename these maps?"))):
@@ -240,7 +240,7 @@ def complete_property(ctx: click.Context, _: click.Parameter, incomplete: str) -
 def complete_configured(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
     """Return the matching LUNs of the allowlist."""
     try:
-        current = local.in_store(ctx, config.read, writing=False)
+        current = local.in_store(ctx, config_files.read, writing=False)
         return render.completions(dict.fromkeys(current.configuration.wwids), incomplete)
     except Exception:  # noqa: BLE001 - a completion must not print errors
         return []
@@ -272,7 +272,7 @@ def with_members(ctx: click.Context, values: dict[str, str]) -> dict[str, str]:
 
 
 def _edited(ctx: click.Context, edit: Edit, how: How, *, naming: str | None = None) -> None:
-    carry_out(ctx, lambda store: config.plan(store, edit, digest=how.digest), how, naming=naming)
+    carry_out(ctx, lambda store: config_files.plan(store, edit, digest=how.digest), how, naming=naming)
 
 
 _assignments = click.argument(
@@ -330,9 +330,9 @@ def _set(
     in_overrides: bool,
 ) -> None:
     async def above_devices(store: Store) -> Plan:
-        before = await config.read(store)
+        before = await config_files.read(store)
         text = editing.above_devices(before.overrides, values, delete)
-        return await config.plan_overrides(store, text, digest=how.digest or before.overrides_digest)
+        return await config_files.plan_overrides(store, text, digest=how.digest or before.overrides_digest)
 
     if in_overrides and wwid is not None:
         raise click.UsageError(
@@ -386,7 +386,7 @@ def lun_set(ctx: click.Context, wwid: str, assignments: tuple[str, ...], how: Ho
 @click.pass_context
 def remove(ctx: click.Context, wwid: str, how: How, *, force: bool) -> None:
     """Remove a LUN from the allowlist. Maps in use stay until they are closed. The data of the LUN stays."""
-    carry_out(ctx, lambda store: config.plan_removal(store, wwid, digest=how.digest, force=force), how)
+    carry_out(ctx, lambda store: config_files.plan_removal(store, wwid, digest=how.digest, force=force), how)
 
 
 @click.command()
@@ -422,7 +422,7 @@ def clear(ctx: click.Context, *, yes: bool, force: bool, no_canary: bool, output
 
     async def prepare(store: Store) -> Plan:
         nonlocal is_empty
-        plan = await config.plan_clear(store, force=force)
+        plan = await config_files.plan_clear(store, force=force)
         if plan.before.files == plan.after.files:
             # nodes keep their files if the store loses its own, until it has an empty one
             keeping = [node.node for node in (await drift.look(store)).nodes if node.digest] if plan.changes else []

@@ -6,7 +6,7 @@ import click
 
 from pathfleet.cli import local, render
 from pathfleet.cli.config_change import How, carry_out, change_options, print_text
-from pathfleet.cluster import config_revert
+from pathfleet.cluster._config import revert as config_revert
 from pathfleet.core.config.record import Change
 
 

@@ -23,10 +23,10 @@ from pathfleet.cli.config_change import (
     warn,
 )
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import config, config_import, drift
-from pathfleet.cluster.config_effects import AliasTaken, Review, review
-from pathfleet.cluster.config_plan import Plan
-from pathfleet.cluster.config_write import write
+from pathfleet.cluster._config import config_files, drift, importing
+from pathfleet.cluster._config.effects import AliasTaken, Review, review
+from pathfleet.cluster._config.plan import Plan
+from pathfleet.cluster._config.write import write
 from pathfleet.core import typed
 from pathfleet.core.config.drift import Difference
 from pathfleet.core.config.map_changes import some
@@ -89,14 +89,14 @@ def import_(
     """
     current = local.settings(ctx)
     is_copy = node_files not in (None, local_root(ctx))
-    files = config_import.node_files(node_files or local_root(ctx), is_copy=is_copy)
+    files = importing.node_files(node_files or local_root(ctx), is_copy=is_copy)
 
     async def planned(store: Store) -> tuple[Plan, Imported]:
         read = files
         if not is_copy:
             with suppress(PathfleetError):  # the preview tells that the effective values are unknown
-                read = config_import.with_policy(files, (await Peers(current).effective(current.node)).text)
-        return await _planned(ctx, store, await config_import.plan(store, read, without=without, nodes=Peers(current)))
+                read = importing.with_policy(files, (await Peers(current).effective(current.node)).text)
+        return await _planned(ctx, store, await importing.plan(store, read, without=without, nodes=Peers(current)))
 
     plan, found = local.in_store(ctx, planned, writing=False)
     if output == "table":
@@ -138,14 +138,14 @@ def local_root(ctx: click.Context) -> Path:
     return root if (root / "etc").is_dir() else Path("/")
 
 
-async def _planned(ctx: click.Context, store: Store, made: config_import.Import) -> tuple[Plan, Imported]:
+async def _planned(ctx: click.Context, store: Store, made: importing.Import) -> tuple[Plan, Imported]:
     current, plan = local.settings(ctx), made.plan
     try:
         seen = await review(store, Peers(current), plan)
     except AliasTaken as error:
         remedy = "leave out the LUNs that would get these names, and add them later"
         raise BadRequest({"alias": f"{error.why}; {remedy}: `{_command_without(ctx, error.wwids)}`"}) from error
-    nodes = typed.in_order({current.node, *(await store.members()).nodes, *await config.published(store)})
+    nodes = typed.in_order({current.node, *(await store.members()).nodes, *await config_files.published(store)})
     compared = await drift.compare(plan.after, nodes, Peers(current).effective)
     changes = [
         NodeChange(node, None, found) if isinstance(found := compared[node], str) else NodeChange(node, found)

@@ -10,8 +10,8 @@ import click
 from pathfleet.cli import local, render
 from pathfleet.cli.config_change import warn
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import luns
-from pathfleet.cluster.luns import LunSeen, LunsSeen, LunThere
+from pathfleet.cluster._storage import lun_list
+from pathfleet.cluster._storage.lun_list import LunSeen, LunsSeen, LunThere
 
 _COLUMNS = ("WWID", "ALLOWED", "ALIAS", "SIZE", "MAP ON", "STORAGES", "DISKS", "HOLDS")
 #: More nodes than this are counted instead of named.
@@ -29,7 +29,7 @@ def list_(ctx: click.Context, output: str) -> None:
     `-o json` lists every disk.
     """
     disks = Peers(local.settings(ctx)).disks
-    found = local.in_store(ctx, lambda store: luns.seen(store, disks), writing=False)
+    found = local.in_store(ctx, lambda store: lun_list.seen(store, disks), writing=False)
     render.show(found, output, lambda: _print(found))
     for reason, nodes in _by_word(found.silent).items():
         warn(f"the disks of {', '.join(nodes)} are unknown: {reason}")

@@ -10,9 +10,9 @@ from msgspec import Struct
 from pathfleet.cli import local, render
 from pathfleet.cli.config_change import confirmed, print_review, print_step, print_text, warn
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import migration
-from pathfleet.cluster.config_effects import Review
-from pathfleet.cluster.migration import Planned
+from pathfleet.cluster._config import migration
+from pathfleet.cluster._config.effects import Review
+from pathfleet.cluster._config.migration import Planned
 from pathfleet.core.config.migration import cause
 from pathfleet.core.config.renames import Rename
 from pathfleet.errors import Refused

@@ -15,8 +15,8 @@ from pathfleet import saved
 from pathfleet.cli import local, render
 from pathfleet.cli.config_change import How, carry_out, change_options, confirmed, print_text, warn
 from pathfleet.cli.config_import import local_root
-from pathfleet.cluster import config
-from pathfleet.cluster.config_plan import BadOverrides, check
+from pathfleet.cluster._config import config_files
+from pathfleet.cluster._config.plan import BadOverrides, check
 from pathfleet.core.config import lint as linter
 from pathfleet.core.config.syntax import Diagnostic
 from pathfleet.errors import PathfleetError, Refused, StoreError
@@ -47,7 +47,7 @@ class Shown(Struct, frozen=True):
 @click.pass_context
 def show(ctx: click.Context, output: str) -> None:
     """Print the text."""
-    current = local.in_store(ctx, config.read, writing=False)
+    current = local.in_store(ctx, config_files.read, writing=False)
     shown = Shown(current.overrides, current.overrides_digest)
     render.show(shown, output, lambda: print_text(shown.content.splitlines()))
 
@@ -66,7 +66,7 @@ def set_(ctx: click.Context, file: Path, how: How) -> None:
 @click.pass_context
 def edit(ctx: click.Context, how: How) -> None:
     """Edit the text in $VISUAL or $EDITOR. A text with errors opens again, and a text that is not written is kept."""
-    current = local.in_store(ctx, config.read, writing=False)
+    current = local.in_store(ctx, config_files.read, writing=False)
     how = replace(how, digest=how.digest or current.overrides_digest)
     text = current.overrides or _TEMPLATE
     while (edited := click.edit(text, extension=".conf")) is not None:
@@ -96,7 +96,7 @@ def _kept(text: str, why: str) -> PathfleetError:
 
 def _write(ctx: click.Context, text: str, how: How) -> None:
     try:
-        carry_out(ctx, lambda store: config.plan_overrides(store, text, digest=how.digest), how)
+        carry_out(ctx, lambda store: config_files.plan_overrides(store, text, digest=how.digest), how)
     except BadOverrides as error:
         _print_findings(error.findings, err=True)
         raise
@@ -147,10 +147,10 @@ def _linted_locally(file: Path, wwids: tuple[str, ...]) -> tuple[Diagnostic, ...
 def _linted(ctx: click.Context, text: str | None) -> tuple[Diagnostic, ...]:
 
     async def checked(store: Store) -> tuple[Diagnostic, ...]:
-        current = await config.read(store)
+        current = await config_files.read(store)
         if text is not None:
             current = replace(current, overrides_content=text.encode(errors="surrogateescape"))
-        return check(current, await config.published(store))
+        return check(current, await config_files.published(store))
 
     try:
         return local.in_store(ctx, checked, writing=False)

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 
 from pathfleet.cli import render
 from pathfleet.cli.cells import port_cell
-from pathfleet.cluster import live
+from pathfleet.cluster._view import live
 from pathfleet.core import typed
 from pathfleet.core.cluster_size import SMALL
 from pathfleet.core.fabric._model.naming import device_of

@@ -12,7 +12,7 @@ from pathfleet.cli import render
 from pathfleet.cli.problem_lines import STYLES, event_text, mute_text, mute_word
 from pathfleet.cli.remarks import number
 from pathfleet.cli.render import Line
-from pathfleet.cluster.doctor import Diagnosis
+from pathfleet.cluster._doctor.diagnosis import Diagnosis
 from pathfleet.core import typed
 from pathfleet.core.doctor import silent
 from pathfleet.core.doctor.findings import Rule, listed

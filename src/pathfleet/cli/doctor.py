@@ -19,9 +19,9 @@ from pathfleet.cli.diagnosis import diagnosis_lines, rule_lines
 from pathfleet.cli.node import complete_node
 from pathfleet.cli.peers import Peers
 from pathfleet.cli.problem_lines import last_day, mute_word, problem_lines
-from pathfleet.cluster import doctor as cluster_doctor
-from pathfleet.cluster.accept import refuse_alert
-from pathfleet.cluster.doctor import Diagnosis
+from pathfleet.cluster._doctor import diagnosis as cluster_doctor
+from pathfleet.cluster._doctor.accept import refuse_alert
+from pathfleet.cluster._doctor.diagnosis import Diagnosis
 from pathfleet.core import quantities, typed
 from pathfleet.core.cluster_size import SMALL
 from pathfleet.core.doctor.mutes import Mute, finding_of

@@ -13,7 +13,7 @@ import click
 
 from pathfleet.cli import local, logs
 from pathfleet.cli.apply import follower_of
-from pathfleet.cluster.platform import platform_of
+from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.core.facts import NodeFacts
 from pathfleet.errors import PathfleetError
 from pathfleet.executor.group_tasks import GroupWork

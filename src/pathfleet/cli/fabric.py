@@ -11,7 +11,8 @@ import click
 from pathfleet.cli import causes, local, render
 from pathfleet.cli.cells import port_cell
 from pathfleet.cli.impact import complete_component, warn_unknown
-from pathfleet.cluster import fabric_notes, live
+from pathfleet.cluster._fabric import notes
+from pathfleet.cluster._view import live
 from pathfleet.core.fabric._answers import edits
 from pathfleet.core.fabric._answers.components import FabricDocument
 from pathfleet.core.fabric._model.graph import Graph
@@ -123,7 +124,7 @@ def change(ctx: click.Context, edit: Callable[[Graph], Notes]) -> Fabric:
     """Change the notes, and return the SAN with them."""
 
     async def work(store: Store) -> Fabric:
-        await fabric_notes.change(store, (await live.look(store)).fabric, edit)
+        await notes.change(store, (await live.look(store)).fabric, edit)
         return (await live.look(store)).fabric
 
     return local.in_store(ctx, work)

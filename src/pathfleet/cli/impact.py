@@ -207,6 +207,6 @@ def with_use(found: Impact, san: Fabric, current: Settings) -> Impact:
     import asyncio
 
     from pathfleet.cli.peers import Peers
-    from pathfleet.cluster import in_use
+    from pathfleet.cluster._storage import in_use
 
     return asyncio.run(in_use.with_use(found, san.names, Peers(current), known=known))

@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from typing import Final, TypeVar
 
 from pathfleet.cli.render import say
-from pathfleet.cluster.progress import Progress, collected
+from pathfleet.cluster._config.progress import Progress, collected
 from pathfleet.core.typed import in_order
 
 _T = TypeVar("_T")

@@ -14,7 +14,7 @@ from click.shell_completion import CompletionItem
 from pathfleet import library, saved
 from pathfleet.agent._maps.collector import Snapshot
 from pathfleet.cli import local, render
-from pathfleet.cluster import live
+from pathfleet.cluster._view import live
 from pathfleet.core.matrix.column import Column
 from pathfleet.errors import CannotTell, PathfleetError, SettingsError, StoreError
 from pathfleet.lab import MARKER, san_file

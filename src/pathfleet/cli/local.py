@@ -43,7 +43,7 @@ def in_store(ctx: click.Context, work: Callable[[Store], Awaitable[T]], *, writi
     """Open the cluster's store and return the result of `work`. Raises StoreError and the errors of `work`."""
     import asyncio
 
-    from pathfleet.cluster.author import name_of_user, written_by
+    from pathfleet.cluster._config.author import name_of_user, written_by
 
     async def run() -> T:
         async with patient_store(settings(ctx), writing=writing) as store:

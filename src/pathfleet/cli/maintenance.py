@@ -17,11 +17,13 @@ from pathfleet.api.own_agent import CURRENT_SECONDS
 from pathfleet.cli import causes, confirm, impact, local, maintenance_ha, render
 from pathfleet.cli.arguments import Duration
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import ha, in_use, live
-from pathfleet.cluster import maintenance as windows
-from pathfleet.cluster.live import Live
-from pathfleet.cluster.maintenance import Started, WindowProgress
-from pathfleet.cluster.platform import platform_of
+from pathfleet.cluster._fabric import maintenance as windows
+from pathfleet.cluster._fabric.maintenance import Started, WindowProgress
+from pathfleet.cluster._platform import ha
+from pathfleet.cluster._platform.platform import platform_of
+from pathfleet.cluster._storage import in_use
+from pathfleet.cluster._view import live
+from pathfleet.cluster._view.live import Live
 from pathfleet.core.fabric._maintenance.window_status import STEADY_SECONDS, MaintenanceWindow
 from pathfleet.core.fabric._model.ids import node_id, nodes_among, without_kind
 from pathfleet.core.fabric._model.naming import PORTS_NAMED

@@ -13,11 +13,13 @@ from msgspec.structs import asdict, replace
 
 from pathfleet.api._roll_call import roll_call
 from pathfleet.cli import render
-from pathfleet.cluster import ha, in_use, progress
-from pathfleet.cluster import maintenance as windows
-from pathfleet.cluster.live import Live
-from pathfleet.cluster.maintenance import Started
-from pathfleet.cluster.nodes import Nodes
+from pathfleet.cluster._config import progress
+from pathfleet.cluster._fabric import maintenance as windows
+from pathfleet.cluster._fabric.maintenance import Started
+from pathfleet.cluster._platform import ha
+from pathfleet.cluster._storage import in_use
+from pathfleet.cluster._view.live import Live
+from pathfleet.cluster._view.node_tasks import Nodes
 from pathfleet.core.fabric._impact.answer import Impact
 from pathfleet.core.fabric._maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric._model.ids import node_id, nodes_among

@@ -10,7 +10,8 @@ import click
 from pathfleet.cli import confirm, local, render
 from pathfleet.cli.config_change import heed
 from pathfleet.cli.impact import complete_component
-from pathfleet.cluster import fabric_notes, live
+from pathfleet.cluster._fabric import notes
+from pathfleet.cluster._view import live
 from pathfleet.core.fabric._answers import edits
 from pathfleet.core.fabric._model.graph import Graph
 from pathfleet.core.fabric.notes import LUN, Notes
@@ -70,7 +71,7 @@ def remove(ctx: click.Context, part: str) -> None:
 def _change(ctx: click.Context, edit: Callable[[Graph, LunNames], Notes]) -> Fabric:
     async def work(store: Store) -> Fabric:
         seen = await live.look(store)
-        await fabric_notes.change(store, seen.fabric, lambda graph: edit(graph, seen.view.known_luns()))
+        await notes.change(store, seen.fabric, lambda graph: edit(graph, seen.view.known_luns()))
         return (await live.look(store)).fabric
 
     return local.in_store(ctx, work)

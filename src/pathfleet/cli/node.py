@@ -22,7 +22,7 @@ from pathfleet.cli.grid import other_flags
 from pathfleet.cli.maps import print_grouped_maps, print_map, print_maps, warn_unchecked
 from pathfleet.cli.problem_lines import advice_in_brief, problem_lines
 from pathfleet.cli.remarks import daemon_of, number, short
-from pathfleet.cluster.node_known import NodeKnown, ReportedMap, known_of
+from pathfleet.cluster._view.known_node import NodeKnown, ReportedMap, known_of
 from pathfleet.core import typed
 from pathfleet.core._node_ports import NodePorts
 from pathfleet.core.fabric._causes.document import CauseEntry

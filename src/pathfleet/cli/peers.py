@@ -13,7 +13,8 @@ from typing import Final, TypeVar
 import msgspec
 
 from pathfleet.cli.client import Client
-from pathfleet.cluster import drift, luns, progress
+from pathfleet.cluster._config import drift, progress
+from pathfleet.cluster._storage import lun_list
 from pathfleet.core.config.drift import Effective
 from pathfleet.core.facts import Disk, NodeFacts
 from pathfleet.core.report.node_luns import ExpectedLun
@@ -35,7 +36,7 @@ _NUDGE_SECONDS: Final = 5.0
 
 
 class Peers:
-    """All nodes, as `cluster.nodes.Nodes`, for a command on one of them. All methods raise PathfleetError."""
+    """All nodes, as `cluster._view.node_tasks.Nodes`, for a command on one of them. All methods raise PathfleetError."""
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
@@ -84,7 +85,7 @@ class Peers:
     async def disks(self, node: str) -> tuple[Disk, ...]:
         """Return the disks of a node that have a WWID."""
         if node == self._settings.node:
-            return await luns.of_this_node(Path(self._settings.sysfs))
+            return await lun_list.of_this_node(Path(self._settings.sysfs))
         return await self._client.get(("nodes", node, "disks", "luns"), tuple[Disk, ...])
 
     async def facts(self, node: str) -> NodeFacts:

@@ -14,10 +14,10 @@ from pathfleet.cli.config_change import How, comment_option, heed, warn, with_me
 from pathfleet.cli.peers import Peers
 from pathfleet.cli.storage_luns import Follower, grow, rescan, retire, without_option
 from pathfleet.cli.storage_volumes import activate, allocate, content, deactivate, free, path, resize, status
-from pathfleet.cluster import luns
-from pathfleet.cluster import storage as cluster_storage
-from pathfleet.cluster.nodes import Step
-from pathfleet.cluster.storage import Current, Plan
+from pathfleet.cluster._storage import lun_list
+from pathfleet.cluster._storage import storages as cluster_storage
+from pathfleet.cluster._storage.storages import Current, Plan
+from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core import typed
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
@@ -211,7 +211,7 @@ def _lun(
         _add_lun.check_storage_name(ctx, name)
     with _add_lun.reported(output) as addition:
         if dry_run:
-            addition.wwid = wwid = local.in_store(ctx, partial(luns.wwid_of, name=wwid or ""), writing=False)
+            addition.wwid = wwid = local.in_store(ctx, partial(lun_list.wwid_of, name=wwid or ""), writing=False)
             needs_map = _add_lun.plan_map(ctx, wwid, alias, how, addition)
             if name is not None:
                 plan = _add_lun.storage_on(ctx, wwid, name)

@@ -16,16 +16,16 @@ from pathfleet.cli import confirm, local, render
 from pathfleet.cli.config_change import confirmed, heed
 from pathfleet.cli.maps import complete_wwid
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import discover, lun_preview, luns, storage
-from pathfleet.cluster import grow as growing
-from pathfleet.cluster import retire as retiring
-from pathfleet.cluster.caution import cautions
-from pathfleet.cluster.discover import Scanned
-from pathfleet.cluster.grow import Grown
-from pathfleet.cluster.left_out import unchecked
-from pathfleet.cluster.lun_preview import Outlook
-from pathfleet.cluster.nodes import Step, Tell
-from pathfleet.cluster.retire import Retired
+from pathfleet.cluster._storage import discover, lun_list, lun_preview, storages
+from pathfleet.cluster._storage import grow as growing
+from pathfleet.cluster._storage import retire as retiring
+from pathfleet.cluster._storage.bad_time import cautions
+from pathfleet.cluster._storage.discover import Scanned
+from pathfleet.cluster._storage.grow import Grown
+from pathfleet.cluster._storage.lun_preview import Outlook
+from pathfleet.cluster._storage.retire import Retired
+from pathfleet.cluster._storage.silent_nodes import unchecked
+from pathfleet.cluster._view.node_tasks import Step, Tell
 from pathfleet.core import typed
 from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.store import Store
@@ -173,18 +173,18 @@ def grow(
     nodes, here = Peers(current), current.node
 
     async def plan(store: Store) -> list[Step]:
-        wwid = await storage.lun_named(store, nodes, lun, here)
+        wwid = await storages.lun_named(store, nodes, lun, here)
         seen = await lun_preview.of_growing(store, nodes, wwid, first=here, without=without)
         if dry_run:
             await _refuse_unknown(store, wwid, seen)
         return _steps(seen, dry_run=dry_run)
 
     async def work(store: Store, tell: Tell) -> Grown:
-        wwid = await storage.lun_named(store, nodes, lun, here)
+        wwid = await storages.lun_named(store, nodes, lun, here)
         return await growing.grow(store, nodes, wwid, tell, first=here, without=without)
 
     async def look(store: Store) -> tuple[str, ...]:
-        found = await cautions(store, await storage.lun_named(store, nodes, lun, here))
+        found = await cautions(store, await storages.lun_named(store, nodes, lun, here))
         heed(silent := unchecked(without), None)
         heed(found, None if dry_run else "Grow the LUN now?", yes=yes, output=output)
         return *found, *silent
@@ -239,7 +239,7 @@ def retire(
 
     async def plan(store: Store) -> list[Step]:
         nonlocal seen
-        known = await luns.spelled(store, wwid)
+        known = await lun_list.spelled(store, wwid)
         seen = await lun_preview.of_retiring(store, nodes, known, without=without, force=force, only=only)
         if (dry_run or asks) and not await retiring.interrupted(store, known):
             await _refuse_unknown(store, known, seen)
@@ -249,9 +249,9 @@ def retire(
         return _steps(seen, dry_run=dry_run)
 
     async def work(store: Store, tell: Tell) -> Retired:
-        known = await luns.spelled(store, wwid)
+        known = await lun_list.spelled(store, wwid)
         where = ", ".join(only) or "all nodes" + f" except {', '.join(without)}" * bool(without)
-        if asks and not confirmed(render.clean(f"Remove LUN {await luns.title(store, known)} from {where}?")):
+        if asks and not confirmed(render.clean(f"Remove LUN {await lun_list.title(store, known)} from {where}?")):
             raise Refused("nothing was changed")
         return await retiring.retire(store, nodes, known, tell, without=without, force=force, only=only)
 
@@ -282,8 +282,8 @@ def _retired(done: Retired, seen: Outlook | None) -> Iterator[str]:
 
 async def _refuse_unknown(store: Store, wwid: str, seen: Outlook) -> None:
     may_exist = seen.cannot_tell or seen.storages or any(use.device or use.paths for use in seen.nodes.values())
-    if not may_exist and wwid not in dict(await luns.known_names(store)):
-        raise NotFound(f"the cluster has no LUN {wwid}{await luns.hint(store, wwid)}")
+    if not may_exist and wwid not in dict(await lun_list.known_names(store)):
+        raise NotFound(f"the cluster has no LUN {wwid}{await lun_list.hint(store, wwid)}")
 
 
 def _steps(seen: Outlook, *, dry_run: bool) -> list[Step]:

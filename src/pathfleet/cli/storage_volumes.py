@@ -13,10 +13,10 @@ from pathfleet.cli import confirm, local, render
 from pathfleet.cli.config_change import heed, warn
 from pathfleet.cli.peers import Peers
 from pathfleet.cli.storage_luns import Follower, without_option
-from pathfleet.cluster import namespaces
-from pathfleet.cluster import storage as cluster_storage
-from pathfleet.cluster.left_out import unchecked
-from pathfleet.cluster.volumes import Volume, Volumes, Wanted, logical
+from pathfleet.cluster._config import namespaces
+from pathfleet.cluster._storage import storages as cluster_storage
+from pathfleet.cluster._storage.silent_nodes import unchecked
+from pathfleet.cluster._storage.volumes import Volume, Volumes, Wanted, logical
 from pathfleet.core import quantities
 from pathfleet.core.paths.listing import MapRow
 from pathfleet.core.storage import storagecfg, volumes

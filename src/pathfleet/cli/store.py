@@ -16,11 +16,13 @@ from pathfleet import saved
 from pathfleet.cli import EXIT_UNAVAILABLE, confirm, local, render
 from pathfleet.cli.config_change import no_canary_option, print_changes, print_step, print_text, warn
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import backup, config_record, forgotten, restore, store_files
-from pathfleet.cluster.author import written_by
-from pathfleet.cluster.check import check
-from pathfleet.cluster.config_effects import Changed
-from pathfleet.cluster.platform import platform_of
+from pathfleet.cluster._config import record
+from pathfleet.cluster._config.author import written_by
+from pathfleet.cluster._config.effects import Changed
+from pathfleet.cluster._platform.platform import platform_of
+from pathfleet.cluster._store import backup, restore, store_files
+from pathfleet.cluster._store.check import check
+from pathfleet.cluster._view import forgotten
 from pathfleet.core import typed
 from pathfleet.core._storages import file as storage_luns
 from pathfleet.core.fabric import notes, windows
@@ -216,7 +218,7 @@ def forget_(ctx: click.Context, node: str, *, dry_run: bool, yes: bool, force: b
         if dry_run:
             return f"would remove node {name} and its last report; nothing was changed{more}"
         confirm.ask(render.clean(f"Remove node {name} and its last report? {users}".strip()), yes=yes)
-        async with config_record.noted(opened, f"removed node {name} from the cluster store"):
+        async with record.noted(opened, f"removed node {name} from the cluster store"):
             await forgotten.remove(opened, name, int(time.time()), keeps_users=not force)
         return f"removed node {name}; it returns if its agent starts again{more}"
 
@@ -237,7 +239,7 @@ async def _drop_users(opened: Store, name: str, last: last_known.LastKnown, *, d
     if dry_run:
         return f"would drop the last report of node {name}; nothing was changed. {users}"
     confirm.ask(render.clean(f"Drop the last report of node {name}? {users}"), yes=yes)
-    async with config_record.noted(opened, f"dropped the last known guests and mounts of node {name}"):
+    async with record.noted(opened, f"dropped the last known guests and mounts of node {name}"):
         await forgotten.keep_users(opened, name, last_known.LastKnown())
     return f"dropped the last report of node {name}. {users}"
 
@@ -258,7 +260,7 @@ async def _forget_agent(
     if dry_run:
         return f"would forget the agent of node {name}; nothing was changed. {effect}"
     confirm.ask(render.clean(f"Forget the agent of node {name}? {effect}"), yes=yes)
-    async with config_record.noted(opened, f"forgot the agent of node {name}"):
+    async with record.noted(opened, f"forgot the agent of node {name}"):
         await forgotten.forget(opened, name, int(time.time()), keeps_users=not force)
     return f"forgot the agent of node {name} until it reports again. {effect}"
 

@@ -9,9 +9,9 @@ from msgspec import Struct
 
 from pathfleet.cli import confirm, local, render
 from pathfleet.cli.arguments import Comment
-from pathfleet.cluster.access import PROXMOX, Access, Role
-from pathfleet.cluster.config_record import noted
-from pathfleet.cluster.platform import platform_of
+from pathfleet.cluster._config.record import noted
+from pathfleet.cluster._platform.platform import platform_of
+from pathfleet.cluster._store.tokens import PROXMOX, Access, Role
 from pathfleet.core import typed
 from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.settings import Settings

@@ -12,10 +12,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._version import __version__
-from pathfleet.cluster import proxmox, rollout_state
-from pathfleet.cluster.node_values import NodeValues, is_removed
-from pathfleet.cluster.patience import patiently
-from pathfleet.cluster.rollout_state import Cluster
+from pathfleet.cluster._config import rollout_state
+from pathfleet.cluster._config.rollout_state import Cluster
+from pathfleet.cluster._platform import proxmox
+from pathfleet.cluster._store.retry import patiently
+from pathfleet.cluster._view.node_values import NodeValues, is_removed
 from pathfleet.core.config import applied, configuration, renames, rollout
 from pathfleet.core.config._leftover_texts import remark
 from pathfleet.core.config.names import Kept

@@ -13,7 +13,8 @@ from typing import Final
 
 import msgspec
 
-from pathfleet.cluster import access, proxmox
+from pathfleet.cluster._platform import proxmox
+from pathfleet.cluster._store import tokens
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration
 from pathfleet.core.config.render import wanted
@@ -72,7 +73,7 @@ class StoreWork:
             case tasks.SetValue():
                 return await self._set_value(task)
             case tasks.ReadPrivate():
-                if task.name not in (access.FILE, routes.FILE):
+                if task.name not in (tokens.FILE, routes.FILE):
                     raise Refused(f"the agent cannot read {task.name!r}")
                 file = await self._store.read(task.name)
                 return Stored(file.content, file.revision) if file else Stored(None, None)

@@ -31,7 +31,7 @@ from pathfleet.agent._report.loop import Agent
 from pathfleet.agent._traffic.meter import Traffic
 from pathfleet.agent._traffic.recorder import write_samples
 from pathfleet.api.server import OPERATIONS
-from pathfleet.cluster.access import Access, Role
+from pathfleet.cluster._store.tokens import Access, Role
 from pathfleet.core.alerts import deliveries
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.fabric import notes

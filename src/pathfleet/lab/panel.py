@@ -9,7 +9,7 @@ from msgspec import Struct
 from pathfleet.api.envelope import JSONResponse, envelope
 from pathfleet.api.operation import Call, Operation, operation
 from pathfleet.api.sign_in import with_cookie
-from pathfleet.cluster.access import Role, digest, new_secret
+from pathfleet.cluster._store.tokens import Role, digest, new_secret
 from pathfleet.errors import BadRequest, Busy, SettingsError, Unauthorized
 from pathfleet.lab.control import Control, Question
 from pathfleet.lab.faults import FAULTS

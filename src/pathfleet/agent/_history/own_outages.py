@@ -13,7 +13,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster._own_alerts import OwnAlerts
+from pathfleet.cluster._alerts.node_sender import OwnAlerts
 from pathfleet.core import _own_outages
 from pathfleet.core._no_alert import routing_of
 from pathfleet.core.alerts._own_impact import own_id, paths_id

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 from pathfleet.agent._history import continuation, faults, gaps, node_events, tables
 from pathfleet.agent._history.peers import GapFiller
 from pathfleet.agent._history.tables import Seen
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._view.live import Live
 from pathfleet.core._history_merge import Gap
 from pathfleet.core._no_alert import routing_of
 from pathfleet.core.alerts.routes import Route

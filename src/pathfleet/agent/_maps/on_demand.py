@@ -11,7 +11,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.agent._use.publisher import Reader
-from pathfleet.cluster.expected_luns import read_files
+from pathfleet.cluster._view.cluster_files import read_files
 from pathfleet.core.cluster_files import ClusterFiles
 from pathfleet.core.fabric import notes
 from pathfleet.core.matrix.leaving import Demand

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet.agent._io_errors.failed_io import Failures
 from pathfleet.agent._report.pacing import Pacing
-from pathfleet.cluster.node_values import NodeValues
+from pathfleet.cluster._view.node_values import NodeValues
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import boot, failed_io, node, nvme, proxmox, report, users
 from pathfleet.core.report.boot import Boot

@@ -13,8 +13,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.agent._use.kept_file import KeptFile
-from pathfleet.cluster.live import Live, NoView
-from pathfleet.cluster.platform import Platform
+from pathfleet.cluster._platform.platform import Platform
+from pathfleet.cluster._view.live import Live, NoView
 from pathfleet.core._use.ended import unusable_luns
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.leaving import plugin_luns

@@ -9,8 +9,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.api.service import Service
-from pathfleet.cluster import alert_deliveries
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._alerts import deliveries as alert_deliveries
+from pathfleet.cluster._view.live import Live
 from pathfleet.core._incidents.document import Incident
 from pathfleet.core._incidents.finding import LINK_SECONDS, with_id
 from pathfleet.core._incidents.grouping import TOGETHER_SECONDS, Group, grouped, key_of

@@ -12,8 +12,8 @@ from msgspec import Struct
 from pathfleet.api.openapi import PREFIX
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.relay import Relay
-from pathfleet.cluster.access import NODE, Principal, Role
-from pathfleet.cluster.live import Live
+from pathfleet.cluster._store.tokens import NODE, Principal, Role
+from pathfleet.cluster._view.live import Live
 from pathfleet.core._use.states import is_removed
 
 _PATH: Final = "/cluster/multipath/unused"

@@ -256,7 +256,7 @@ def of_problems(
     # of two problems of one LUN, the worse one that is not muted counts
     for shown in sorted(problems, key=lambda each: each.mute is not None):
         problem = as_all_nodes_judge(shown, examined)
-        # `cluster/alert_outage.py` reports a failed store, because it needs none
+        # `cluster/_alerts/store_failure.py` reports a failed store, because it needs none
         if problem.severity == "info" or problem.advice or problem.code in OF_STORE:
             continue
         if problem.code in FIRST_RELEASES and has_older_member(

@@ -1,4 +1,4 @@
-"""The question and the answer of `cluster.guard`: the possible users of a LUN, a volume or the name of a map."""
+"""The question and the answer of `cluster._storage.guard`: the possible users of a LUN, a volume or the name of a map."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ import asyncio
 import time
 from typing import Final
 
-from pathfleet.cluster import rollout_state
+from pathfleet.cluster._config import rollout_state
 from pathfleet.core._rollout.san_faults import QUIET_SECONDS, fault_during, is_repaired
 from pathfleet.core.config.rollout import Repair
 from pathfleet.core.fabric import report

@@ -1,4 +1,4 @@
-"""Rules about an etcd that still works: members that do not, and its room. `cluster/etcd_upkeep.py` looks."""
+"""Rules about an etcd that still works: members that do not, and its room. `cluster/_etcd/upkeep.py` looks."""
 
 from __future__ import annotations
 

@@ -1,0 +1,1 @@
+"""Send alerts: for the cluster through the store, and for this node alone when the store fails."""

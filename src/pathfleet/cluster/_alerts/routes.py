@@ -1,0 +1,175 @@
+"""Add, remove and test the routes of alerts."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.cluster._alerts import deliveries as alert_deliveries
+from pathfleet.cluster._config.old_releases import why_unread
+from pathfleet.cluster._config.record import noted
+from pathfleet.cluster._platform.platform import platform_of
+from pathfleet.core import typed
+from pathfleet.core._alerts import outbox
+from pathfleet.core.alerts import deliveries, record, routes
+from pathfleet.core.alerts.deliveries import Delivery
+from pathfleet.core.alerts.follow import message_id
+from pathfleet.core.alerts.record import Message, Record, RouteState
+from pathfleet.core.alerts.routes import Route
+from pathfleet.errors import BadRequest, Busy, NotFound, PathfleetError, Refused, StoreError
+from pathfleet.store import Store, change_file
+from pathfleet.stored import LaterRelease
+from pathfleet.system.deliver import PartlyDelivered
+
+#: Delivers a message and returns after the server accepted it. Without a message, checks only the URL. Raises
+#: PathfleetError. Only for Proxmox VE, it has a result: the targets that accepted the message.
+Deliver = Callable[[Route, Message | None], Awaitable[tuple[str, ...] | None]]
+
+_LIKE_PROXMOX: Final = re.compile(r"\s*proxmox\b", re.IGNORECASE)
+_NAME: Final = "1 to 64 letters, digits, '.', '_' and '-', starting with a letter or digit"
+
+
+class Sent(Struct, frozen=True):
+    """The id of a test message that a server accepted.
+
+    `targets`: those that Proxmox VE named as notified, null for other notification targets.
+    """
+
+    message: str
+    targets: tuple[str, ...] | None = None
+
+
+async def add(store: Store, name: str, route: Route, deliver: Deliver) -> None:
+    """Add a route after a check of its URL. Raises BadRequest, Busy, StoreError."""
+    if not routes.NAME.fullmatch(name):
+        raise BadRequest({"name": _NAME})
+    if len(route.url) > routes.URL_LIMIT:
+        raise BadRequest({"url": f"must have up to {routes.URL_LIMIT} characters"})
+    try:
+        await (_check_proxmox(store, route) if _LIKE_PROXMOX.match(route.url) else deliver(route, None))
+    except Refused as error:
+        raise BadRequest({"url": str(error)}) from None
+
+    def change(content: bytes | None) -> bytes | None:
+        known = routes.decode(content)
+        if name in known:
+            raise Busy(f"notification target {name!r} already exists: remove it, or use another name")
+        if twin := next((other for other in known if known[other].url == route.url == routes.PROXMOX), None):
+            raise Busy(
+                f"notification target {twin!r} already hands alerts to Proxmox VE, whose matchers choose the targets"
+            )
+        if len(known) >= routes.LIMIT:
+            raise Busy(f"there are already {routes.LIMIT} notification targets; remove one")
+        return routes.encode({**known, name: route})
+
+    is_first = await store.read(routes.FILE) is None
+    async with noted(store, f"added notification target {name}"):
+        await change_file(store, routes.FILE, change)
+    await _notify(store, name, RouteState(), is_first=is_first)
+
+
+async def _check_proxmox(store: Store, route: Route) -> None:
+    """Raise Refused unless every agent can send to the route; StoreError."""
+    if not platform_of(store).has_notifications:
+        raise Refused(f"the cluster store is not that of Proxmox VE; use `{routes.LOCAL_ROOT}` or another URL")
+    if route.url != routes.PROXMOX:
+        raise Refused(f"write exactly `{routes.PROXMOX}`; the matchers of Proxmox VE choose the targets")
+    if why := await why_unread(store, "0.5", "cannot send to this notification target"):
+        raise Refused(why)
+
+
+async def remove(store: Store, name: str) -> None:
+    """Remove a route and the messages that wait for it. Raises NotFound, StoreError."""
+
+    def change(content: bytes | None) -> bytes | None:
+        known = routes.decode(content)
+        _of(known, name)
+        return routes.encode({other: route for other, route in known.items() if other != name})
+
+    async with noted(store, f"removed notification target {name}"):
+        await change_file(store, routes.FILE, change)
+    await _notify(store, name, None)
+
+
+async def _notify(store: Store, name: str, state: RouteState | None, *, is_first: bool = False) -> None:
+    """Write the change to the record as well: on Proxmox VE, agents do not see that a private file changed."""
+
+    def change(known: Record) -> Record:
+        others = {other: each for other, each in known.routes.items() if other != name}
+        return replace(known, routes={**others, name: state} if state else others)
+
+    with suppress(LaterRelease):  # the route is stored already
+        before, after = await change_record(store, change)
+        now = int(time.time())
+        dropped = (left for left in deliveries.waiting(before or after) if left.route == name and state is None)
+        ended = [deliveries.given_up(left, "the notification target was removed", now) for left in dropped]
+        # restored routes have no record, but may have got messages
+        await alert_deliveries.add(store, ended, before if is_first else before or Record(), after, now)
+
+
+async def change_record(store: Store, change: Callable[[Record], Record]) -> tuple[Record | None, Record]:
+    """Return the record before and after a change. Raises StoreError."""
+    before, after = None, Record()
+
+    def changed(content: bytes | None) -> bytes:
+        nonlocal before, after
+        before = None if content is None else record.decode(content)
+        after = change(before or Record())
+        return record.encode(after)
+
+    await change_file(store, record.FILE, changed, form=record.FORM)
+    return before, after
+
+
+async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
+    """Send a test message to a route. Return after the server accepted it. Raises NotFound, PathfleetError.
+
+    The route then gets the messages that wait for it, and those that it lost no longer count. After a refusal, it
+    is failing until it accepts a message.
+    """
+    route = await named(store, name)
+    text = f"Node {store.node} sent this message to test the notification target {name}.\n"
+    title = "Test message from pathfleet"
+    message = Message(message_id("test", name, str(now)), "test", "info", now, title, text, (name,))
+    try:
+        targets = await deliver(route, message)
+    except PathfleetError as error:
+        is_partly = isinstance(error, PartlyDelivered)
+        delivery = deliveries.of_message(message, name, "partly" if is_partly else "given-up", now, str(error))
+        await _keep_result(store, partial(failing, name=name, error=str(error), since=now), delivery)
+        raise
+    delivery = deliveries.of_message(message, name, "sent", now, targets=targets)
+    await _keep_result(store, partial(outbox.tested, route=name, now=now), delivery)
+    return Sent(message.id, targets)
+
+
+async def _keep_result(store: Store, result: Callable[[Record], Record], delivery: Delivery) -> None:
+    with suppress(StoreError):  # the caller gets the result of the test anyway
+        before, after = await change_record(store, result)
+        await alert_deliveries.add(store, [delivery], before or Record(), after, delivery.time)
+
+
+def failing(known: Record, name: str, error: str | None, since: int) -> Record:
+    """Return the record after a route refused a message that is not in it. The others keep their tries."""
+    before = known.routes.get(name, RouteState())
+    return replace(known, routes={**known.routes, name: replace(before, failing=before.failing or since, error=error)})
+
+
+async def named(store: Store, name: str) -> Route:
+    """Return a route. Raises NotFound, StoreError."""
+    file = await store.read(routes.FILE)
+    return _of(routes.decode(file.content if file else None), name)
+
+
+def _of(known: dict[str, Route], name: str) -> Route:
+    if name not in known:
+        hint = typed.hint(name, known)
+        raise NotFound(f"there is no notification target {name!r}{hint}; `pathfleet alerts routes list` lists them")
+    return known[name]

@@ -1,0 +1,93 @@
+"""Add a LUN to the allowlist by WWID or name, and expect it on the nodes that see it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from pathfleet.cluster._config import config_files, old_releases
+from pathfleet.cluster._config.plan import Plan
+from pathfleet.cluster._storage import lun_list
+from pathfleet.cluster._storage.lun_list import Ask, LunsSeen
+from pathfleet.cluster._view import live
+from pathfleet.core import typed
+from pathfleet.core.config import configuration
+from pathfleet.core.fabric._answers.lookup import refuse_label
+from pathfleet.errors import BadRequest
+from pathfleet.store import Store
+
+
+class Unseen(BadRequest, code="lun-unseen"):
+    """No node sees the LUN, so its name may be misspelled."""
+
+
+async def plan_addition(
+    store: Store,
+    ask: Ask,
+    name: str,
+    properties: Mapping[str, str],
+    *,
+    digest: str | None = None,
+    force: bool = False,
+) -> Plan:
+    """Plan to add a LUN, given its WWID, its alias, or the name of its map on a node.
+
+    If every node responds and only some see the LUN, sets `nodes` to those. Raises Unseen if no node sees it, unless
+    `force`, the errors of `config.plan`, StoreError.
+    """
+    seen = await lun_list.seen(store, ask)
+    wwid = await _wwid(store, seen, name)
+    having = _having(seen, wwid)
+    if not having and wwid == name:
+        refuse_label(name, (await live.look(store)).labels)
+    given, note = dict(properties), None
+    if having and "nodes" not in given:
+        nodes, note = await _expected(store, seen, having)
+        given |= {"nodes": nodes} if nodes else {}
+    planned = await config_files.plan(store, lambda text: configuration.add_wwid(text, wwid, given), digest=digest)
+    if not having and not force:
+        raise Unseen({"wwid": _unseen(seen, name)})
+    return replace(planned, warnings=(*planned.warnings, note)) if note else planned
+
+
+async def _wwid(store: Store, seen: LunsSeen, name: str) -> str:
+    """Return the WWID for a WWID, an alias in the configuration, or the name of a map."""
+    names = [(lun.wwid, lun.alias) for lun in seen.luns]
+    if not any(name in pair for pair in names):
+        names += (
+            pair for values in (await store.all_values()).values() for pair in lun_list.map_names(values).items()
+        )
+    return typed.lun(name, names)
+
+
+def _having(seen: LunsSeen, wwid: str) -> list[str]:
+    """Return the nodes that have a disk or a map of the LUN."""
+    return [
+        node for lun in seen.luns if lun.wwid == wwid for node, there in lun.nodes.items() if there.disks or there.map
+    ]
+
+
+def _unseen(seen: LunsSeen, name: str) -> str:
+    silent = f"; {', '.join(seen.silent)} did not respond" if seen.silent else ""
+    hint = typed.lun_hint(name, ((lun.wwid, lun.alias) for lun in seen.luns if not lun.allowed))
+    return (
+        f"no node sees a LUN {name[:127]!r}{hint}{silent}. `pathfleet config lun list` lists the LUNs that nodes see,"
+        " and `pathfleet storage rescan` finds more; to add it anyway, use --force with `pathfleet config lun add`"
+    )
+
+
+async def _expected(store: Store, seen: LunsSeen, having: list[str]) -> tuple[str | None, str | None]:
+    """Return the value of `nodes` for the LUN, or None to leave it unset, with a note for the admin."""
+    if seen.silent:
+        node, why = next(iter(seen.silent.items()))
+        others = f" ({len(seen.silent) - 1} more did not respond)" if len(seen.silent) > 1 else ""
+        return None, f"the LUN is not limited to certain nodes, because node {node} did not respond: {why}{others}"
+    if len(having) == len(seen.nodes):
+        return None, None
+    try:
+        await old_releases.refuse_unread(store, ("nodes",))
+    except old_releases.Unread as error:
+        return None, f"`nodes` is not set: {error}"
+    nodes = ",".join(having)
+    return nodes, f"`nodes` is set to {nodes} because only these nodes see the LUN; each one expects it from now on"

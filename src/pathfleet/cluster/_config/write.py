@@ -1,0 +1,95 @@
+"""Preview, confirm and write a change of the configuration, to the store or through Proxmox VE."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+
+from msgspec.structs import replace
+
+from pathfleet.cluster._config import config_files
+from pathfleet.cluster._config.effects import Changed, Review, preview
+from pathfleet.cluster._config.plan import Plan
+from pathfleet.cluster._platform import proxmox_change
+from pathfleet.cluster._storage.unfinished_work import tracked
+from pathfleet.cluster._view.node_tasks import Nodes, Tell
+from pathfleet.core.config.map_changes import some
+from pathfleet.core.config.renames import Rename
+from pathfleet.core.unfinished import Work
+from pathfleet.errors import Refused
+from pathfleet.store import Store
+
+
+async def carry_out(
+    store: Store,
+    nodes: Nodes,
+    plan: Plan,
+    confirm: Callable[[Changed], Collection[Rename]],
+    tell: Tell,
+    *,
+    dry_run: bool = False,
+    no_canary: bool = False,
+    naming: str | None = None,
+) -> Changed:
+    """Preview a plan, and write it unless it is a dry run. `naming` is the LUN that the change names.
+
+    `confirm` gets the preview before anything is written. It returns the confirmed renames, or raises Refused. Also
+    raises what `preview` and `write` do.
+    """
+    planned = await preview(store, nodes, plan, naming=naming)
+    if dry_run:
+        return planned
+    confirmed = confirm(planned)
+    if unconfirmed := _unconfirmed(planned.review, confirmed):
+        warning = f"maps keep their names, because `renames` does not confirm new ones: {_listed(unconfirmed)}"
+        warning = unasked(unconfirmed) if plan.before.by_proxmox else warning
+        planned = replace(planned, warnings=(*planned.warnings, warning))
+    if not (plan.changes or confirmed):
+        return planned
+    await write(store, nodes, plan, planned.review, tell, no_canary=no_canary, confirmed=confirmed)
+    return replace(planned, written=True)
+
+
+def unasked(renames: Collection[Rename]) -> str:
+    """Return the warning about implied renames that were not confirmed."""
+    return f"Proxmox VE renames maps without a confirmation: {_listed(renames)}"
+
+
+def _listed(renames: Collection[Rename]) -> str:
+    return some([f"{each.before} on {each.node}" for each in renames])
+
+
+def _unconfirmed(review: Review, confirmed: Collection[Rename]) -> list[Rename]:
+    # a confirmation through the API does not repeat the users of the map
+    given = {replace(each, used_by=()) for each in confirmed}
+    return [each for each in review.renames if replace(each, used_by=()) not in given]
+
+
+async def write(
+    store: Store,
+    nodes: Nodes,
+    plan: Plan,
+    review: Review,
+    tell: Tell,
+    *,
+    no_canary: bool = False,
+    confirmed: Collection[Rename] = (),
+) -> None:
+    """Write a plan with the effects in `review`. `confirmed` are the maps that may get another name.
+
+    Proxmox VE cannot keep the names of other maps. Raises Refused if a rename is neither confirmed nor implied there,
+    Conflict if a file has changed since the plan was made, Stopped if the former files were restored because a node
+    suffered; StoreError.
+    """
+    before, after = plan.before.files, plan.after.files
+    work = Work("configure", {"DIGEST": after.digest[:12]})
+    if not plan.before.by_proxmox:
+        is_one_file = before.content == after.content or before.overrides == after.overrides
+        async with tracked(store, work, is_atomic=is_one_file):
+            await config_files.write(store, plan, no_canary=no_canary, confirmed=confirmed)
+        return
+    if missing := _unconfirmed(review, (*confirmed, *review.implied)):
+        raise Refused(
+            f"nothing was changed, because Proxmox VE would rename maps ({_listed(missing)}); confirm these renames"
+        )
+    async with tracked(store, work, ends=(proxmox_change.Unwatched,)):
+        await proxmox_change.write(store, nodes, plan, tell, no_canary=no_canary, renames=review.renames)

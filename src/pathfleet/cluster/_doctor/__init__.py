@@ -1,0 +1,1 @@
+"""Find the problems of the cluster, and mute or accept them."""

@@ -1,0 +1,1 @@
+"""Create, join, leave and maintain the etcd cluster that has the store."""

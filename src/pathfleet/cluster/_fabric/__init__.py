@@ -1,0 +1,1 @@
+"""Write the notes about the SAN and its maintenance windows to the store."""

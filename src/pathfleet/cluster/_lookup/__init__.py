@@ -1,0 +1,1 @@
+"""Find what any name stands for, in the whole cluster."""

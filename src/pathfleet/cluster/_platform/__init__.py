@@ -1,0 +1,1 @@
+"""What Proxmox VE adds to pathfleet, or takes over from it."""

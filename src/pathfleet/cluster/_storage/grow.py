@@ -1,0 +1,169 @@
+"""Grow a LUN on every node after it grew on the array: first all paths, then all maps, then LVM.
+
+LVM must not use bytes that the map of any node lacks. Each step can run again, so an interrupted run continues when it
+is repeated.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from msgspec import Struct
+
+from pathfleet.cluster._config import record
+from pathfleet.cluster._storage import lun_list, unfinished_work
+from pathfleet.cluster._store import locks
+from pathfleet.cluster._view.node_tasks import Nodes, Step, Stopped, Tell, ask, names, stop
+from pathfleet.core.quantities import size_text
+from pathfleet.core.storage import tasks
+from pathfleet.core.storage.tasks import MapUse, Paths, Sizes
+from pathfleet.core.unfinished import Work
+from pathfleet.core.words import count
+from pathfleet.errors import NotFound, PathfleetError, Refused
+from pathfleet.store import Store
+
+
+class Grown(Struct, frozen=True, rename="kebab"):
+    """A LUN's new size in bytes on the nodes that have it, and the volume `group` on it.
+
+    `unchanged`: all maps and the physical volume had this size before.
+    """
+
+    wwid: str
+    size: int
+    nodes: tuple[str, ...]
+    group: str | None
+    unchanged: bool = False
+
+
+async def grow(
+    store: Store, nodes: Nodes, wwid: str, tell: Tell, *, first: str | None = None, without: Collection[str] = ()
+) -> Grown:
+    """Grow a LUN on every node except those `without`. The node `first` resizes LVM's physical volume.
+
+    Raises Stopped with the node that failed, Unfit for an invalid `without`, NotFound, StoreError.
+    """
+    having = await _having(store, nodes, wwid, tell, without)
+    size = await _rescan(nodes, wwid, having, tell)
+    async with unfinished_work.tracked(store, Work("grow", {"WWID": wwid})):
+        await _resize_maps(nodes, wwid, having, size, tell)
+        if maps_grew := any(use.size != size for use in having.values()):
+            await record.note(store, f"grew the maps of LUN {wwid} to {size_text(size)}")
+        leader = first if first in having else next(iter(having))
+        lying = next(iter(having[leader].groups), None)
+        async with locks.of_lun(store, wwid) if lying is None else locks.of_group(store, lying):
+            disk = await _resize_disk(nodes, wwid, leader, tell)
+        grown = Grown(wwid, size, tuple(having), disk.group, unchanged=not maps_grew and disk.before == disk.after)
+        await _check_others(nodes, leader, grown, tell)
+    for node in without:
+        tell(Step(node, "was left out and keeps the old size; unless it reboots, grow the LUN again when it is back"))
+    return grown
+
+
+async def _having(store: Store, nodes: Nodes, wwid: str, tell: Tell, without: Collection[str]) -> dict[str, MapUse]:
+    answers, errors = await ask(nodes, await names(store, without), tasks.Holders(wwid))
+    if errors:
+        raise stop("looking for the LUN", errors, tell)
+    having = {node: use for node, use in answers.items() if use.device is not None}
+    if not having:
+        raise NotFound(f"no node has a map of LUN {wwid}{await lun_list.hint(store, wwid)}; see `pathfleet status`")
+    if bare := without_map(answers):
+        raise stop("looking for its map", bare, tell)
+    for node, use in having.items():
+        tell(Step(node, f"the map has {size_text(use.size)} and {count(len(use.paths), 'path')}"))
+    return having
+
+
+def without_map(uses: Mapping[str, MapUse]) -> dict[str, PathfleetError]:
+    """Return an error for each node that has disks of the LUN but no map. A map created later would be too small."""
+    return {
+        node: Refused(
+            f"it has disks of the LUN ({' '.join(path.device for path in use.paths)}) but no map, and they would keep"
+            " the old size; start multipathd there, add the LUN to the allowlist (`pathfleet config lun add`), or"
+            " unmap the LUN from this node on the array and delete its disks there"
+        )
+        for node, use in uses.items()
+        if use.device is None and use.paths
+    }
+
+
+async def _rescan(nodes: Nodes, wwid: str, having: dict[str, MapUse], tell: Tell) -> int:
+    """Rescan all paths, and return the size that they all have."""
+    answers, errors = await ask(nodes, having, tasks.Rescan(wwid))
+    for node, paths in answers.items():
+        if trouble := _odd(paths, having[node]):
+            errors[node] = Refused(trouble)
+    if errors:
+        raise stop("rescanning", errors, tell)
+    sizes = {node: paths.paths[0].size or 0 for node, paths in answers.items()}
+    for node, size in sizes.items():
+        tell(Step(node, f"each path has {size_text(size)}"))
+    if len(set(sizes.values())) > 1:
+        seen = ", ".join(f"{node} {size}" for node, size in sizes.items())
+        raise Stopped(f"the nodes see different sizes ({seen}), nothing was resized; check the LUN on the array")
+    return next(iter(sizes.values()))
+
+
+def lacks_paths(use: MapUse) -> str | None:
+    """Return why a map with failed paths cannot grow, None if it has none."""
+    if use.usable is not None and use.usable < len(use.paths):
+        return f"only {use.usable} of its {len(use.paths)} paths work, but all must read the new size"
+    return None
+
+
+def _odd(paths: Paths, use: MapUse) -> str | None:
+    sizes = {path.size for path in paths.paths}
+    is_equal = len(sizes) == 1 and None not in sizes
+    if is_equal and not paths.remarks:
+        (size,) = sizes
+        if use.size is not None and size is not None and size < use.size:
+            return f"its paths have {size} bytes, less than its map ({use.size}); a LUN in use cannot shrink"
+        return None
+    if lacking := lacks_paths(use):
+        return lacking
+    seen = ", ".join(f"{path.device} {path.size or 'unknown'}" for path in paths.paths)
+    why = "not all its paths were rescanned" if is_equal else f"its paths have different sizes: {seen}"
+    return "; ".join((why, *paths.remarks))
+
+
+async def _resize_maps(nodes: Nodes, wwid: str, having: dict[str, MapUse], size: int, tell: Tell) -> None:
+    # the task keeps a map that has the size
+    answers, errors = await ask(nodes, having, tasks.ResizeMap(wwid))
+    for node, sizes in answers.items():
+        if sizes.after != size:
+            errors[node] = Refused(f"its map has {sizes.after} bytes instead of {size}; its paths changed meanwhile")
+        else:
+            tell(Step(node, f"the map {_grew(sizes)}"))
+    if errors:
+        raise stop("resizing the map", errors, tell)
+
+
+def _grew(sizes: Sizes) -> str:
+    return f"{'has' if sizes.before == sizes.after else 'grew to'} {size_text(sizes.after)}"
+
+
+async def _resize_disk(nodes: Nodes, wwid: str, node: str, tell: Tell) -> Sizes:
+    try:
+        sizes = await nodes.do(node, tasks.ResizeGroupDisk(wwid))
+    except PathfleetError as error:
+        raise stop("resizing LVM's physical volume", {node: error}, tell) from error
+    what = f"the physical volume of group {sizes.group} {_grew(sizes)}" if sizes.group else "has no volume group on it"
+    tell(Step(node, what))
+    return sizes
+
+
+async def _check_others(nodes: Nodes, leader: str, grown: Grown, tell: Tell) -> None:
+    """Check that all other nodes read the new size of the group, if there is one."""
+    if grown.group is None:
+        return
+    others = [node for node in grown.nodes if node != leader]
+    answers, errors = await ask(nodes, others, tasks.GroupStatus(grown.group))
+    for node, found in answers.items():
+        disk = next((disk for disk in found.disks if disk.wwid == grown.wwid), None)
+        if disk is None or disk.device_size != grown.size:
+            seen = f"{disk.device_size} bytes" if disk else "nothing"
+            errors[node] = Refused(f"it sees {seen} of the physical volume instead of {grown.size} bytes")
+        else:
+            tell(Step(node, f"group {grown.group} has {size_text(found.size)}"))
+    if errors:
+        raise stop("rereading the group", errors, tell)

@@ -1,0 +1,335 @@
+"""Find the possible users of a LUN, a volume or the name of a map, for every change that destroys or hides one.
+
+A change calls `who_may_use`, then `refuse_users`, and only then refuses for a node or file that it cannot check. So a
+doubt never hides a known user.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from functools import cached_property
+from shlex import quote
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.cluster._platform import guest_changes
+from pathfleet.cluster._platform.platform import platform_of
+from pathfleet.cluster._view import forgotten, live
+from pathfleet.cluster._view.node_tasks import InUse, Nodes, ask, by_node, names, users_by_node
+from pathfleet.core import typed
+from pathfleet.core._storages.file import Learned
+from pathfleet.core._storages.sources import shared_directory
+from pathfleet.core._use.reports import current_users
+from pathfleet.core._use.states import Evidence, Need, use_of
+from pathfleet.core.fabric._model.graph import members
+from pathfleet.core.guests import last_known
+from pathfleet.core.guests.configs import Guests
+from pathfleet.core.guests.last_known import LastKnown
+from pathfleet.core.guests.references import (
+    ADDRESS,
+    DEVICE,
+    NAME,
+    Mark,
+    Reference,
+    Reported,
+    by_map_name,
+    references,
+    serving_images,
+    unplaced,
+)
+from pathfleet.core.guests.usage import LastSeen, Target, Usage
+from pathfleet.core.matrix.column import reported_luns
+from pathfleet.core.report.users import GROUP, User
+from pathfleet.core.storage.storagecfg import Storage
+from pathfleet.core.storage.tasks import Holder, Holders, MapUse, Openers
+from pathfleet.core.storage.volumes import DOOMED, owner_in
+from pathfleet.core.words import first_few, listed
+from pathfleet.errors import CannotTell, Malformed, PathfleetError, Unreachable
+from pathfleet.store import Store
+
+_NAMED: Final = 5
+
+
+async def who_may_use(
+    store: Store,
+    nodes: Nodes,
+    targets: Iterable[Target],
+    *,
+    without: Collection[str] = (),
+    view: live.Live | None = None,
+) -> list[Usage]:
+    """Return the possible users of each target. Nodes `without` are not queried, but their last reports count.
+
+    Under a lock, pass a `view` from just before it, because reading all reports can outlast the lock.
+    Raises Unfit for an invalid `without`, StoreError.
+    """
+    everyone = await names(store, without)
+    unreachable: dict[str, PathfleetError] = {}
+    found = []
+    for target in targets:
+        where = [node for node in everyone if target.includes(node)]
+        silent = {node: unreachable[node] for node in where if node in unreachable}
+        replies = []
+        for wwid in target.luns:
+            uses, errors = await ask(nodes, (node for node in where if node not in silent), Holders(wwid))
+            replies.append(uses)
+            silent |= errors
+            # a node whose multipathd or LVM fails still knows what has the LUN open
+            sick = (node for node, error in errors.items() if not isinstance(error, Unreachable))
+            replies.append((await ask(nodes, sick, Openers(wwid)))[0])
+        unreachable |= {node: error for node, error in silent.items() if isinstance(error, Unreachable)}
+        found.append(Usage(target, replies[0] if replies else {}, silent, _holders(target, replies)))
+    records = await _records(store, view)  # after the replies, which can take a minute
+    return [records.complete(usage) for usage in found]
+
+
+def _holders(target: Target, replies: Iterable[Mapping[str, MapUse]]) -> dict[str, tuple[Holder, ...]]:
+    found: dict[str, tuple[Holder, ...]] = {}
+    for node, use in (reply for of_lun in replies for reply in of_lun.items()):
+        for holder in use.users:
+            if target.volume is None or (holder.kind, holder.name) == ("volume", target.volume):
+                found[node] = *found.get(node, ()), holder
+    return found
+
+
+async def _records(store: Store, view: live.Live | None = None) -> _Records:
+    view, configured = view or await live.look(store), await platform_of(store).guests()
+    storages = view.files.storages.storages
+    try:  # after the view, because `store forget` writes the file before it removes the values
+        return _Records(view, storages, configured, await forgotten.kept_users(store))
+    except Malformed as error:
+        return _Records(view, storages, configured, {}, (str(error),))
+
+
+class _Records(Struct, frozen=True, dict=True):
+    """The store's data about users. `configured` is None outside Proxmox VE. `kept`: the users of forgotten nodes."""
+
+    view: live.Live
+    storages: Mapping[str, Storage]
+    configured: Guests | None
+    kept: Mapping[str, LastKnown]
+    unread: tuple[str, ...] = ()
+
+    def complete(self, usage: Usage) -> Usage:
+        """Return the replies of the nodes with the users that only the store has."""
+        usage = self._with_last_seen(replace(usage, lost=dict(self._lost(usage)), unread=self.unread))
+        usage = replace(usage, needs=dict(self._needs(usage.target)))
+        if self.configured:
+            usage = self._with_configured(usage, self.configured)
+        usage = self._with_last_storages(usage)
+        target, uses = usage.target, usage.uses.values()
+        if not any(target.keeping in use.groups for use in uses):
+            return usage
+        # the group is on the LUN, so the users of the LUN are those of its volumes
+        has_volumes = any(holder.kind == "group" for use in uses for holder in use.holders)
+        usage = replace(usage, offering=(), unplaced=())
+        return replace(usage, holders={}, lost={}, last_seen=(), nearby=()) if has_volumes else usage
+
+    def _with_last_storages(self, usage: Usage) -> Usage:
+        """Add the shared storages that were last seen on a whole LUN, and their guests."""
+        target = usage.target
+        if target.volume or target.map_name or not (learned := self._learned(usage)):
+            return usage
+        wanted = Reported((), self.storages, learned).marks("", target.luns)
+        named = {reference.guest.number for reference in usage.configured}
+        found = references(self.configured or Guests(), self.storages, lambda _: wanted)
+        further = (each for each in found if target.includes(each.guest.node) and each.guest.number not in named)
+        return replace(usage, last_storages=tuple(learned), last_configured=tuple(further))
+
+    def _learned(self, usage: Usage) -> Learned:
+        """Return the storages that were learned on a LUN. While LVM can read it, only the replies tell its group."""
+        is_readable = any(use.usable for use in usage.uses.values())
+        return {
+            name: entry
+            for name, entry in self.view.files.storage_luns.items()
+            if name in self.storages and usage.target.luns[0] in entry.luns and entry.source != usage.target.keeping
+            if not is_readable or shared_directory(self.storages[name])
+        }
+
+    def _needs(self, target: Target) -> Iterator[tuple[str, tuple[Need, ...]]]:
+        """Yield by node the needs of a whole LUN that no reply and no file of the cluster shows."""
+        if target.volume or target.map_name:
+            return
+        evidence = Evidence(self.view.columns)  # without the notes: an array on demand can have static LUNs too
+        for node in typed.in_order(filter(target.includes, self.view.columns)):
+            use = use_of(target.luns[0], node, evidence)
+            if needs := tuple(need for need in use.needs if _is_warning(need, target)):
+                yield node, needs
+
+    def _lost(self, usage: Usage) -> Iterator[tuple[str, tuple[User, ...]]]:
+        """Yield the users of a namespace that is gone from a node. Only its agent has them."""
+        mapless = (self.view.columns.get(node) for node, use in usage.uses.items() if not use.device)
+        lost = (column for column in mapless if column and usage.target.luns[0] in column.nvme.had)
+        for node, told in current_users(lost).items():
+            if users := tuple(user for user in told.users if self._may_use(user, usage.target)):
+                yield node, users
+
+    def _may_use(self, user: User, target: Target) -> bool:
+        is_on_lun = not user.luns.isdisjoint(target.luns)
+        if target.volume is None:
+            return is_on_lun
+        owner = owner_in(target.volume.partition("/")[2].removeprefix(DOOMED))
+        if last_known.number_of(user) == str(owner):  # it may have got the disk after the report
+            return True
+        return is_on_lun and last_known.may_have_volume(user, owner, has_configurations=self.configured is not None)
+
+    def _with_last_seen(self, usage: Usage) -> Usage:
+        target, columns = usage.target, self.view.columns
+        unheard = filter(target.includes, {*columns, *self.kept} - (usage.uses.keys() - usage.silent.keys()))
+        known = {node: last_known.of_node(columns.get(node), self.kept.get(node)) for node in typed.in_order(unheard)}
+        if not known:
+            return usage
+        others = (column for node, column in columns.items() if node not in known)
+        last_seen, nearby = list[LastSeen](), list[LastSeen]()
+        for node, last in last_known.remaining(known, others, self.configured).items():
+            age = None if last.time is None else max(0, int(time.time()) - last.time)
+            is_forgotten = node not in columns or node in self.view.view.forgotten
+            # a report has a volume group even if its volumes are idle
+            if users := tuple(user for user in last.users if user.kind != GROUP and self._may_use(user, target)):
+                last_seen.append(LastSeen(node, users, age, is_forgotten))
+            elif users := tuple(user for user in last.users if not user.luns.isdisjoint(target.luns)):
+                is_unexplained = not last_known.unexplained_groups(known[node], self.configured).isdisjoint(users)
+                (last_seen if is_unexplained else nearby).append(LastSeen(node, users, age, is_forgotten))
+        return replace(usage, last_seen=tuple(last_seen), nearby=tuple(nearby))
+
+    def _with_configured(self, usage: Usage, everyone: Guests) -> Usage:
+        target = usage.target
+        unread = (
+            f"/etc/pve/{path} {why}"
+            for path, why in everyone.unread.items()
+            if "/" not in path or target.includes(path.split("/")[1])
+        )
+        usage = replace(usage, unread=(*usage.unread, *unread))
+        here = Guests(tuple(guest for guest in everyone.guests if target.includes(guest.node)))
+        if target.volume:
+            return replace(usage, configured=tuple(guest_changes.of_volume(here, self.storages, target.volume)))
+        if target.map_name:
+            named = (found for (_, name), found in by_map_name(here).items() if name == target.map_name)
+            return replace(usage, configured=tuple(reference for found in named for reference in found))
+        wwid, reports = target.luns[0], reported_luns(self.view.columns.values())
+        targets = _targets(self.view, wwid)
+        providers = (name for luns in reports for lun in luns if lun.wwid == wwid for name in lun.storages)
+        return replace(
+            usage,
+            configured=tuple(self._on_lun(usage, here, targets)),
+            unplaced=tuple(unplaced(here, self.storages, usage.uses)),
+            offering=tuple(serving_images(self.storages, targets, providers)),
+        )
+
+    @cached_property
+    def _reported(self) -> Reported:
+        return Reported(self.view.columns.values(), self.storages)
+
+    def _on_lun(self, usage: Usage, here: Guests, targets: set[str]) -> list[Reference]:
+        wwid, uses = usage.target.luns[0], usage.uses
+        alias = self.view.files.configuration.aliases.get(wwid)
+        called = wwid, alias, *(column.name_of(wwid) for column in self.view.columns.values())
+        shared = {(NAME, name) for name in called if name}
+        shared |= {mark for use in uses.values() for mark in _addresses(use, targets)}
+        groups = {(GROUP, group) for use in uses.values() for group in use.groups}
+        wanted: dict[str, set[Mark]] = {}
+        for node in {guest.node for guest in here.guests}:
+            use = uses.get(node, MapUse(None))
+            # a node with the map knows its groups; another one may have a local group of the same name
+            own = {(GROUP, group) for group in use.groups} if use.usable else groups
+            devices = _devices(use) if node in uses else (link for other in uses.values() for link in _links(other))
+            wanted[node] = {*shared, *own, *devices, *self._reported.marks(node, [wwid])} - {
+                (GROUP, usage.target.keeping)
+            }
+        return references(here, self.storages, wanted.__getitem__)
+
+
+def _is_warning(need: Need, target: Target) -> bool:
+    if need.kind == "standby":  # a user on a node of the target is a refusal
+        return not target.includes(need.name)
+    return need.kind in ("fstab", "ended-user", "former-user")
+
+
+def _targets(view: live.Live, wwid: str) -> set[str]:
+    """Return the IQNs and NQNs behind the paths of a LUN, as nodes reported them last."""
+    graph = view.fabric.graph(view.notes)
+    paths = (each for group in (*graph.luns, *graph.last_luns) if wwid in group.luns for each in members(group.paths))
+    return {name for each in paths if (name := graph.targets[graph.connections[each].target].node)}
+
+
+def _addresses(use: MapUse, targets: set[str]) -> Iterator[Mark]:
+    numbers = {path.hctl.rpartition(":")[2] for path in use.paths if path.hctl}
+    return ((ADDRESS, f"{target}/{number}") for target in targets for number in numbers)
+
+
+def _devices(use: MapUse) -> Iterator[Mark]:
+    yield from ((DEVICE, f"/dev/{name}") for name in (use.device, *(path.device for path in use.paths)) if name)
+    yield from _links(use)
+
+
+def _links(use: MapUse) -> Iterator[Mark]:
+    return ((DEVICE, link) for link in use.links)
+
+
+def refuse_users(usage: Usage, what: str, *, force: bool, advice: str = "Stop that first") -> None:
+    """Raise InUse if `what` has a user. `advice` tells how to end the holders of a LUN.
+
+    `force` overrides only reports, never a holder or the configuration of a guest.
+    """
+    if found := usage.configured:
+        guest = found[0].guest
+        raise InUse(
+            f"{what} belongs to {first_few(map(str, found), _NAMED, '; ')}, nothing was changed; move or remove the"
+            f" disk in Proxmox VE first, also from snapshots and unused disks (see `{guest.program} config"
+            f" {guest.number}` on {guest.node})"
+        )
+    if usage.holders and usage.target.volume:
+        where = ", ".join(typed.in_order(usage.holders))
+        raise InUse(f"{what} is active on node {where}, nothing was changed; deactivate it there")
+    if usage.holders:
+        raise InUse(f"{what} is in use, nothing was changed: {users_by_node(usage.holders)}. {advice}")
+    if force:
+        return
+    if lost := {node: ", ".join(map(last_known.title, users)) for node, users in usage.lost.items()}:
+        raise InUse(
+            f"{what} is gone but still in use, nothing was changed: {by_node(lost)}. Map it again on the array,"
+            " or stop what uses it and run the same again after 30 s. Use --force if these no longer need it"
+        )
+    if seen := [last for last in usage.last_seen if last.named or last.node not in usage.silent]:
+        reports = "; ".join(map(str, seen[:_NAMED]))
+        raise InUse(f"{what} may be in use, nothing was changed: {reports}; {_way_out(seen[0], usage)}")
+    if found := usage.last_configured:
+        raise InUse(
+            f"{what} was last seen below storage {listed(usage.last_storages)}, which has disks of"
+            f" {first_few(map(str, found), _NAMED, '; ')}, nothing was changed; make that storage work again and move"
+            " the disks, or use --force if the LUN is gone for good"
+        )
+
+
+def _way_out(seen: LastSeen, usage: Usage) -> str:
+    node = seen.node
+    if node in usage.silent:
+        error = by_node({node: usage.silent[node]})
+        return f"{error}. Repair that, or use --without and --force if you are sure that {node} is off"
+    force = f"use --force if you are sure that {node} is off or no longer uses it"
+    if seen.is_forgotten:
+        return f"{force}. If it is off for good, `pathfleet store forget {quote(node)} --force` drops that report"
+    return f"repair its agent, or {force}"
+
+
+def refuse_offered(usage: Usage, otherwise: str) -> None:
+    """Raise InUse if a storage offers the LUN to guests. `otherwise` is the command's own way out."""
+    if offering := usage.offering:
+        raise InUse(
+            f"storage {listed(offering)} offers LUN {usage.target.luns[0]} to guests as a disk, nothing was changed;"
+            f" if no guest has a disk in that storage, run `pvesm set {quote(offering[0])} --content none`, or else"
+            f" {otherwise}"
+        )
+
+
+def refuse_unread(usage: Usage, what: str) -> None:
+    """Raise CannotTell if a file that cannot be read may name a user of `what`."""
+    if usage.unread:
+        raise CannotTell(
+            f"cannot check whether a guest refers to {what}, nothing was changed: {listed(usage.unread)}; correct"
+            " that, then run the same again",
+            passing=False,
+        )

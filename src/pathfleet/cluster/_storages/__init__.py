@@ -1,1 +1,0 @@
-"""The LUNs of storages in the store."""

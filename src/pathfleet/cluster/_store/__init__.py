@@ -1,0 +1,1 @@
+"""Check, back up and restore the store, whatever its engine, and keep tokens and locks in it."""

@@ -1,0 +1,101 @@
+"""All files of the store: what they contain, and whether they are damaged."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import nullcontext
+from typing import Any, Final
+
+from pathfleet.cluster._config import record as config_record
+from pathfleet.cluster._store import tokens
+from pathfleet.core import forgotten, unfinished
+from pathfleet.core._storages import file as storage_luns
+from pathfleet.core.alerts import deliveries, routes
+from pathfleet.core.alerts import record as alerts
+from pathfleet.core.config import configuration, record, renames, rollout
+from pathfleet.core.doctor import mutes
+from pathfleet.core.fabric import notes, windows
+from pathfleet.core.guests import last_known
+from pathfleet.core.storage import storagecfg
+from pathfleet.store import File, Store, keep_aside
+from pathfleet.store.large import extras
+from pathfleet.stored import Form
+
+#: What the files that an admin changes are called.
+SUBJECTS: Final = {
+    configuration.FILE: "configuration",
+    configuration.OVERRIDES_FILE: "overrides",
+    storagecfg.FILE: "storages",
+    tokens.FILE: "tokens",
+    routes.FILE: "notification targets",
+    mutes.FILE: "mutes",
+}
+#: The files of a backup.
+LASTING: Final = (*SUBJECTS, record.FILE, notes.FILE)
+#: The others describe work in progress. Restored later, they would skip a canary, rename maps or repeat messages.
+ALL: Final = (
+    *LASTING,
+    rollout.FILE,
+    renames.FILE,
+    alerts.FILE,
+    windows.FILE,
+    forgotten.FILE,
+    unfinished.FILE,
+    last_known.FILE,
+    storage_luns.FILE,
+    deliveries.FILE,
+)
+#: Every node checks these after each change. The deliveries are large, and the next one replaces a damaged list.
+WATCHED: Final = tuple(name for name in ALL if name != deliveries.FILE)
+
+#: Files that people edit have no form: they can be empty, and have errors by line.
+FORMS: Final[Mapping[str, Form[Any]]] = {
+    each.FILE: each.FORM
+    for each in (
+        tokens,
+        routes,
+        mutes,
+        record,
+        notes,
+        rollout,
+        renames,
+        alerts,
+        windows,
+        forgotten,
+        unfinished,
+        last_known,
+        storage_luns,
+        deliveries,
+    )
+}
+
+
+def is_damaged(name: str, content: bytes) -> bool:
+    """Return whether no release can decode a file."""
+    return name in FORMS and FORMS[name].is_damaged(content)
+
+
+def is_later(name: str, content: bytes) -> bool:
+    """Return whether a later release wrote a file."""
+    return name in FORMS and FORMS[name].is_later(content)
+
+
+async def read(store: Store, names: tuple[str, ...] = ALL) -> dict[str, File]:
+    """Return the files that exist. Raises StoreError."""
+    return await extras(store).read_each(names)
+
+
+async def damaged(store: Store, names: tuple[str, ...] = ALL) -> dict[str, File]:
+    """Return the damaged files. Raises StoreError."""
+    return {name: file for name, file in (await read(store, names)).items() if is_damaged(name, file.content)}
+
+
+async def repair(store: Store) -> dict[str, str]:
+    """Move each damaged file aside, and return its new name. Raises Conflict, StoreError."""
+    moved = {}
+    # the record first, because the others add to it
+    for name, file in sorted((await damaged(store)).items(), key=lambda each: each[0] != record.FILE):
+        async with nullcontext() if name == record.FILE else config_record.noted(store, f"moved damaged {name} aside"):
+            moved[name] = await keep_aside(store, name, file.content)
+            await store.swap(name, None, file.revision)
+    return moved
