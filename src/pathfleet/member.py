@@ -84,17 +84,17 @@ from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
 from pathfleet.store.large import LargeStore, extras
-from pathfleet.system import memory
-from pathfleet.system._standby import Standby
-from pathfleet.system.deliver import deliver_with
-from pathfleet.system.examine import examine, signs
-from pathfleet.system.executor import Executor
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.notify import Notifier
-from pathfleet.system.state_file import StateFile
-from pathfleet.system.supervise import Body
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.users import LunUsers
+from pathfleet.system._alerts.deliver import deliver_with
+from pathfleet.system._alerts.standby import Standby
+from pathfleet.system._doctor.examine import examine, signs
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._process import memory
+from pathfleet.system._process.state_file import StateFile
+from pathfleet.system._process.supervise import Body
+from pathfleet.system._services.executor import Executor
+from pathfleet.system._services.sd_notify import Notifier
+from pathfleet.system._use.users import LunUsers
 
 
 class Member:
@@ -434,7 +434,7 @@ def _cluster_tasks(store: Store, live: Live, alerts: ClusterSender, holders: Hol
     # 3 MiB that other stores do not need; this runs at the start
     from pathfleet.cluster._etcd.upkeep import Upkeep  # noqa: PLC0415
     from pathfleet.store.etcd import EtcdStore  # noqa: PLC0415
-    from pathfleet.system.etcd_service import EtcdService  # noqa: PLC0415
+    from pathfleet.system._services.etcd_service import EtcdService  # noqa: PLC0415
 
     if isinstance(store, EtcdStore):
         tasks["etcd"] = Upkeep(store, lambda: holders.on_duty.value, EtcdService()).run

@@ -3,7 +3,7 @@
 import pytest
 
 from pathfleet.core.facts import GroupBackup
-from pathfleet.system._storages.lvm_backups import group_backups
+from pathfleet.system._storage.lvm_backups import group_backups
 
 BACKUP = """\
 description = "Created *after* executing 'vgreduce prod /dev/mapper/old'"

@@ -156,9 +156,9 @@ MOVED: Final = {
     "library:seen": "_released.ask",
     "store:is_broken_json": "_released.checks",
     "system.examine_disks:read_disk": "_released.disks",
-    "system.inquiry:is_served": "system.scsi",
-    "system.lun:MountEntry": "system.stack",
-    "system.lun:mount_entries": "system.stack",
+    "system.inquiry:is_served": "system._disks.scsi",
+    "system.lun:MountEntry": "system._storage.stack",
+    "system.lun:mount_entries": "system._storage.stack",
     "system.multipathd:daemon_alive": "_released.checks",
 }
 

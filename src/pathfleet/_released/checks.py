@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from pathfleet.store import _any_json
-from pathfleet.system.multipathd import PID_FILE, PROC, _daemon
+from pathfleet.system._maps.multipathd import PID_FILE, PROC, _daemon
 
 
 def is_broken_json(name: str, content: bytes) -> bool:

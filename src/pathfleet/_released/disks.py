@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from pathfleet.core.facts import Disk
-from pathfleet.system.examine_disks import DiskReader
-from pathfleet.system.stack import Mounts
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._doctor.examine_disks import DiskReader
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._storage.stack import Mounts
 
 
 def read_disk(sysfs: Sysfs, name: str, mounts: Mounts) -> Disk:

@@ -12,7 +12,7 @@ from pathfleet.cluster._view.live import Live
 from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.store import Store
-from pathfleet.system.state_file import StateFile
+from pathfleet.system._process.state_file import StateFile
 
 
 async def _alone() -> Elsewhere:

@@ -29,7 +29,7 @@ from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core.config import configuration, renames
 from pathfleet.core.config.properties import BY_NAME, PROPERTIES, Property
 from pathfleet.core.config.syntax import Diagnostic
-from pathfleet.system.waiting import finished
+from pathfleet.system._process.deadlines import finished
 
 log = logging.getLogger(__name__)
 

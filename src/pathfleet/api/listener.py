@@ -27,7 +27,7 @@ from pathfleet.api.connection_limit import Connections, OpenConnection, client_o
 from pathfleet.api.envelope import Failure
 from pathfleet.errors import SettingsError
 from pathfleet.settings import Endpoint
-from pathfleet.system import unix_socket
+from pathfleet.system._process import unix_socket
 from pathfleet.system._process.servers import stop_listening
 
 #: The limit of connections for each socket.

@@ -22,7 +22,7 @@ from msgspec import Struct
 from pathfleet.decoding import decoded
 from pathfleet.errors import Unreachable
 from pathfleet.settings import Settings
-from pathfleet.system.unix_socket import peer_user
+from pathfleet.system._process.unix_socket import peer_user
 
 T = TypeVar("T")
 

@@ -56,7 +56,7 @@ from pathfleet.cluster._store.tokens import Role, digest, secret_for
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.errors import SettingsError
 from pathfleet.settings import Endpoint, Settings
-from pathfleet.system import certificates, unix_socket
+from pathfleet.system._process import certificates, unix_socket
 
 log = logging.getLogger(__name__)
 

@@ -35,7 +35,7 @@ from pathfleet.core.traffic.rates import Stat
 from pathfleet.settings import Settings
 from pathfleet.store import Store
 from pathfleet.store.pveproxy import ProxyStore
-from pathfleet.system.executor import Executor
+from pathfleet.system._services.executor import Executor
 
 
 class Expected(Protocol):

@@ -16,7 +16,7 @@ from pathfleet.core.storage import messages
 from pathfleet.core.storage.messages import Reply, TaskRequest
 from pathfleet.core.storage.tasks import GROWING, Task
 from pathfleet.errors import Forbidden, Malformed
-from pathfleet.system.examine import LIMIT_SECONDS
+from pathfleet.system._doctor.examine import LIMIT_SECONDS
 
 R = TypeVar("R")
 

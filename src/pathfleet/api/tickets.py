@@ -22,7 +22,7 @@ from pathfleet.cluster._store.tokens import Principal, Role, digest
 from pathfleet.errors import Forbidden, PathfleetError, TooMany, Unauthorized, Unreachable
 from pathfleet.settings import Endpoint
 from pathfleet.store.pveproxy import ProxyStore
-from pathfleet.system.certificates import fingerprint
+from pathfleet.system._process.certificates import fingerprint
 
 log = logging.getLogger(__name__)
 _T = TypeVar("_T")

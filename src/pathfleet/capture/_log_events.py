@@ -21,7 +21,7 @@ from pathfleet.core.paths.health import Facts, judge_all
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report._log import VERSION, NodeLog
 from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._maps.sysfs import Sysfs
 
 _EVENTS_LIMIT: Final = 10_000
 _NAMESPACE: Final = re.compile(r"(nvme\d+(?:c\d+)?)n\d+(?:p\d+)?")

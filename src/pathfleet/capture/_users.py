@@ -12,9 +12,9 @@ from msgspec.structs import replace
 from pathfleet.capture.model import Capture, LunMount, Stop
 from pathfleet.core.paths.maps import Map
 from pathfleet.core.report.users import MOUNT, POOL, FileSystem, User, Users
-from pathfleet.system.stack import READ_ONLY, Layer, Mounts, Stacks, stops_by_number
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.zfs import Pools
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._storage.stack import READ_ONLY, Layer, Mounts, Stacks, stops_by_number
+from pathfleet.system._storage.zfs import Pools
 
 #: Under this key, the script lists the mounts for which `MountEntry.is_stopped` holds.
 _STOPPED: Final = "0:stopped"

@@ -25,7 +25,7 @@ from pathfleet.core.facts import HIDDEN
 from pathfleet.core.paths.maps import known
 from pathfleet.core.paths.nvme import is_namespace
 from pathfleet.core.problems import older
-from pathfleet.system.ports import ip_address, pci_function
+from pathfleet.system._fabric.ports import ip_address, pci_function
 
 #: Reserved for benchmarks (RFC 2544).
 _FIRST_ADDRESS = ipaddress.IPv4Address("198.18.0.0")

@@ -37,8 +37,8 @@ from pathfleet.core.paths.health import ends_of
 from pathfleet.core.paths.maps import Daemon, refusal, version_in
 from pathfleet.core.paths.ports import Port
 from pathfleet.errors import CannotTell, CutShort
-from pathfleet.system.ports import ip_address
-from pathfleet.system.stack import Mounts, unescaped
+from pathfleet.system._fabric.ports import ip_address
+from pathfleet.system._storage.stack import Mounts, unescaped
 
 #: By subject.
 Outputs = Mapping[str, Sequence[Output]]

@@ -1,6 +1,6 @@
 """The input of the boot prediction, from the script or a support report.
 
-The texts of a report can have secrets. They go only to `system.boot`, which keeps named keys.
+The texts of a report can have secrets. They go only to `system._boot.boot_facts`, which keeps named keys.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pathfleet.core.boot import units
 from pathfleet.core.boot.facts import ENTRIES, FSTAB, INITRAMFS, ISCSI, NETWORKS, RECORDS, UNITS, WIRED
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage, Storages
-from pathfleet.system.boot_files import CONFIG, DATABASES, DISCOVERY, BootFiles
+from pathfleet.system._boot.files import CONFIG, DATABASES, DISCOVERY, BootFiles
 
 _Outputs = Mapping[str, Sequence[Output]]
 
@@ -71,7 +71,7 @@ def _follow_units(texts: dict[str, str], words: dict[str, str]) -> None:
     for path in [*texts]:
         if found := _UNIT_FILE.fullmatch(path):
             text = texts.pop(path)
-            # as `system.boot_files` knows, the unit of nvme-cli 2.3 does not run if both files exist
+            # as `system._boot.files` knows, the unit of nvme-cli 2.3 does not run if both files exist
             if f"|!{CONFIG}" in text and {CONFIG, DISCOVERY} <= texts.keys() and words.get(found[1]) == "enabled":
                 words[found[1]] = "conditional"
             if words.get(found[1]) != "enabled" or found[1] in units.JUDGED:

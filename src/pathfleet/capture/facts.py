@@ -21,12 +21,12 @@ from pathfleet.core.paths.health import usable
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.paths.siblings import unscanned
 from pathfleet.core.problems.reasons import Unread
-from pathfleet.system.boot import with_boot
-from pathfleet.system.examine_disks import Mounts
-from pathfleet.system.facts import Outputs, facts_of
-from pathfleet.system.failover_files import FailoverFiles
-from pathfleet.system.logins import with_pathless
-from pathfleet.system.zfs import POOLS, unclaimed
+from pathfleet.system._boot.boot_facts import with_boot
+from pathfleet.system._doctor.examine_disks import Mounts
+from pathfleet.system._doctor.facts import Outputs, facts_of
+from pathfleet.system._doctor.failover_files import FailoverFiles
+from pathfleet.system._fabric.logins import with_pathless
+from pathfleet.system._storage.zfs import POOLS, unclaimed
 
 _WWIDS: Final = f"{FILE}/etc/multipath/wwids"
 #: As for a live node.

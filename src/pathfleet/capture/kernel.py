@@ -18,12 +18,12 @@ from pathfleet.core.paths.dmstatus import unmangled
 from pathfleet.core.paths.health import KernelMap
 from pathfleet.core.paths.maps import Daemon, Map
 from pathfleet.core.paths.ports import Port
-from pathfleet.system.connections import Connections, fc_host_of
-from pathfleet.system.examine_disks import Mounts
-from pathfleet.system.nvme import Namespaces
-from pathfleet.system.ports import completed, pci_function
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.unmapped import UnmappedDisks
+from pathfleet.system._disks.unmapped import UnmappedDisks
+from pathfleet.system._doctor.examine_disks import Mounts
+from pathfleet.system._fabric.connections import Connections, fc_host_of
+from pathfleet.system._fabric.nvme import Namespaces
+from pathfleet.system._fabric.ports import completed, pci_function
+from pathfleet.system._maps.sysfs import Sysfs
 
 _CHANGED: Final = "the maps changed during the capture"
 

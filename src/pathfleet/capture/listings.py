@@ -11,8 +11,8 @@ from typing import Final
 from pathfleet.capture.model import Output
 from pathfleet.capture.tree import Tree
 from pathfleet.core.paths.ports import Port
-from pathfleet.system.addresses import Interface, Route
-from pathfleet.system.ports import endpoint, ip_address
+from pathfleet.system._fabric.ports import endpoint, ip_address
+from pathfleet.system._process.addresses import Interface, Route
 
 _LINE_LIMIT: Final = 1024
 _MEMBER: Final = re.compile(r"(?:looking at device '|Class Device path = \")(\S+/(\w+)/([^/'\"]+))['\"]")

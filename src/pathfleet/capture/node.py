@@ -22,12 +22,13 @@ from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.problems.reasons import Unread
 from pathfleet.errors import CannotTell
 from pathfleet.settings import Settings
-from pathfleet.system import addresses, devicemapper, program
-from pathfleet.system.examine import examine, of_daemon
-from pathfleet.system.examine_disks import mounts_below
-from pathfleet.system.facts import Outputs
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._doctor.examine import examine, of_daemon
+from pathfleet.system._doctor.examine_disks import mounts_below
+from pathfleet.system._doctor.facts import Outputs
+from pathfleet.system._maps import devicemapper
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._process import addresses, program
 
 _ASK_SECONDS = 30.0
 

@@ -1,4 +1,4 @@
-"""Put the ZFS pools of a report into a tree, in the form in which `system.zfs` finds them on a host."""
+"""Put the ZFS pools of a report into a tree, in the form in which `system._storage.zfs` finds them on a host."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathfleet.capture.model import Capture, Output, paths
 from pathfleet.capture.repeated import Listed
 from pathfleet.capture.tree import Tree
 from pathfleet.capture.volumes import SCSI_DISK, columns_of, directory_of, lines_of
-from pathfleet.system.zfs import POOLS
+from pathfleet.system._storage.zfs import POOLS
 
 _Outputs = Mapping[str, Sequence[Output]]
 

@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from pathfleet.core.paths.ports import Port
 from pathfleet.errors import CannotTell
-from pathfleet.system.addresses import Interface, Route
-from pathfleet.system.ports import host_of
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._fabric.ports import host_of
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._process.addresses import Interface, Route
 
 _PATH_LIMIT: Final = 512
 #: A disk has about five. Each takes up to 1 KB.

@@ -18,8 +18,8 @@ from pathfleet.core.failover import ARP_SETTINGS, SANLOCK, SBD
 from pathfleet.core.paths import nvme
 from pathfleet.core.paths.health import Flag
 from pathfleet.core.paths.maps import UNKNOWN_WORDS, Daemon
-from pathfleet.system.boot_files import COMMAND_LINES
-from pathfleet.system.dropins import TRIAL
+from pathfleet.system._boot.files import COMMAND_LINES
+from pathfleet.system._maps.dropins import TRIAL
 
 #: The parts of a value of multipath.conf, of a product name, and of a pattern for one.
 WORD: Final = re.compile(r"[A-Za-z0-9\x7f-\U0010ffff]+")

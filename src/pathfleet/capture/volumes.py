@@ -14,7 +14,7 @@ from pathfleet.capture.model import Capture, Output, Volume, paths
 from pathfleet.capture.tree import Tree
 from pathfleet.core.facts import Lvm, LvmDevice
 from pathfleet.core.paths.maps import Map
-from pathfleet.system.stack import Mounts
+from pathfleet.system._storage.stack import Mounts
 
 #: Stands for the WWID of a LUN that a report shows only by its number and its disks.
 UNNAMED: Final = re.compile(r"[0-9]+ \(sd[a-z, ]+\)")

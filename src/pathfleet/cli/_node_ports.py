@@ -13,9 +13,9 @@ from pathfleet.core._node_ports import NodePort, NodePorts, PortHardware
 from pathfleet.core.fabric.notes import labeled, port_name
 from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
-from pathfleet.system._port_hardware import WAIT_SECONDS, read_ports
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.waiting import waited
+from pathfleet.system._fabric.port_hardware import WAIT_SECONDS, read_ports
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._process.deadlines import waited
 
 #: A narrower terminal has no room for addresses.
 _WIDE: Final = 120

@@ -18,11 +18,11 @@ from pathfleet.errors import StoreError
 from pathfleet.member import Member
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
-from pathfleet.system import memory
-from pathfleet.system.deliver import new_standby
-from pathfleet.system.executor import Executor
-from pathfleet.system.notify import Notifier
-from pathfleet.system.uevents import Uevents
+from pathfleet.system._alerts.deliver import new_standby
+from pathfleet.system._maps.uevents import Uevents
+from pathfleet.system._process import memory
+from pathfleet.system._services.executor import Executor
+from pathfleet.system._services.sd_notify import Notifier
 
 
 @click.command()

@@ -25,7 +25,7 @@ from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.doctor.silent import Remarked
 from pathfleet.core.view import Status
 from pathfleet.errors import PathfleetError, StoreError
-from pathfleet.system.deliver import DEADLINE_SECONDS, cautions, deliver
+from pathfleet.system._alerts.deliver import DEADLINE_SECONDS, cautions, deliver
 
 _PATH: Final = ("cluster", "multipath", "alerts")
 _STATES: Final = {

@@ -17,13 +17,13 @@ from pathfleet.executor.verify import Watch
 from pathfleet.lab import MARKER
 from pathfleet.settings import Settings
 from pathfleet.store import PROXMOX_REPORTER, open_store
-from pathfleet.system.devicemapper import queueing_maps
-from pathfleet.system.dropins import ROOT, Files
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.multipathd_unit import MultipathdUnit
-from pathfleet.system.notify import Notifier
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.wwids import Wwids
+from pathfleet.system._maps.devicemapper import queueing_maps
+from pathfleet.system._maps.dropins import ROOT, Files
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.multipathd_unit import MultipathdUnit
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._maps.wwids import Wwids
+from pathfleet.system._services.sd_notify import Notifier
 
 
 @click.command("apply")

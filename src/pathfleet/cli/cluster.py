@@ -24,8 +24,8 @@ from pathfleet.cluster._store import store_files
 from pathfleet.errors import SettingsError, StoreError
 from pathfleet.settings import API_PORT, DEFAULT_FILE, SIZE_LIMIT, Endpoint, Settings
 from pathfleet.store import open_store
-from pathfleet.system import certificates
-from pathfleet.system.etcd_service import endpoint, set_aside
+from pathfleet.system._process import certificates
+from pathfleet.system._services.etcd_service import endpoint, set_aside
 
 #: The paths and users of this node.
 MACHINE = Machine()

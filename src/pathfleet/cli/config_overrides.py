@@ -21,7 +21,7 @@ from pathfleet.core.config import lint as linter
 from pathfleet.core.config.syntax import Diagnostic
 from pathfleet.errors import PathfleetError, Refused, StoreError
 from pathfleet.store import Store
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._maps.sysfs import Sysfs
 
 _TEMPLATE = """\
 # Custom configuration for all nodes in the syntax of multipath.conf(5): devices, blacklist, blacklist_exceptions,

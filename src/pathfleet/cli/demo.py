@@ -17,7 +17,7 @@ import click
 
 from pathfleet.cli.lab import default_directory
 from pathfleet.lab import san_file
-from pathfleet.system import memory
+from pathfleet.system._process import memory
 
 if TYPE_CHECKING:
     from pathfleet.lab.demo import Demo

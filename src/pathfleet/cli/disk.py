@@ -24,10 +24,10 @@ from pathfleet.core.storage.tasks import ExamineWithoutLvm
 from pathfleet.core.words import listed
 from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
-from pathfleet.system.examine import SYSFS, examine
-from pathfleet.system.executor import Executor
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._doctor.examine import SYSFS, examine
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._services.executor import Executor
 
 
 class _Answer(Account, frozen=True, kw_only=True):

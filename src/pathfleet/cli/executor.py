@@ -29,18 +29,18 @@ from pathfleet.executor.verify import Watch
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.store.pmxcfs import PmxcfsStore
-from pathfleet.system import memory
-from pathfleet.system._disk_reader import DISK_READER
-from pathfleet.system._journalctl import Journalctl
-from pathfleet.system.delivery_proxmox import Notifications
-from pathfleet.system.dropins import ROOT, Files
-from pathfleet.system.examine import examine
-from pathfleet.system.lvm import LVM
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.multipathd_unit import MultipathdUnit
-from pathfleet.system.program import Changes
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.wwids import Wwids
+from pathfleet.system._alerts.proxmox import Notifications
+from pathfleet.system._disks.disk_reader import DISK_READER
+from pathfleet.system._doctor.examine import examine
+from pathfleet.system._logs.journalctl import Journalctl
+from pathfleet.system._maps.dropins import ROOT, Files
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.multipathd_unit import MultipathdUnit
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._maps.wwids import Wwids
+from pathfleet.system._process import memory
+from pathfleet.system._process.program import Changes
+from pathfleet.system._storage.lvm import LVM
 
 #: The agent's user and group in packaging/pathfleet.sysusers.
 _NAME = "pathfleet"

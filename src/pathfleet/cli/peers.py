@@ -23,9 +23,9 @@ from pathfleet.core.storage.messages import Reply
 from pathfleet.core.storage.tasks import Examine, Task
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
-from pathfleet.system.examine import LIMIT_SECONDS, SYSFS, examine
-from pathfleet.system.executor import Executor
-from pathfleet.system.multipathd import Multipathd
+from pathfleet.system._doctor.examine import LIMIT_SECONDS, SYSFS, examine
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._services.executor import Executor
 
 R = TypeVar("R")
 

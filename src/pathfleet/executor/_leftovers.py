@@ -20,12 +20,12 @@ from pathfleet.core.paths.health import usable
 from pathfleet.core.paths.maps import Map, decode
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.executor import naming
-from pathfleet.system import _lasting as kernel
-from pathfleet.system._stalls import stalled_luns
-from pathfleet.system.disk import Directory, DiskTrouble, read_json, told
-from pathfleet.system.dropins import Files
-from pathfleet.system.multipathd import Multipathd, named
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._maps import kernel_values as kernel
+from pathfleet.system._maps.dropins import Files
+from pathfleet.system._maps.multipathd import Multipathd, named
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._process.atomic_files import Directory, DiskTrouble, read_json, told
+from pathfleet.system._traffic.stalls import stalled_luns
 
 log = logging.getLogger(__name__)
 

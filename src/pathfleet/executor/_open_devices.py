@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.storage.tasks import FindOpenDevices, OpenDevices
 from pathfleet.errors import PathfleetError
-from pathfleet.system import waiting
+from pathfleet.system._process import deadlines
 from pathfleet.system._use.scan import Scanner
 
 _SCAN_SECONDS: Final = 3.0
@@ -34,7 +34,7 @@ class OpenDevicesWork:
     async def do(self, task: FindOpenDevices) -> OpenDevices:
         """Return the result of a scan. One that still runs is joined: /proc waits for a process that hangs in exec."""
         if self._scan is None or self._scan.done():
-            self._scan = waiting.begun(self._renew)
+            self._scan = deadlines.begun(self._renew)
         scan = self._scan
         await asyncio.wait((scan,), timeout=_SCAN_SECONDS)
         if scan.done():

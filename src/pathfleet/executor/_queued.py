@@ -20,10 +20,10 @@ from pathfleet.core.config.render import DropIns
 from pathfleet.core.paths.maps import Map
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.executor import _waiting_io, naming, stranded
-from pathfleet.system.disk import DiskTrouble
-from pathfleet.system.dropins import Files
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._maps.dropins import Files
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._process.atomic_files import DiskTrouble
 
 #: Returns the names of the kernel's maps that have queueing turned on. Raises CannotTell.
 QueueingMaps = Callable[[], Awaitable[Collection[str]]]

@@ -8,8 +8,8 @@ from typing import Final
 
 from pathfleet.core.paths.health import usable, waiting
 from pathfleet.core.paths.maps import Map
-from pathfleet.system._stalls import stalled_luns
-from pathfleet.system.sysfs import MapDevice, Sysfs
+from pathfleet.system._maps.sysfs import MapDevice, Sysfs
+from pathfleet.system._traffic.stalls import stalled_luns
 
 _NO_REQUESTS: Final = ("0", "0")
 #: The checker directio keeps one read open on a failed path.

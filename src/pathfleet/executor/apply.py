@@ -25,11 +25,11 @@ from pathfleet.executor._leftovers import Leftovers
 from pathfleet.executor.naming import Naming
 from pathfleet.executor.retired import Retirements
 from pathfleet.executor.verify import Failed, Unit, Watch
-from pathfleet.system.disk import DiskTrouble
-from pathfleet.system.dropins import Attempt, Files, Journal, Locked, State
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.wwids import Wwids
+from pathfleet.system._maps.dropins import Attempt, Files, Journal, Locked, State
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._maps.wwids import Wwids
+from pathfleet.system._process.atomic_files import DiskTrouble
 
 log = logging.getLogger(__name__)
 

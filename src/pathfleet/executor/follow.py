@@ -27,11 +27,11 @@ from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.executor.apply import Applier, Outcome
 from pathfleet.store import Change, Store
 from pathfleet.store.large import extras
-from pathfleet.system.disk import DiskTrouble
-from pathfleet.system.mode import Mode
-from pathfleet.system.notify import Notifier
-from pathfleet.system.supervise import for_ever, until_signalled
-from pathfleet.system.waiting import finished
+from pathfleet.system._process.atomic_files import DiskTrouble
+from pathfleet.system._process.deadlines import finished
+from pathfleet.system._process.mode_switch import Mode
+from pathfleet.system._process.supervise import for_ever, until_signalled
+from pathfleet.system._services.sd_notify import Notifier
 
 log = logging.getLogger(__name__)
 

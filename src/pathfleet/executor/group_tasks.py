@@ -17,10 +17,10 @@ from pathfleet.core.storage.tasks import MadeGroup, Zeroed
 from pathfleet.core.storage.volumes import LogicalVolume
 from pathfleet.errors import Busy, Refused
 from pathfleet.executor.map_tasks import MapWork, listed
-from pathfleet.system import program
-from pathfleet.system.blank import data_on
-from pathfleet.system.program import Runner
-from pathfleet.system.waiting import waited
+from pathfleet.system._disks.blank import data_on
+from pathfleet.system._process import program
+from pathfleet.system._process.deadlines import waited
+from pathfleet.system._process.program import Runner
 
 _ZERO_SECONDS: Final = 10.0
 #: Includes the last piece and the flush of the array's cache.

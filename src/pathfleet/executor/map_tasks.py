@@ -32,14 +32,14 @@ from pathfleet.core.storage.tasks import (
     Sizes,
 )
 from pathfleet.errors import Busy, CannotTell, NotFound, NotRunning, PathfleetError, Refused
-from pathfleet.system import program
-from pathfleet.system._stalls import stalled_luns
-from pathfleet.system.lun import FoundMap, Lun
-from pathfleet.system.lvm import LVM, run_tool
-from pathfleet.system.multipathd import Multipathd, named
-from pathfleet.system.program import Runner
-from pathfleet.system.queueing import may_queue
-from pathfleet.system.waiting import deadline, waited
+from pathfleet.system._disks.lun_devices import FoundMap, Lun
+from pathfleet.system._maps.multipathd import Multipathd, named
+from pathfleet.system._maps.queueing import may_queue
+from pathfleet.system._process import program
+from pathfleet.system._process.deadlines import deadline, waited
+from pathfleet.system._process.program import Runner
+from pathfleet.system._storage.lvm import LVM, run_tool
+from pathfleet.system._traffic.stalls import stalled_luns
 
 _AGAIN_SECONDS: Final = 0.2
 #: The kernel shows a change by multipathd within this time.

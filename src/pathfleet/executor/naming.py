@@ -24,13 +24,14 @@ from pathfleet.core.paths._timers import Timers
 from pathfleet.core.paths.maps import Map
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.executor import _waiting_io, stranded
-from pathfleet.system import examine_disks, udev
-from pathfleet.system.disk import told
-from pathfleet.system.dropins import TRIAL, Files
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.traffic import Counters
-from pathfleet.system.wwids import Wwids
+from pathfleet.system._doctor import examine_disks
+from pathfleet.system._maps import udev
+from pathfleet.system._maps.dropins import TRIAL, Files
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._maps.wwids import Wwids
+from pathfleet.system._process.atomic_files import told
+from pathfleet.system._traffic.counters import Counters
 
 _BINDINGS = "bindings"
 _ReadTimers = Callable[[str], Timers]

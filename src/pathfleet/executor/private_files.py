@@ -9,8 +9,8 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final
 
-from pathfleet.system import waiting
-from pathfleet.system.examine import private_signs
+from pathfleet.system._doctor.examine import private_signs
+from pathfleet.system._process import deadlines
 
 _SECONDS: Final = 10.0
 #: With thousands of node records, it rests this many times as long as it has worked.
@@ -28,12 +28,12 @@ async def watching(root: Path, changed: Callable[[], None], seconds: float = _SE
     async def run(before: object, worked: float) -> None:
         while True:
             await asyncio.sleep(seconds * max(1, _REST * worked / _SECONDS))
-            now, worked = await waiting.begun(look)
+            now, worked = await deadlines.begun(look)
             if now != before:
                 before = now
                 changed()
 
-    task = asyncio.create_task(run(*await waiting.begun(look)))
+    task = asyncio.create_task(run(*await deadlines.begun(look)))
     try:
         yield
     finally:

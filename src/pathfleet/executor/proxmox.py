@@ -37,16 +37,16 @@ from pathfleet.executor import _queued
 from pathfleet.executor.naming import why_not_reconfigure
 from pathfleet.executor.verify import Failed, Unit, Watch
 from pathfleet.store import PROXMOX_REPORTER
-from pathfleet.system import program
-from pathfleet.system.delivery_proxmox import Notifications
-from pathfleet.system.disk import DiskTrouble
-from pathfleet.system.dropins import TRIAL, Attempt, Files
-from pathfleet.system.lvm import run_tool
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.program import Runner
-from pathfleet.system.pvesh import Pvesh
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.wwids import Wwids
+from pathfleet.system._alerts.proxmox import Notifications
+from pathfleet.system._maps.dropins import TRIAL, Attempt, Files
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._maps.wwids import Wwids
+from pathfleet.system._process import program
+from pathfleet.system._process.atomic_files import DiskTrouble
+from pathfleet.system._process.program import Runner
+from pathfleet.system._services.pvesh import Pvesh
+from pathfleet.system._storage.lvm import run_tool
 
 log = logging.getLogger(__name__)
 

@@ -10,11 +10,11 @@ from pathfleet.core.config import blacklist, reading, retired
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.executor import _queued
 from pathfleet.executor.naming import why_not_reconfigure
-from pathfleet.system.dropins import Files
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.waiting import deadline
-from pathfleet.system.wwids import Wwids
+from pathfleet.system._maps.dropins import Files
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._maps.wwids import Wwids
+from pathfleet.system._process.deadlines import deadline
 
 log = logging.getLogger(__name__)
 

@@ -39,11 +39,11 @@ from pathfleet.executor.retired import Retirements
 from pathfleet.executor.store_work import StoreWork
 from pathfleet.executor.task_locks import TaskLocks
 from pathfleet.executor.task_log import Log
-from pathfleet.system import unix_socket, waiting
+from pathfleet.system._doctor.node_files import files_to_send
+from pathfleet.system._process import deadlines, unix_socket
+from pathfleet.system._process.deadlines import deadline
 from pathfleet.system._process.servers import stop_listening
-from pathfleet.system.lvm import LVM
-from pathfleet.system.node_files import files_to_send
-from pathfleet.system.waiting import deadline
+from pathfleet.system._storage.lvm import LVM
 
 log = logging.getLogger(__name__)
 
@@ -116,7 +116,7 @@ class Executor:
             " `pathfleet storage status`, then try again"
         )
         async with deadline(seconds, late):
-            with waiting.programs_within(seconds - _LAST_SECONDS):
+            with deadlines.programs_within(seconds - _LAST_SECONDS):
                 async with self._locks.hold(_subjects(task, is_root=is_root), task.turn_seconds):
                     return await self._run(task)
 
@@ -166,7 +166,7 @@ class Executor:
     async def _strays(self) -> tuple[str, ...]:
         """Return a sentence for each path that leads to another LUN. A scan skips the LUN numbers that it knows."""
         try:
-            async with asyncio.timeout(waiting.left(tasks.Examine.deadline_seconds)):
+            async with asyncio.timeout(deadlines.left(tasks.Examine.deadline_seconds)):
                 facts = await self._examine_without_lvm()
         except TimeoutError:
             return ("no time was left to check which LUN each path leads to",)

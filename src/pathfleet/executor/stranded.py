@@ -14,8 +14,8 @@ from pathfleet.core.config import map_changes
 from pathfleet.core.paths.maps import Map
 from pathfleet.core.problems._hazards import is_stranded
 from pathfleet.errors import CannotTell, NotRunning
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.sysfs import Sysfs
 
 
 def among(maps: Iterable[Map], sysfs: Sysfs, leaving: Collection[str] = ()) -> tuple[str, ...]:

@@ -10,8 +10,8 @@ from typing import Any
 from weakref import WeakValueDictionary
 
 from pathfleet.errors import Busy
-from pathfleet.system.program import StillRunning
-from pathfleet.system.waiting import deadline
+from pathfleet.system._process.deadlines import deadline
+from pathfleet.system._process.program import StillRunning
 
 
 class TaskLocks:

@@ -20,8 +20,8 @@ from pathfleet.core.config.render import DropIns
 from pathfleet.core.paths.health import Verdict
 from pathfleet.errors import CannotTell, NeedsRoot, NotRunning, PathfleetError
 from pathfleet.executor.planned import PlannedLosses
-from pathfleet.system.multipathd import DaemonState, Multipathd
-from pathfleet.system.waiting import deadline
+from pathfleet.system._maps.multipathd import DaemonState, Multipathd
+from pathfleet.system._process.deadlines import deadline
 
 log = logging.getLogger(__name__)
 

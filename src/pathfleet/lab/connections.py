@@ -1,4 +1,4 @@
-"""A simulated host's connections, told as `system.connections` reads them from a real sysfs."""
+"""A simulated host's connections, told as `system._fabric.connections` reads them from a real sysfs."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ from pathfleet.lab._use.workload import Workload
 from pathfleet.lab.faults import inflict, relieve
 from pathfleet.lab.san import Applied, San
 from pathfleet.lab.storage import Groups
-from pathfleet.system import unix_socket
+from pathfleet.system._process import unix_socket
 from pathfleet.system._process.servers import stop_listening
 
 LINE_LIMIT = 1 << 20

@@ -54,8 +54,8 @@ from pathfleet.lab.traffic import LabCounters
 from pathfleet.member import Member
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.notify import Notifier
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._services.sd_notify import Notifier
 
 #: Labs with more path devices write no sysfs trees, because that takes too long.
 _SHOWN_PATHS = 2_000

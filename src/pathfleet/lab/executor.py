@@ -38,13 +38,13 @@ from pathfleet.lab.storage import LOAD_PROGRAM, Groups, Tools
 from pathfleet.lab.traffic import LabCounters, SysfsWithRequests
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
-from pathfleet.system.dropins import Files
-from pathfleet.system.examine import of_daemon, with_lvm
-from pathfleet.system.lun import FoundMap, Lun
-from pathfleet.system.lvm import LVM
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.sysfs import MapDevice, Sysfs
-from pathfleet.system.wwids import Wwids
+from pathfleet.system._disks.lun_devices import FoundMap, Lun
+from pathfleet.system._doctor.examine import of_daemon, with_lvm
+from pathfleet.system._maps.dropins import Files
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.sysfs import MapDevice, Sysfs
+from pathfleet.system._maps.wwids import Wwids
+from pathfleet.system._storage.lvm import LVM
 
 _DM_MAJOR: Final = "252"
 

@@ -15,7 +15,7 @@ from pathfleet.lab.clock import Clock
 from pathfleet.lab.devices import Map, Path
 from pathfleet.lab.fabric import Access, Change, Fabric, LiveLun, Nexus
 from pathfleet.lab.nvme import Head, NvmeHost
-from pathfleet.system.uevents import Uevent
+from pathfleet.system._maps.uevents import Uevent
 
 #: I/O finds a failed path that carries it within this time (simulated seconds).
 IO_SECONDS = 0.1

@@ -33,13 +33,13 @@ from pathfleet.lab.sysfs_ports import remote_of
 from pathfleet.lab.sysfs_tree import device_files, serial_number
 from pathfleet.lab.topology import Host
 from pathfleet.lab.uevents import Channel, LabUevents
-from pathfleet.system import facts
-from pathfleet.system.addresses import Interface
-from pathfleet.system.boot_files import BootFiles
-from pathfleet.system.examine import with_files
-from pathfleet.system.inquiry import with_answers
-from pathfleet.system.logins import with_pathless
-from pathfleet.system.sysfs import MapDevice, Sysfs
+from pathfleet.system._boot.files import BootFiles
+from pathfleet.system._disks.inquiry import with_answers
+from pathfleet.system._doctor import facts
+from pathfleet.system._doctor.examine import with_files
+from pathfleet.system._fabric.logins import with_pathless
+from pathfleet.system._maps.sysfs import MapDevice, Sysfs
+from pathfleet.system._process.addresses import Interface
 
 
 class LabSysfs(Sysfs):
@@ -210,7 +210,7 @@ class Node:
 
     @property
     def multipathd_socket(self) -> str:
-        """The address for `system.multipathd.Multipathd`."""
+        """The address for `system._maps.multipathd.Multipathd`."""
         return self.server.address
 
     def uevents(self) -> LabUevents:

@@ -15,7 +15,7 @@ from pathfleet.core.paths.nvme import SERVING
 from pathfleet.lab import identity
 from pathfleet.lab.clock import Clock
 from pathfleet.lab.fabric import Access, Change, Fabric, LiveLun, Nexus, interface_name
-from pathfleet.system.uevents import Uevent
+from pathfleet.system._maps.uevents import Uevent
 
 _ANA = {Access.STANDBY: "inaccessible", Access.UNAVAILABLE: "persistent-loss"}
 

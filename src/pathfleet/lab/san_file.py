@@ -35,7 +35,7 @@ from pathfleet.lab.topology import (
     Zone,
     checked,
 )
-from pathfleet.system.ports import endpoint
+from pathfleet.system._fabric.ports import endpoint
 
 NEWEST: Version = "0.14.3"
 #: The most bytes in a file; the most ports or LUNs; the most paths, as if there were no zones.

@@ -15,7 +15,7 @@ from pathlib import Path
 from pathfleet.errors import SettingsError
 from pathfleet.lab.commands import Commands
 from pathfleet.lab.daemon import Daemon
-from pathfleet.system.unix_socket import peer_user
+from pathfleet.system._process.unix_socket import peer_user
 
 _LENGTH = struct.Struct("@N")
 #: multipathd's limits (uxlsnr.c): bytes of a command with its NUL, and clients that wait for accept().

@@ -1,6 +1,6 @@
 """The volume groups on simulated LUNs, and simulated LVM commands that read and change them.
 
-`system.lvm` runs these commands instead of real ones, so its checks and errors are those of a real node.
+`system._storage.lvm` runs these commands instead of real ones, so its checks and errors are those of a real node.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from pathfleet.lab import devices
 from pathfleet.lab.kernel import Kernel
 from pathfleet.lab.nvme import Head
 from pathfleet.lab.topology import Lun, Topology
-from pathfleet.system.program import Ended
+from pathfleet.system._process.program import Ended
 
 EXTENT: Final = 4 << 20
 #: The space of LVM's metadata at the start of a disk.
@@ -171,7 +171,7 @@ def _rounded(size: int) -> int:
 
 
 class Tools:
-    """The programs `lvm`, `dmsetup`, `blkid` and `wipefs` of a host (`system.program.Runner`)."""
+    """The programs `lvm`, `dmsetup`, `blkid` and `wipefs` of a host (`system._process.program.Runner`)."""
 
     def __init__(self, groups: Groups, kernel: Kernel) -> None:
         self._groups = groups

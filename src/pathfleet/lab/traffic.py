@@ -1,4 +1,4 @@
-"""Simulated I/O of a host, told as `system.traffic` reads it from a real sysfs."""
+"""Simulated I/O of a host, told as `system._traffic.counters` reads it from a real sysfs."""
 
 from __future__ import annotations
 

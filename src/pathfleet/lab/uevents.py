@@ -1,4 +1,4 @@
-"""The uevents of a simulated host, with the interface of `system.uevents.Uevents`."""
+"""The uevents of a simulated host, with the interface of `system._maps.uevents.Uevents`."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections import deque
 from types import TracebackType
 from typing import Self
 
-from pathfleet.system.uevents import LOST, Uevent
+from pathfleet.system._maps.uevents import LOST, Uevent
 
 #: About the size of the real listener's buffer. When it is full, the listener gets LOST instead.
 _LIMIT = 4096

@@ -18,7 +18,7 @@ from pathfleet.core.report.boot import BOOT_SECONDS
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import GUEST, Users
 from pathfleet.errors import PathfleetError, SettingsError
-from pathfleet.system.state_file import StateFile, written
+from pathfleet.system._process.state_file import StateFile, written
 
 #: The unit of the agent writes the output of `systemctl is-system-running` to this file before each stop.
 SYSTEM_STATE: Final = Path("/run/pathfleet-system-state")

@@ -35,7 +35,7 @@ from pathfleet.core.reuse import Reused
 from pathfleet.core.wire import Content
 from pathfleet.errors import SettingsError
 from pathfleet.store import VALUE_LIMIT
-from pathfleet.system.state_file import StateFile, written
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

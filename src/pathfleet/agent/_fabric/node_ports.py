@@ -14,9 +14,9 @@ from pathfleet.core._node_ports import NodePort, NodePorts, reported_ports
 from pathfleet.core.fabric import report
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import CannotTell
-from pathfleet.system import waiting
-from pathfleet.system._port_hardware import WAIT_SECONDS, read_ports
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._fabric.port_hardware import WAIT_SECONDS, read_ports
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._process import deadlines
 
 
 class PortReader:
@@ -35,7 +35,7 @@ class PortReader:
             raise CannotTell("the agent has not read the connections of its node")
         reported = reported_ports(report.decode(wire.stamp(snapshot.connections, 0)))
         if self._reading is None or self._reading.done():
-            self._reading = waiting.begun(partial(read_ports, self._sysfs, reported))
+            self._reading = deadlines.begun(partial(read_ports, self._sysfs, reported))
         done, _ = await asyncio.wait([self._reading], timeout=seconds)
         if not done:
             return NodePorts(reported, f"a driver did not respond within {seconds:g} s")

@@ -21,7 +21,7 @@ from pathfleet.core.facts import NodeFacts
 from pathfleet.core.report.examination import Examination, marks
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import CannotTell, SettingsError
-from pathfleet.system.state_file import StateFile, written
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

@@ -15,7 +15,7 @@ from pathfleet.core.fabric._layouts import Layout, layout_of
 from pathfleet.core.fabric.observation import Known, Observation
 from pathfleet.core.fabric.report import GONE, UP, Initiator, Pair, Target, is_iscsi_connection, portal_of
 from pathfleet.errors import SettingsError
-from pathfleet.system.state_file import StateFile, written
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

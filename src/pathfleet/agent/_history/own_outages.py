@@ -21,7 +21,7 @@ from pathfleet.core.episodes import Episode
 from pathfleet.core.report._outages import KEY
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
-from pathfleet.system.state_file import StateFile, written
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

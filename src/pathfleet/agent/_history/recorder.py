@@ -37,7 +37,7 @@ from pathfleet.core.view import Change, ProblemsChange
 from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable
 from pathfleet.store.sqlite_file import SQLiteFile
 from pathfleet.store.worker import Worker
-from pathfleet.system.mode import Mode
+from pathfleet.system._process.mode_switch import Mode
 
 log = logging.getLogger(__name__)
 

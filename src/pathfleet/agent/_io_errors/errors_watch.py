@@ -12,7 +12,7 @@ from pathfleet.agent._io_errors.failed_io import Failures
 from pathfleet.agent._use.publisher import Reader
 from pathfleet.cluster._view.live import Live
 from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.system import waiting
+from pathfleet.system._process import deadlines
 
 _READING_PAUSE_SECONDS: Final = 4.0
 #: An acknowledgment has no time. So an error that came up to twice this long before it can count as a later one.
@@ -26,7 +26,7 @@ async def read_users_of_errors(failures: Failures, snapshot: Callable[[], Snapsh
         current = snapshot()
         if current and not current.failing:
             failures.logged.wants_users.clear()
-            await waiting.begun(partial(read, current.devices))
+            await deadlines.begun(partial(read, current.devices))
         await asyncio.sleep(_READING_PAUSE_SECONDS)
 
 

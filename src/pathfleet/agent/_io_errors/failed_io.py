@@ -26,8 +26,8 @@ from pathfleet.core.report.failed_io import (
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import Users
 from pathfleet.errors import SettingsError
-from pathfleet.system.state_file import StateFile, written
-from pathfleet.system.uevents import Uevent
+from pathfleet.system._maps.uevents import Uevent
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

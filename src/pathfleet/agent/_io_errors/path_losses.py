@@ -20,7 +20,7 @@ from pathfleet.core.report.failed_io import (
 )
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import GROUP, User, Users
-from pathfleet.system.uevents import LOST, Uevent
+from pathfleet.system._maps.uevents import LOST, Uevent
 
 #: After a longer time without a reading, it is unknown whether a path returned before the queueing ran out.
 _WATCHED_SECONDS: Final = 12

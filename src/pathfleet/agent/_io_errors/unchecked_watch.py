@@ -12,7 +12,7 @@ from pathfleet.agent._io_errors.tracks import Tracks
 from pathfleet.agent._use.publisher import Reader
 from pathfleet.cluster._view.live import Live, NoView
 from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.system import waiting
+from pathfleet.system._process import deadlines
 
 _PAUSE_SECONDS: Final = 10.0
 
@@ -32,4 +32,4 @@ async def watch_unchecked(
         unchecked.see_cluster(node, columns, live.files.mutes, time.time())
         current = snapshot()
         if current and not current.failing:
-            unchecked.see_users(await waiting.begun(partial(read, current.devices)))
+            unchecked.see_users(await deadlines.begun(partial(read, current.devices)))

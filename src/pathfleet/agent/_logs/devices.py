@@ -14,11 +14,11 @@ from pathfleet.core.fabric.report import Initiator
 from pathfleet.core.paths.dmstatus import wwid_of
 from pathfleet.core.paths.ports import Port
 from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.system import udev
-from pathfleet.system.connections import fc_host_of
-from pathfleet.system.nvme import PATH_NAME
-from pathfleet.system.stack import DEPTH
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._fabric.connections import fc_host_of
+from pathfleet.system._fabric.nvme import PATH_NAME
+from pathfleet.system._maps import udev
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._storage.stack import DEPTH
 
 #: The name of a device that has gone is bound only to messages of this age.
 GONE_SECONDS: Final = 10

@@ -28,7 +28,8 @@ from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.storage._log_task import NewEvents, ReadLog
 from pathfleet.errors import Malformed, PathfleetError, StoreError
 from pathfleet.store import Store
-from pathfleet.system import executor, waiting
+from pathfleet.system._process import deadlines
+from pathfleet.system._services import executor
 
 log = logging.getLogger(__name__)
 
@@ -109,7 +110,7 @@ class LogWatch:
         if isinstance(error, Malformed):
             self._note_unread(_OLD_EXECUTOR, is_fault=not may_be_upgrade)
             return
-        is_enabled = await waiting.begun(partial(executor.is_enabled, self._collector.sysfs.root.parent))
+        is_enabled = await deadlines.begun(partial(executor.is_enabled, self._collector.sysfs.root.parent))
         self._note_unread(_NO_EXECUTOR, lacks_executor=True, is_fault=is_enabled)
 
     def _note_unread(self, reason: str | None, *, lacks_executor: bool = False, is_fault: bool = True) -> None:
@@ -129,13 +130,13 @@ class LogWatch:
     async def _hear(self, events: Sequence[Event]) -> None:
         """Add events, and drop old ones. A storm names thousands of devices, so the work is done in threads."""
         if events and self._snapshot:
-            events = await waiting.begun(partial(bound, events, cache(self._devices(self._snapshot).look_up)))
+            events = await deadlines.begun(partial(bound, events, cache(self._devices(self._snapshot).look_up)))
             self._collector.failures.hear_events(events, int(time.time()))
             if any(event.kind == STOPPED_SOMEWHERE or (event.luns and shows_failure(event)) for event in events):
                 self._on_harm()
                 asyncio.get_running_loop().call_later(_JUDGED_SECONDS, self._on_harm)
         if events or self._log.events:
-            selected = await waiting.begun(partial(self._select, events, self._collector.portals()))
+            selected = await deadlines.begun(partial(self._select, events, self._collector.portals()))
             self._change(replace(self._log, events=selected))
 
     def _devices(self, snapshot: Snapshot) -> Devices:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from pathfleet.core.paths.health import Verdict, has_two_luns
 from pathfleet.core.paths.ports import Port
-from pathfleet.system.state_file import StateFile
+from pathfleet.system._process.state_file import StateFile
 
 Counts = dict[str, int]
 

@@ -41,12 +41,12 @@ from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.traffic.rates import IDLE, Rates
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning, SettingsError
-from pathfleet.system import devicemapper
-from pathfleet.system.nvme import Namespaces
-from pathfleet.system.state_file import written
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.uevents import Uevent
-from pathfleet.system.waiting import waited
+from pathfleet.system._fabric.nvme import Namespaces
+from pathfleet.system._maps import devicemapper
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._maps.uevents import Uevent
+from pathfleet.system._process.deadlines import waited
+from pathfleet.system._process.state_file import written
 
 __all__ = ["Collector", "Daemonlike", "Snapshot"]
 

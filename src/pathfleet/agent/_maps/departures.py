@@ -7,7 +7,7 @@ from typing import Final
 
 from pathfleet.core.paths.health import Verdict, usable
 from pathfleet.core.paths.maps import Map, device_names
-from pathfleet.system.uevents import LOST, Uevent
+from pathfleet.system._maps.uevents import LOST, Uevent
 
 #: Twice the uevents of 2,000 lost maps with 16 paths each. With more, the order counts as unknown.
 _LIMIT: Final = 1 << 16

@@ -20,9 +20,9 @@ from pathfleet.core.paths.ports import Port
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.errors import CannotTell
-from pathfleet.system import waiting
-from pathfleet.system.ports import pci_function
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._fabric.ports import pci_function
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._process import deadlines
 
 _KEPT_SECONDS: Final = 24 * 3600
 _KEPT_DEVICES: Final = 8192
@@ -58,9 +58,9 @@ class DeviceNames:
             raise CannotTell("the agent has not read the maps yet; try again")
         if re.fullmatch(PCI_ADDRESS, name):
             read = partial(_ports_at, self._hardware or self._collector.sysfs, self._snapshot, name)
-            return await waiting.waited("sysfs", read, seconds=_READ_SECONDS)
+            return await deadlines.waited("sysfs", read, seconds=_READ_SECONDS)
         read = partial(_current, self._collector.sysfs, self._snapshot, name)
-        current = await waiting.waited("sysfs", read, seconds=_READ_SECONDS)
+        current = await deadlines.waited("sysfs", read, seconds=_READ_SECONDS)
         places = {_place(device) for device in current}
         former = [device for device in self._former(whole_disk(name)) if _place(device) not in places]
         if former:  # multipathd lists a removed disk for a moment longer, without its ports

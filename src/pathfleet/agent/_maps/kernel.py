@@ -17,9 +17,9 @@ from pathfleet.core.paths.health import Facts, KernelMap, of_one_number, on_one_
 from pathfleet.core.paths.maps import Map, Path, PathGroup, device_names
 from pathfleet.core.paths.ports import Port
 from pathfleet.errors import CannotTell
-from pathfleet.system import devicemapper
-from pathfleet.system.ports import is_complete
-from pathfleet.system.sysfs import MapDevice, Sysfs, cleaned
+from pathfleet.system._fabric.ports import is_complete
+from pathfleet.system._maps import devicemapper
+from pathfleet.system._maps.sysfs import MapDevice, Sysfs, cleaned
 
 log = logging.getLogger(__name__)
 

@@ -23,8 +23,8 @@ from pathfleet.core.paths.health import Health, Verdict
 from pathfleet.core.report import report
 from pathfleet.core.report.report import MapReport
 from pathfleet.errors import SettingsError
-from pathfleet.system.state_file import StateFile, written
-from pathfleet.system.uevents import Uevent
+from pathfleet.system._maps.uevents import Uevent
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

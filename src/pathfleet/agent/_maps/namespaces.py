@@ -21,8 +21,8 @@ from pathfleet.core.paths.nvme import ENDING_STATES, Association, with_surplus_a
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import GUEST, Users
 from pathfleet.errors import SettingsError
-from pathfleet.system.nvme import Namespaces, Reading
-from pathfleet.system.state_file import StateFile, written
+from pathfleet.system._fabric.nvme import Namespaces, Reading
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

@@ -18,7 +18,7 @@ from pathfleet.core.matrix.leaving import Demand
 from pathfleet.core.report.users import Users
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
-from pathfleet.system import waiting
+from pathfleet.system._process import deadlines
 
 #: The longest delay of a report by one question. Without an answer, a LUN stays lost.
 _SECONDS: Final = 2.0
@@ -74,6 +74,6 @@ class OnDemand:
         """Return the current users of LUNs, which are given with their devices. None if they are unknown."""
         if self._users is None or (self._reading and not self._reading.done()):
             return None
-        self._reading = waiting.begun(partial(self._users, luns))
+        self._reading = deadlines.begun(partial(self._users, luns))
         await asyncio.wait([self._reading], timeout=_SECONDS)
         return self._reading.result() if self._reading.done() and not self._reading.exception() else None

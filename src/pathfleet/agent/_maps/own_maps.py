@@ -12,10 +12,10 @@ from pathfleet.agent._traffic.meter import Traffic
 from pathfleet.core.paths.listing import Answer
 from pathfleet.errors import CannotTell
 from pathfleet.settings import Settings
-from pathfleet.system.connections import Connections as SysfsConnections
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.traffic import Counters
+from pathfleet.system._fabric.connections import Connections as SysfsConnections
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._traffic.counters import Counters
 
 
 async def read_for_command(current: Settings) -> Answer:

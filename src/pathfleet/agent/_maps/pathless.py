@@ -18,9 +18,9 @@ from msgspec import Struct
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.storage.tasks import CountPaths, PathCounts
 from pathfleet.errors import PathfleetError, Refused, SettingsError, Unreachable
-from pathfleet.system.state_file import StateFile, written
-from pathfleet.system.sysfs import MapDevice
-from pathfleet.system.uevents import Uevent
+from pathfleet.system._maps.sysfs import MapDevice
+from pathfleet.system._maps.uevents import Uevent
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from pathfleet.agent._maps.known_maps import Reports
 from pathfleet.core.report.report import NO_MAP
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._maps.sysfs import Sysfs
 
 #: A disk can go offline without a uevent.
 _KEEP_SECONDS: Final = 60.0

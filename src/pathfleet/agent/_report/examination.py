@@ -27,9 +27,9 @@ from pathfleet.core.report.examination import Examination
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import CannotTell, Malformed, PathfleetError
 from pathfleet.store import Store
-from pathfleet.system import waiting
-from pathfleet.system.examine import LIMIT_SECONDS
-from pathfleet.system.uevents import Uevent
+from pathfleet.system._doctor.examine import LIMIT_SECONDS
+from pathfleet.system._maps.uevents import Uevent
+from pathfleet.system._process import deadlines
 
 log = logging.getLogger(__name__)
 
@@ -153,7 +153,7 @@ class Examiner:
         start, self._lacked_executor = clock(), not self._has_executor()
         facts, self._fresh, began = self._fresh, None, int(time.time())
         try:
-            async with waiting.deadline(_DEADLINE_SECONDS, CannotTell("the examination did not finish")):
+            async with deadlines.deadline(_DEADLINE_SECONDS, CannotTell("the examination did not finish")):
                 facts = facts or await self._unasked()
         except PathfleetError as error:
             gaps = Unexamined("disks", str(error), kind=Unread.DISKS), Unexamined("LVM", str(error), kind=Unread.LVM)
@@ -195,7 +195,7 @@ class Examiner:
             if current is None or cluster.digest == "":
                 continue
             if now - looked >= _SIGNS_SECONDS:
-                looked, files = now, await waiting.begun(signs)
+                looked, files = now, await deadlines.begun(signs)
             before, seen = (
                 seen,
                 (current.verdicts, current.nvme, current.daemon, cluster, files, peers(), self._uevents),

@@ -14,7 +14,7 @@ from pathfleet.core.doctor.lvm_scan import Scan, scan_of, standing, with_scan
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.report.examination import VERSION, Examination
 from pathfleet.errors import CannotTell, SettingsError
-from pathfleet.system.state_file import StateFile, written
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

@@ -33,9 +33,9 @@ from pathfleet.core.traffic.document import INTERVAL
 from pathfleet.errors import CannotTell, NotRunning, PathfleetError, StoreError
 from pathfleet.store import Store
 from pathfleet.store.large import extras
-from pathfleet.system.notify import Notifier
-from pathfleet.system.supervise import Body, for_ever, until_signalled
-from pathfleet.system.uevents import LOST, Uevent
+from pathfleet.system._maps.uevents import LOST, Uevent
+from pathfleet.system._process.supervise import Body, for_ever, until_signalled
+from pathfleet.system._services.sd_notify import Notifier
 
 log = logging.getLogger(__name__)
 

@@ -20,7 +20,7 @@ from pathfleet.core.report._log import NodeLog
 from pathfleet.core.report.examination import Examination
 from pathfleet.core.report.snapshot import Snapshot, contents
 from pathfleet.core.report.users import Users
-from pathfleet.system import waiting
+from pathfleet.system._process import deadlines
 
 _STEP_SECONDS: Final = 3.0
 #: Uevents come in bursts.
@@ -160,7 +160,7 @@ class OwnReport:
             agent = self._agent()
             is_due = agent.unpublished_seconds >= _STEP_SECONDS and time.monotonic() > self._users_expire_at
             if is_due and agent.snapshot and not agent.snapshot.failing:
-                await waiting.begun(partial(self.read_users, agent.snapshot.devices))
+                await deadlines.begun(partial(self.read_users, agent.snapshot.devices))
             await self.keep_users()
 
     async def keep_users(self) -> None:
@@ -177,6 +177,6 @@ class OwnReport:
             snapshot, before = self._agent().snapshot, self._users
             if snapshot is None or snapshot.failing:
                 continue
-            if await waiting.begun(partial(self.read_users, snapshot.devices)) != before:
+            if await deadlines.begun(partial(self.read_users, snapshot.devices)) != before:
                 self.has_new_users.set()
             await asyncio.sleep(_STEP_SECONDS)

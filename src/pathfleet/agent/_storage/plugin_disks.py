@@ -23,7 +23,7 @@ from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import GUEST, Users
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.errors import StoreError
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._maps.sysfs import Sysfs
 
 #: How long the LUN of a deleted volume has to leave all nodes.
 _DELETED_SECONDS: Final = 600

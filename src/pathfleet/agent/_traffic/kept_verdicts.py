@@ -14,7 +14,7 @@ from pathfleet.core.fabric.measured import Measured
 from pathfleet.core.fabric.report import Pair
 from pathfleet.core.wire import Count, Time
 from pathfleet.errors import SettingsError
-from pathfleet.system.state_file import StateFile, written
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

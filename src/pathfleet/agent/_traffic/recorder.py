@@ -19,8 +19,8 @@ from pathfleet.core.traffic._rings import Rings
 from pathfleet.core.traffic.rates import Rates
 from pathfleet.core.words import count
 from pathfleet.errors import CannotTell, Malformed
-from pathfleet.system.disk import Directory, Disk, DiskTrouble
-from pathfleet.system.state_file import locked, written
+from pathfleet.system._process.atomic_files import Directory, Disk, DiskTrouble
+from pathfleet.system._process.state_file import locked, written
 
 log = logging.getLogger(__name__)
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Generic, TypeVar
 
 from pathfleet.errors import CannotTell, SettingsError
-from pathfleet.system.state_file import StateFile, written
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

@@ -16,7 +16,7 @@ from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import User, Users
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
-from pathfleet.system import waiting
+from pathfleet.system._process import deadlines
 
 #: Returns the users of LUNs, which it gets by WWID with their devices. That of a lost namespace is gone.
 Reader = Callable[[Mapping[str, str]], Users]
@@ -44,7 +44,7 @@ async def publish_users(
         if current := snapshot():
             # the kernel keeps the maps and their users while multipathd does not work
             devices = {**devices, **current.kernel_devices, **current.devices} if current.failing else current.devices
-            found = await waiting.begun(partial(read, devices))
+            found = await deadlines.begun(partial(read, devices))
             if complete:
                 found = await complete(found, current)
             with suppress(PathfleetError):  # the publisher of the report logs the errors of the store
@@ -54,7 +54,7 @@ async def publish_users(
 async def read_last_users(snapshot: Snapshot, read: Reader) -> Users:
     """Return the users that are left when the agent stops. Those that the shutdown has ended need no LUN."""
     devices = {**snapshot.kernel_devices, **snapshot.devices}
-    return replace(await waiting.begun(partial(read, devices)), ended=())
+    return replace(await deadlines.begun(partial(read, devices)), ended=())
 
 
 async def publish_last_users(store: Store, last_users: Users) -> None:

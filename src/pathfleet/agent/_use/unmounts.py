@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 from pathfleet.agent._use.last_users import LastUsers
 from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._use.mount_changes import mounted_places, watch_mounts
-from pathfleet.system.sysfs import Sysfs
 
 
 async def follow_unmounts(last_users: LastUsers, snapshot: Callable[[], Snapshot | None], sysfs: Sysfs) -> None:

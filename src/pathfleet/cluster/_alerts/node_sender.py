@@ -37,7 +37,7 @@ from pathfleet.core.fabric.notes import CLUSTER
 from pathfleet.core.view import Status
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
-from pathfleet.system.deliver import PartlyDelivered
+from pathfleet.system._alerts.deliver import PartlyDelivered
 
 log = logging.getLogger(__name__)
 

@@ -14,7 +14,7 @@ from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import PathfleetError
-from pathfleet.system.state_file import StateFile, written
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

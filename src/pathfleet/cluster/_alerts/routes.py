@@ -26,7 +26,7 @@ from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import BadRequest, Busy, NotFound, PathfleetError, Refused, StoreError
 from pathfleet.store import Store, change_file
 from pathfleet.stored import LaterRelease
-from pathfleet.system.deliver import PartlyDelivered
+from pathfleet.system._alerts.deliver import PartlyDelivered
 
 #: Delivers a message and returns after the server accepted it. Without a message, checks only the URL. Raises
 #: PathfleetError. Only for Proxmox VE, it has a result: the targets that accepted the message.

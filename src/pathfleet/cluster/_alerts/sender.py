@@ -40,7 +40,7 @@ from pathfleet.core.matrix.column import Column
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.errors import Conflict, LockBusy, Malformed, PathfleetError, StoreError
 from pathfleet.store import Store, keep_aside
-from pathfleet.system.deliver import PartlyDelivered
+from pathfleet.system._alerts.deliver import PartlyDelivered
 
 log = logging.getLogger(__name__)
 

@@ -25,7 +25,7 @@ from pathfleet.core.alerts.record import Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.fabric._causes.document import STORE_TITLE
 from pathfleet.errors import PathfleetError
-from pathfleet.system.state_file import StateFile, written
+from pathfleet.system._process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
 

@@ -31,7 +31,7 @@ from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed
 from pathfleet.store import Member, Store
 from pathfleet.store.large import extras
-from pathfleet.system.multipathd import Multipathd
+from pathfleet.system._maps.multipathd import Multipathd
 
 
 class Standing(StrEnum):

@@ -20,8 +20,8 @@ from pathfleet.core.config.proposal import Left, NodeFiles, Source
 from pathfleet.core.config.releases import Release, releases
 from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.store import Store
-from pathfleet.system.node_files import FILE_LIMIT as FILE_LIMIT  # noqa: PLC0414 - exported
-from pathfleet.system.node_files import node_files as node_files  # noqa: PLC0414 - exported
+from pathfleet.system._doctor.node_files import FILE_LIMIT as FILE_LIMIT  # noqa: PLC0414 - exported
+from pathfleet.system._doctor.node_files import node_files as node_files  # noqa: PLC0414 - exported
 
 
 class Import(Struct, frozen=True):

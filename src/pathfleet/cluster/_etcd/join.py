@@ -30,9 +30,9 @@ from pathfleet.core.typed import natural
 from pathfleet.errors import SettingsError, StoreError, StoreUnavailable
 from pathfleet.store.etcd_errors import EtcdRefused
 from pathfleet.store.etcd_url import Address
-from pathfleet.system import certificates
-from pathfleet.system.certificates import Pair
-from pathfleet.system.etcd_service import PEER_PORT, endpoint, set_aside, url
+from pathfleet.system._process import certificates
+from pathfleet.system._process.certificates import Pair
+from pathfleet.system._services.etcd_service import PEER_PORT, endpoint, set_aside, url
 
 #: The lifetime of a token.
 TOKEN_SECONDS: Final = 24 * 3600

@@ -13,7 +13,7 @@ from pathfleet.cluster._etcd.member_files import Machine, Record, file_errors
 from pathfleet.cluster._etcd.members import Cluster, Condition, Member, at
 from pathfleet.core import typed
 from pathfleet.errors import StoreError, StoreUnavailable
-from pathfleet.system.etcd_service import endpoint, set_aside
+from pathfleet.system._services.etcd_service import endpoint, set_aside
 
 
 async def leave(machine: Machine, progress: Progress, *, force: bool = False) -> list[Path]:

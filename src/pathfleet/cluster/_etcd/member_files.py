@@ -19,9 +19,9 @@ from pathfleet.cluster._etcd.members import Cluster, Member, at
 from pathfleet.decoding import decoded
 from pathfleet.errors import StoreError
 from pathfleet.store.etcd_url import PREFIX, Address, parse
-from pathfleet.system import certificates
-from pathfleet.system.certificates import Authority, Pair
-from pathfleet.system.etcd_service import EtcdService, Files, endpoint, set_aside
+from pathfleet.system._process import certificates
+from pathfleet.system._process.certificates import Authority, Pair
+from pathfleet.system._services.etcd_service import EtcdService, Files, endpoint, set_aside
 
 
 class Record(Struct, frozen=True):

@@ -24,7 +24,7 @@ from pathfleet.errors import StoreError
 from pathfleet.store.etcd import EtcdStore
 from pathfleet.store.etcd_admin import Admin
 from pathfleet.store.etcd_url import Address
-from pathfleet.system.etcd_service import EtcdService
+from pathfleet.system._services.etcd_service import EtcdService
 
 log = logging.getLogger(__name__)
 

@@ -30,7 +30,7 @@ from pathfleet.decoding import decoded
 from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.store import File, Store, change_file
 from pathfleet.stored import Form
-from pathfleet.system import ha
+from pathfleet.system._services import ha
 
 _FILE: Final = "priv/pathfleet-ha.json"
 #: While pmxcfs replaces a file that another program has open, the file is absent for some milliseconds, even over IPC.

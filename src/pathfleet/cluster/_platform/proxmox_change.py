@@ -38,7 +38,7 @@ from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.core.typed import in_order
 from pathfleet.errors import BadRequest, CannotTell, Conflict, PathfleetError, Refused, StoreError
 from pathfleet.store import Store, no_quorum
-from pathfleet.system.waiting import finished
+from pathfleet.system._process.deadlines import finished
 
 
 class Timing(Struct, frozen=True):

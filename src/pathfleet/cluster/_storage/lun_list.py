@@ -29,7 +29,7 @@ from pathfleet.core.wire import Bytes
 from pathfleet.core.words import listed
 from pathfleet.errors import BadValue, CannotTell, Malformed, Refused
 from pathfleet.store import Store
-from pathfleet.system import examine_disks
+from pathfleet.system._doctor import examine_disks
 
 #: Reading thousands of disks takes a tenth of this, but the kernel can block a reader indefinitely.
 _LOOK_SECONDS: Final = 10.0

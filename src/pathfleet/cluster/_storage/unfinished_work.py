@@ -19,7 +19,7 @@ from pathfleet.core import unfinished
 from pathfleet.core.unfinished import Run, Work
 from pathfleet.errors import StoreError
 from pathfleet.store import Store, change_file
-from pathfleet.system.waiting import finished
+from pathfleet.system._process.deadlines import finished
 
 log = logging.getLogger(__name__)
 

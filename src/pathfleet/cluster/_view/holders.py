@@ -16,7 +16,7 @@ from pathfleet.core.report import node
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.errors import Malformed, StoreError
 from pathfleet.store.large import LargeStore, Seat
-from pathfleet.system.mode import Mode
+from pathfleet.system._process.mode_switch import Mode
 
 log = logging.getLogger(__name__)
 

@@ -1,4 +1,4 @@
-"""The initiator port and the target port of a path. `system.sysfs` reads them."""
+"""The initiator port and the target port of a path. `system._maps.sysfs` reads them."""
 
 from __future__ import annotations
 

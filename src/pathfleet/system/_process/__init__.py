@@ -1,1 +1,1 @@
-"""What a long-running process needs besides its subject."""
+"""What a process needs besides its subject: files, sockets, child processes and deadlines."""

@@ -1,1 +1,1 @@
-"""Read what uses the devices of this node."""
+"""Read which guests, programs and mounts use the devices of this node."""

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from pathfleet.core.storage.tasks import OpenDisk
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._maps.sysfs import Sysfs
 
 _LINK: Final = re.compile(r"^S:(.+)", re.MULTILINE)
 

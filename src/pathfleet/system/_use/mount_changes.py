@@ -12,7 +12,7 @@ from pathlib import Path
 from threading import Thread
 from typing import Final
 
-from pathfleet.system.stack import host_mounts
+from pathfleet.system._storage.stack import host_mounts
 
 #: Containers can change thousands of mounts all the time. Beyond a burst, that gets only this share of a CPU.
 _CPU_SHARE: Final = 0.01

@@ -14,8 +14,8 @@ from pathfleet.core.report.examination import mark
 from pathfleet.core.report.users import PROGRAM, User
 from pathfleet.core.storage.tasks import FindOpenDevices, OpenDevices, OpenDisk, Opener
 from pathfleet.errors import Malformed, PathfleetError, Refused
-from pathfleet.system.guests import Guest
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._use.guests import Guest
 
 log = logging.getLogger(__name__)
 

@@ -17,10 +17,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.storage.tasks import OpenDevices, OpenDisk, Opener
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._storage.stack import mount_entries
 from pathfleet.system._use.descriptors import GONE, open_disk, targets
-from pathfleet.system.guests import QEMU_NAMES, is_trusted, scope_of, start_ticks
-from pathfleet.system.stack import mount_entries
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._use.guests import QEMU_NAMES, is_trusted, scope_of, start_ticks
 
 #: Programs that only examine disks, and the services that start such programs. They hang in a map that queues.
 _PROBES: Final = re.compile(

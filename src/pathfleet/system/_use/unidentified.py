@@ -7,7 +7,7 @@ from typing import Final
 
 from pathfleet.core.report.users import PROGRAM, User
 from pathfleet.core.storage.tasks import OpenDevices
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system._maps.sysfs import Sysfs
 
 #: The name of the program that stands for such users.
 UNIDENTIFIED: Final = "(unidentified)"

@@ -1,0 +1,1 @@
+"""Deliver a message to its route, in a process of its own."""

@@ -1,0 +1,1 @@
+"""Read the facts of this node that only the doctor's rules need."""

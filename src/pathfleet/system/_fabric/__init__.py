@@ -1,0 +1,1 @@
+"""Read the ports, cables, logins and connections of this node."""

@@ -1,0 +1,1 @@
+"""Follow the journal, and find out why messages cannot arrive."""

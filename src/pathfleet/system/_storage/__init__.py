@@ -1,0 +1,1 @@
+"""What lies on LUNs: LVM, ZFS and file systems."""

@@ -1,1 +1,0 @@
-"""What a node can read about the LUNs of storages."""

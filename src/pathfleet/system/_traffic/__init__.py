@@ -1,0 +1,1 @@
+"""Read the kernel's counters of I/O."""
