@@ -83,7 +83,7 @@ from pathfleet.core.storage.tasks import Examine, ExamineWithoutLvm
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
-from pathfleet.store.large import LargeStore, extras
+from pathfleet.store._common.extras import LargeStore, extras
 from pathfleet.system._alerts.deliver import deliver_with
 from pathfleet.system._alerts.standby import Standby
 from pathfleet.system._doctor.examine import examine, signs
@@ -433,7 +433,7 @@ def _cluster_tasks(store: Store, live: Live, alerts: ClusterSender, holders: Hol
     tasks |= {"live": holders.follow, "role": holders.run}
     # 3 MiB that other stores do not need; this runs at the start
     from pathfleet.cluster._etcd.upkeep import Upkeep  # noqa: PLC0415
-    from pathfleet.store.etcd import EtcdStore  # noqa: PLC0415
+    from pathfleet.store._etcd.engine import EtcdStore  # noqa: PLC0415
     from pathfleet.system._services.etcd_service import EtcdService  # noqa: PLC0415
 
     if isinstance(store, EtcdStore):

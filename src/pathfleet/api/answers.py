@@ -30,7 +30,7 @@ from pathfleet.core.paths.listing import Answer
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.summary import summary_of
 from pathfleet.errors import CannotTell, Refused, StoreUnavailable
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
 
 #: Less than a command waits, so that it soon turns to the store itself.
 _PROBE_SECONDS: Final = 2.0

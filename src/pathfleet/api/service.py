@@ -34,7 +34,7 @@ from pathfleet.core.traffic.link_errors import Errors
 from pathfleet.core.traffic.rates import Stat
 from pathfleet.settings import Settings
 from pathfleet.store import Store
-from pathfleet.store.pveproxy import ProxyStore
+from pathfleet.store._common.pveproxy import ProxyStore
 from pathfleet.system._services.executor import Executor
 
 

@@ -21,7 +21,7 @@ from pathfleet.api.forward import pinned
 from pathfleet.cluster._store.tokens import Principal, Role, digest
 from pathfleet.errors import Forbidden, PathfleetError, TooMany, Unauthorized, Unreachable
 from pathfleet.settings import Endpoint
-from pathfleet.store.pveproxy import ProxyStore
+from pathfleet.store._common.pveproxy import ProxyStore
 from pathfleet.system._process.certificates import fingerprint
 
 log = logging.getLogger(__name__)

@@ -28,7 +28,7 @@ from pathfleet.executor.store_work import StoreWork
 from pathfleet.executor.verify import Watch
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
-from pathfleet.store.pmxcfs import PmxcfsStore
+from pathfleet.store._pmxcfs.engine import PmxcfsStore
 from pathfleet.system._alerts.proxmox import Notifications
 from pathfleet.system._disks.disk_reader import DISK_READER
 from pathfleet.system._doctor.examine import examine

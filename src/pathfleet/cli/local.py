@@ -65,7 +65,7 @@ def _user() -> int:
 
 def refuse_others(file: Path) -> None:
     """Raise SettingsError where root would write a file into a directory in which another user can replace it."""
-    from pathfleet.store.rights import owner_of_path
+    from pathfleet.store._sqlite.rights import owner_of_path
 
     if os.geteuid() != 0:
         return

@@ -26,7 +26,7 @@ from pathfleet.core.config.rollout import Go, Repair, Stopped, Turn, turn
 from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.executor.apply import Applier, Outcome
 from pathfleet.store import Change, Store
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
 from pathfleet.system._process.atomic_files import DiskTrouble
 from pathfleet.system._process.deadlines import finished
 from pathfleet.system._process.mode_switch import Mode

@@ -26,7 +26,7 @@ from pathfleet.core.storage.store_tasks import AnyStoreTask, Stored
 from pathfleet.core.storage.tasks import Done
 from pathfleet.errors import Conflict, Refused
 from pathfleet.store import LEASE_SECONDS, aside_name
-from pathfleet.store.pmxcfs import PmxcfsStore
+from pathfleet.store._pmxcfs.engine import PmxcfsStore
 
 _REPORTS: Final = (report.KEY, report.OWN_KEY, report.EXPECTED_KEY, nvme.KEY, nvme.EXPECTED_KEY)
 #: The other values of a node, with the functions that raise Malformed for an invalid one.

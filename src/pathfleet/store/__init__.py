@@ -13,29 +13,29 @@ import msgspec
 
 from pathfleet._released import names_of
 from pathfleet.errors import Conflict, SettingsError
-from pathfleet.store._contract import FILE_LIMIT as FILE_LIMIT
-from pathfleet.store._contract import LEASE_SECONDS as LEASE_SECONDS
-from pathfleet.store._contract import ONLINE_SECONDS as ONLINE_SECONDS
-from pathfleet.store._contract import PROXMOX_REPORTER as PROXMOX_REPORTER
-from pathfleet.store._contract import VALUE_LIMIT as VALUE_LIMIT
-from pathfleet.store._contract import Change as Change
-from pathfleet.store._contract import File as File
-from pathfleet.store._contract import Member as Member
-from pathfleet.store._contract import Members as Members
-from pathfleet.store._contract import Store as Store
-from pathfleet.store._contract import checked_content as checked_content
-from pathfleet.store._contract import checked_file as checked_file
-from pathfleet.store._contract import checked_key as checked_key
-from pathfleet.store._contract import checked_value as checked_value
-from pathfleet.store._contract import conflict as conflict
-from pathfleet.store._contract import no_quorum as no_quorum
-from pathfleet.store._contract import not_a_member as not_a_member
-from pathfleet.store._contract import still_online as still_online
-from pathfleet.store._contract import within_lease as within_lease
+from pathfleet.store._common.contract import FILE_LIMIT as FILE_LIMIT
+from pathfleet.store._common.contract import LEASE_SECONDS as LEASE_SECONDS
+from pathfleet.store._common.contract import ONLINE_SECONDS as ONLINE_SECONDS
+from pathfleet.store._common.contract import PROXMOX_REPORTER as PROXMOX_REPORTER
+from pathfleet.store._common.contract import VALUE_LIMIT as VALUE_LIMIT
+from pathfleet.store._common.contract import Change as Change
+from pathfleet.store._common.contract import File as File
+from pathfleet.store._common.contract import Member as Member
+from pathfleet.store._common.contract import Members as Members
+from pathfleet.store._common.contract import Store as Store
+from pathfleet.store._common.contract import checked_content as checked_content
+from pathfleet.store._common.contract import checked_file as checked_file
+from pathfleet.store._common.contract import checked_key as checked_key
+from pathfleet.store._common.contract import checked_value as checked_value
+from pathfleet.store._common.contract import conflict as conflict
+from pathfleet.store._common.contract import no_quorum as no_quorum
+from pathfleet.store._common.contract import not_a_member as not_a_member
+from pathfleet.store._common.contract import still_online as still_online
+from pathfleet.store._common.contract import within_lease as within_lease
 from pathfleet.stored import Form
 
 if TYPE_CHECKING:  # only the agent on Proxmox VE needs it
-    from pathfleet.store.pmxcfs_agent import Do
+    from pathfleet.store._pmxcfs.agent_engine import Do
 
 log = logging.getLogger(__name__)
 
@@ -97,19 +97,19 @@ def open_store(
     scheme = url.partition(":")[0]
     match scheme:
         case "sqlite":
-            from pathfleet.store.sqlite import SQLiteStore  # noqa: PLC0415 - load only the engine in use
+            from pathfleet.store._sqlite.engine import SQLiteStore  # noqa: PLC0415 - load only the engine in use
 
             return SQLiteStore.from_url(url, node=node)
         case "pmxcfs":
-            from pathfleet.store.pmxcfs import PmxcfsStore, mount_of  # noqa: PLC0415
+            from pathfleet.store._pmxcfs.engine import PmxcfsStore, mount_of  # noqa: PLC0415
 
             if do is None or os.geteuid() == 0:
                 return PmxcfsStore(mount_of(url), node=node)
-            from pathfleet.store.pmxcfs_agent import PmxcfsAgentStore  # noqa: PLC0415
+            from pathfleet.store._pmxcfs.agent_engine import PmxcfsAgentStore  # noqa: PLC0415
 
             return PmxcfsAgentStore(mount_of(url), node=node, do=do)
         case "etcd":
-            from pathfleet.store.etcd import EtcdStore  # noqa: PLC0415
+            from pathfleet.store._etcd.engine import EtcdStore  # noqa: PLC0415
 
             return EtcdStore.from_url(url, node=node, waits=waits)
         case _:

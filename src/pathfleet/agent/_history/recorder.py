@@ -35,8 +35,8 @@ from pathfleet.core.matrix.matrix import Document
 from pathfleet.core.outages import Outages, Wanted
 from pathfleet.core.view import Change, ProblemsChange
 from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable
-from pathfleet.store.sqlite_file import SQLiteFile
-from pathfleet.store.worker import Worker
+from pathfleet.store._common.worker import Worker
+from pathfleet.store._sqlite.database import SQLiteFile
 from pathfleet.system._process.mode_switch import Mode
 
 log = logging.getLogger(__name__)

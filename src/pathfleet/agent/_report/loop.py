@@ -32,7 +32,7 @@ from pathfleet.core.report.users import Users
 from pathfleet.core.traffic.document import INTERVAL
 from pathfleet.errors import CannotTell, NotRunning, PathfleetError, StoreError
 from pathfleet.store import Store
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
 from pathfleet.system._maps.uevents import LOST, Uevent
 from pathfleet.system._process.supervise import Body, for_ever, until_signalled
 from pathfleet.system._services.sd_notify import Notifier

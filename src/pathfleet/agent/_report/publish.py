@@ -23,7 +23,7 @@ from pathfleet.core.report.users import Users
 from pathfleet.core.wire import Content
 from pathfleet.errors import Malformed, StoreError
 from pathfleet.store import Store
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
 
 __all__ = ["Publisher", "contents"]
 

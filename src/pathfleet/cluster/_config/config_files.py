@@ -31,7 +31,7 @@ from pathfleet.core.typed import UnknownLun
 from pathfleet.core.words import SHORT_DIGEST
 from pathfleet.errors import BadRequest, Busy, Conflict, Malformed
 from pathfleet.store import File, Store
-from pathfleet.store.large import extras, values_with
+from pathfleet.store._common.extras import extras, values_with
 
 #: Returns the changed text of multipath.cfg, like the functions of `core.config.configuration`.
 Edit = Callable[[str], str]

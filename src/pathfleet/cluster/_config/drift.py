@@ -30,7 +30,7 @@ from pathfleet.core.report import proxmox
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed
 from pathfleet.store import Member, Store
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
 from pathfleet.system._maps.multipathd import Multipathd
 
 

@@ -15,7 +15,7 @@ from pathfleet.core.config.rollout import Repair, Roll
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed
 from pathfleet.store import Member, Members, Store, change_file, checked_content
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
 
 
 class Cluster(Struct, frozen=True):

@@ -37,7 +37,7 @@ from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.words import listed
 from pathfleet.errors import BadRequest, Malformed, NotFound, PathfleetError, StoreError
 from pathfleet.store import Store
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
 
 log = logging.getLogger(__name__)
 

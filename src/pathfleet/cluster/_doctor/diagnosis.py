@@ -41,7 +41,7 @@ from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.wire import REFRESH
 from pathfleet.errors import BadRequest, NotFound, StoreError
 from pathfleet.store import Store, change_file
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
 
 log = logging.getLogger(__name__)
 

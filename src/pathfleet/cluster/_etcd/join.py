@@ -28,8 +28,8 @@ from pathfleet.cluster._etcd.members import Cluster, Member, at, check_ports
 from pathfleet.core.cluster_size import MOST_VOTERS
 from pathfleet.core.typed import natural
 from pathfleet.errors import SettingsError, StoreError, StoreUnavailable
-from pathfleet.store.etcd_errors import EtcdRefused
-from pathfleet.store.etcd_url import Address
+from pathfleet.store._etcd.errors import EtcdRefused
+from pathfleet.store._etcd.url import Address
 from pathfleet.system._process import certificates
 from pathfleet.system._process.certificates import Pair
 from pathfleet.system._services.etcd_service import PEER_PORT, endpoint, set_aside, url

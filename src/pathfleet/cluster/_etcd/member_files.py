@@ -18,7 +18,7 @@ from pathfleet.cluster._etcd.join_token import CLIENT
 from pathfleet.cluster._etcd.members import Cluster, Member, at
 from pathfleet.decoding import decoded
 from pathfleet.errors import StoreError
-from pathfleet.store.etcd_url import PREFIX, Address, parse
+from pathfleet.store._etcd.url import PREFIX, Address, parse
 from pathfleet.system._process import certificates
 from pathfleet.system._process.certificates import Authority, Pair
 from pathfleet.system._services.etcd_service import EtcdService, Files, endpoint, set_aside

@@ -15,10 +15,10 @@ from urllib.parse import urlsplit
 from msgspec import Struct, field
 
 from pathfleet.errors import StoreError, StoreUnavailable
-from pathfleet.store.etcd_errors import EtcdRefused
-from pathfleet.store.etcd_gateway import Gateway
-from pathfleet.store.etcd_messages import Nothing
-from pathfleet.store.etcd_url import Address
+from pathfleet.store._etcd.errors import EtcdRefused
+from pathfleet.store._etcd.gateway import Gateway
+from pathfleet.store._etcd.messages import Nothing
+from pathfleet.store._etcd.url import Address
 
 T = TypeVar("T")
 

@@ -21,9 +21,9 @@ from pathfleet.core.etcd_upkeep import Server
 from pathfleet.core.report import etcd
 from pathfleet.core.wire import STALE, Content
 from pathfleet.errors import StoreError
-from pathfleet.store.etcd import EtcdStore
-from pathfleet.store.etcd_admin import Admin
-from pathfleet.store.etcd_url import Address
+from pathfleet.store._etcd.admin import Admin
+from pathfleet.store._etcd.engine import EtcdStore
+from pathfleet.store._etcd.url import Address
 from pathfleet.system._services.etcd_service import EtcdService
 
 log = logging.getLogger(__name__)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from pathfleet.core.storage import storagecfg
 from pathfleet.store import Store
-from pathfleet.store.guest_files import GuestStore
+from pathfleet.store._common.guest_files import GuestStore
 
 if TYPE_CHECKING:
     from pathfleet.core.guests.configs import Guests

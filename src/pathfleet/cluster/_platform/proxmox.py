@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathfleet.core.report import proxmox
 from pathfleet.errors import Refused, Unreachable
 from pathfleet.store import Store
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
 
 
 class ManagedByProxmox(Refused, code="managed-by-proxmox", status=409):

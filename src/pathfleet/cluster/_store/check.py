@@ -35,10 +35,10 @@ from pathfleet.core.expiry import RENEW, expiry
 from pathfleet.core.report import node
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
-from pathfleet.store.etcd import EtcdStore
-from pathfleet.store.etcd_admin import Admin
-from pathfleet.store.etcd_tls import certificate_end
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
+from pathfleet.store._etcd.admin import Admin
+from pathfleet.store._etcd.engine import EtcdStore
+from pathfleet.store._etcd.tls import certificate_end
 
 #: The temporary file and lock of the test.
 SCRATCH = f"check-{socket.gethostname().partition('.')[0].lower()[:32]}-{os.getpid()}"

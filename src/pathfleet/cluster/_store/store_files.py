@@ -18,7 +18,7 @@ from pathfleet.core.fabric import notes, windows
 from pathfleet.core.guests import last_known
 from pathfleet.core.storage import storagecfg
 from pathfleet.store import File, Store, keep_aside
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
 from pathfleet.stored import Form
 
 #: What the files that an admin changes are called.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathfleet.core.cluster_files import FILES
 from pathfleet.store import Store
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
 
 
 async def read_files(store: Store) -> dict[str, bytes]:

@@ -15,7 +15,7 @@ from pathfleet.core.cluster_size import HOLDERS, SMALL
 from pathfleet.core.report import node
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.errors import Malformed, StoreError
-from pathfleet.store.large import LargeStore, Seat
+from pathfleet.store._common.extras import LargeStore, Seat
 from pathfleet.system._process.mode_switch import Mode
 
 log = logging.getLogger(__name__)

@@ -27,7 +27,7 @@ from pathfleet.core.view import Change as ViewChange
 from pathfleet.core.view import Source, Status, Values, View
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.store import Change, Members, Store
-from pathfleet.store.large import extras
+from pathfleet.store._common.extras import extras
 
 if TYPE_CHECKING:
     from pathfleet.core.guest_status import FoundGuests

@@ -19,7 +19,7 @@ from pathfleet.core.view import Change as ViewChange
 from pathfleet.core.view import Values, View
 from pathfleet.errors import StoreError
 from pathfleet.store import Change, Members
-from pathfleet.store.large import LargeStore
+from pathfleet.store._common.extras import LargeStore
 
 #: The pause between two readings of changed nodes, and between two updates.
 READ_SECONDS: Final = 0.5

@@ -22,7 +22,7 @@ from pathfleet.core.report.users import GUEST
 from pathfleet.lab._site.story import PAST_SECONDS, Incident
 from pathfleet.lab.san import San
 from pathfleet.lab.storage import Groups, Tools
-from pathfleet.store.sqlite_file import SQLiteFile
+from pathfleet.store._sqlite.database import SQLiteFile
 
 #: By severity, the route of a notification and its delay in seconds.
 _ROUTES: Final = {"warning": ("storage-team", 120), "error": ("on-call", 12)}

@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Any, NamedTuple, Self
 
 from pathfleet.errors import StoreUnavailable
-from pathfleet.store.etcd_errors import Trouble, unreadable
-from pathfleet.store.etcd_url import Address
+from pathfleet.store._etcd.errors import Trouble, unreadable
+from pathfleet.store._etcd.url import Address
 
 log = logging.getLogger(__name__)
 

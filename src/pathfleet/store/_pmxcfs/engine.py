@@ -19,7 +19,7 @@ from typing import Final, Self, TypeVar
 from msgspec import Struct
 
 from pathfleet.errors import LockBusy, Refused, SettingsError, StoreError
-from pathfleet.store._contract import (
+from pathfleet.store._common.contract import (
     LEASE_SECONDS,
     PROXMOX_REPORTER,
     Change,
@@ -33,11 +33,11 @@ from pathfleet.store._contract import (
     no_quorum,
     within_lease,
 )
-from pathfleet.store.guest_files import read_below
-from pathfleet.store.pmxcfs_files import ClusterFiles, digest
-from pathfleet.store.pmxcfs_status import ClusterStatus, Traces
-from pathfleet.store.pveproxy import CERTIFICATES, Pveproxy
-from pathfleet.store.worker import Worker
+from pathfleet.store._common.guest_files import read_below
+from pathfleet.store._common.pveproxy import CERTIFICATES, Pveproxy
+from pathfleet.store._common.worker import Worker
+from pathfleet.store._pmxcfs.files import ClusterFiles, digest
+from pathfleet.store._pmxcfs.status import ClusterStatus, Traces
 
 T = TypeVar("T")
 

@@ -19,10 +19,10 @@ from msgspec.structs import replace
 
 from pathfleet.core.etcd_upkeep import CORRUPT, NOSPACE, Server, State
 from pathfleet.errors import StoreUnavailable
-from pathfleet.store.etcd_errors import OUT_OF_RANGE, EtcdRefused
-from pathfleet.store.etcd_gateway import Gateway
-from pathfleet.store.etcd_messages import Alarms, Nothing
-from pathfleet.store.etcd_url import Address
+from pathfleet.store._etcd.errors import OUT_OF_RANGE, EtcdRefused
+from pathfleet.store._etcd.gateway import Gateway
+from pathfleet.store._etcd.messages import Alarms, Nothing
+from pathfleet.store._etcd.url import Address
 
 _DEADLINE_SECONDS = 5.0
 #: The deadline for work on the whole file of a member.

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from pathfleet.errors import StoreUnavailable
-from pathfleet.store import rights
+from pathfleet.store._sqlite import rights
 
 log = logging.getLogger(__name__)
 

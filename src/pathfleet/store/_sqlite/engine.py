@@ -14,8 +14,8 @@ from types import TracebackType
 from typing import Final, NamedTuple, Self, TypeVar
 
 from pathfleet.errors import LockBusy, SettingsError, StoreError
-from pathfleet.store import processes, sqlite_tables
-from pathfleet.store._contract import (
+from pathfleet.store._common import processes
+from pathfleet.store._common.contract import (
     LEASE_SECONDS,
     ONLINE_SECONDS,
     Change,
@@ -27,10 +27,11 @@ from pathfleet.store._contract import (
     checked_value,
     within_lease,
 )
-from pathfleet.store.file_events import FileWatch, touch
-from pathfleet.store.large import Extras
-from pathfleet.store.sqlite_file import SQLiteFile
-from pathfleet.store.worker import Worker
+from pathfleet.store._common.extras import Extras
+from pathfleet.store._common.worker import Worker
+from pathfleet.store._sqlite import tables
+from pathfleet.store._sqlite.database import SQLiteFile
+from pathfleet.store._sqlite.file_events import FileWatch, touch
 
 T = TypeVar("T")
 
@@ -79,8 +80,8 @@ class SQLiteStore(Extras):
         self._lease_seconds = lease_seconds
         self._file = SQLiteFile(
             path,
-            sqlite_tables.SCHEMA,
-            version=sqlite_tables.VERSION,
+            tables.SCHEMA,
+            version=tables.VERSION,
             read_only=node is None,
             patience_seconds=deadline_seconds * 0.4,
         )
@@ -102,7 +103,7 @@ class SQLiteStore(Extras):
     async def __aenter__(self) -> Self:
         self._worker.open()
         try:
-            await self._read(sqlite_tables.latest)
+            await self._read(tables.latest)
         except BaseException:
             await self._close()
             raise
@@ -120,15 +121,15 @@ class SQLiteStore(Extras):
     async def alive(self) -> None:
         node = self._writer()
         # It need not survive a power failure, and it is written every few seconds.
-        await self._write(lambda connection: sqlite_tables.alive(connection, node, self._online_seconds), kept=False)
+        await self._write(lambda connection: tables.alive(connection, node, self._online_seconds), kept=False)
 
     async def put(self, key: str, value: bytes) -> None:
         node, key, value = self._writer(), checked_key(key), checked_value(value)
-        await self._write(lambda connection: sqlite_tables.put(connection, node, key, value))
+        await self._write(lambda connection: tables.put(connection, node, key, value))
 
     async def clear(self, key: str) -> None:
         node, key = self._writer(), checked_key(key)
-        await self._write(lambda connection: sqlite_tables.clear(connection, node, key))
+        await self._write(lambda connection: tables.clear(connection, node, key))
 
     async def values(self, node: str) -> dict[str, bytes]:
         query = "SELECT key, value FROM node_value WHERE node = ? AND value IS NOT NULL ORDER BY key"
@@ -142,20 +143,20 @@ class SQLiteStore(Extras):
         return found
 
     async def members(self) -> Members:
-        return await self._read(lambda connection: sqlite_tables.members(connection, self._online_seconds))
+        return await self._read(lambda connection: tables.members(connection, self._online_seconds))
 
     async def forget(self, node: str) -> None:
         self._writer()
-        await self._write(lambda connection: sqlite_tables.forget(connection, node, self._online_seconds))
+        await self._write(lambda connection: tables.forget(connection, node, self._online_seconds))
 
     async def read(self, name: str) -> File | None:
         checked_file(name)
-        return await self._read(lambda connection: sqlite_tables.read(connection, name))
+        return await self._read(lambda connection: tables.read(connection, name))
 
     async def swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         self._writer()
         name, content = checked_file(name), checked_content(content)
-        return await self._write(lambda connection: sqlite_tables.swap(connection, name, content, revision))
+        return await self._write(lambda connection: tables.swap(connection, name, content, revision))
 
     @asynccontextmanager
     async def lock(self, name: str, *, wait_seconds: float = 10.0) -> AsyncIterator[None]:
@@ -167,7 +168,7 @@ class SQLiteStore(Extras):
                 yield
         finally:  # even if the wait was canceled, because the thread may have taken the lock anyway
             await self._worker.finish(
-                lambda: self._file.write(lambda connection: sqlite_tables.release(connection, name, token), kept=False)
+                lambda: self._file.write(lambda connection: tables.release(connection, name, token), kept=False)
             )
 
     async def changes(self) -> AsyncIterator[Change]:
@@ -195,19 +196,19 @@ class SQLiteStore(Extras):
 
         def look(connection: Connection) -> tuple[_Mark, Change | None, float]:
             seconds = LOOK_SECONDS if self._watch.renew() else POLL_SECONDS
-            now = _Mark(self._file.openings, sqlite_tables.latest(connection))
+            now = _Mark(self._file.openings, tables.latest(connection))
             if mark == now:
                 return now, None, seconds
             if mark is None or mark.opening != now.opening or mark.revision > now.revision:
                 return now, Change(), seconds
-            return now, sqlite_tables.changed(connection, mark.revision), seconds
+            return now, tables.changed(connection, mark.revision), seconds
 
         return await self._read(look)
 
     async def _acquire(self, name: str, token: str, node: str, wait_seconds: float) -> None:
         give_up = time.monotonic() + wait_seconds
         while holder := await self._write(
-            lambda connection: sqlite_tables.acquire(connection, name, token, node, self._lease_seconds), kept=False
+            lambda connection: tables.acquire(connection, name, token, node, self._lease_seconds), kept=False
         ):
             if time.monotonic() + LOCK_POLL_SECONDS > give_up:
                 raise LockBusy(f"lock {name!r}: still held by {holder} after {wait_seconds:g} s; try again")
@@ -223,8 +224,8 @@ class SQLiteStore(Extras):
 
     async def _write(self, work: Callable[[Connection], T], *, kept: bool = True) -> T:
         def noting(connection: Connection) -> tuple[T, bool]:
-            before = sqlite_tables.latest(connection)
-            return work(connection), sqlite_tables.latest(connection) != before
+            before = tables.latest(connection)
+            return work(connection), tables.latest(connection) != before
 
         def write() -> T:
             result, is_change = self._file.write(noting, kept=kept)

@@ -23,7 +23,7 @@ from pathfleet import saved
 from pathfleet._handshake import closing_trace
 from pathfleet.decoding import decoded
 from pathfleet.errors import StoreError, StoreUnavailable
-from pathfleet.store.etcd_errors import (
+from pathfleet.store._etcd.errors import (
     CONNECTION_ERRORS,
     FAILED_PRECONDITION,
     UNAUTHENTICATED,
@@ -35,10 +35,10 @@ from pathfleet.store.etcd_errors import (
     refusal,
     unavailable,
 )
-from pathfleet.store.etcd_messages import Done, Range
-from pathfleet.store.etcd_stalls import Stalls
-from pathfleet.store.etcd_tls import Certificates
-from pathfleet.store.etcd_url import Address
+from pathfleet.store._etcd.messages import Done, Range
+from pathfleet.store._etcd.stalls import Stalls
+from pathfleet.store._etcd.tls import Certificates
+from pathfleet.store._etcd.url import Address
 
 T = TypeVar("T")
 

@@ -15,7 +15,7 @@ from msgspec import Struct
 from pathfleet.core.etcd_upkeep import CORRUPT, MAKE_ROOM, NOSPACE, REPAIR
 from pathfleet.decoding import decoded
 from pathfleet.errors import StoreUnavailable
-from pathfleet.store.etcd_url import Address
+from pathfleet.store._etcd.url import Address
 
 #: Errors of the HTTP connection.
 CONNECTION_ERRORS: Final = (httpx2.HTTPError, httpx2.StreamError, OSError)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 
-from pathfleet.store.etcd_gateway import Gateway
-from pathfleet.store.etcd_locks import grant, new_lease, renew
-from pathfleet.store.etcd_messages import Done, Range, at, below, last_written, putting, removing
-from pathfleet.store.large import Seat
+from pathfleet.store._common.extras import Seat
+from pathfleet.store._etcd.gateway import Gateway
+from pathfleet.store._etcd.locks import grant, new_lease, renew
+from pathfleet.store._etcd.messages import Done, Range, at, below, last_written, putting, removing
 
 
 class Seats:

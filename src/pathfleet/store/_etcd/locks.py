@@ -16,10 +16,11 @@ from msgspec import Struct
 
 from pathfleet.decoding import decoded
 from pathfleet.errors import LockBusy, StoreError
-from pathfleet.store._contract import within_lease
-from pathfleet.store.etcd_errors import FAILED_PRECONDITION, EtcdRefused
-from pathfleet.store.etcd_gateway import Gateway
-from pathfleet.store.etcd_messages import (
+from pathfleet.store._common.contract import within_lease
+from pathfleet.store._common.processes import is_abandoned, scope
+from pathfleet.store._etcd.errors import FAILED_PRECONDITION, EtcdRefused
+from pathfleet.store._etcd.gateway import Gateway
+from pathfleet.store._etcd.messages import (
     Done,
     Kept,
     KeyValue,
@@ -31,7 +32,6 @@ from pathfleet.store.etcd_messages import (
     putting,
     reading,
 )
-from pathfleet.store.processes import is_abandoned, scope
 
 #: `lock` tries again after a random time in this range, so that waiting nodes do not all try at the same time.
 LOCK_POLL_SECONDS: Final = (0.05, 0.2)

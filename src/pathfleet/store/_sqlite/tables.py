@@ -15,8 +15,8 @@ from sqlite3 import Connection
 from typing import Final
 
 from pathfleet.errors import Busy
-from pathfleet.store._contract import Change, File, Member, Members, conflict, not_a_member, still_online
-from pathfleet.store.processes import is_abandoned
+from pathfleet.store._common.contract import Change, File, Member, Members, conflict, not_a_member, still_online
+from pathfleet.store._common.processes import is_abandoned
 
 VERSION: Final = 1
 SCHEMA: Final = (

@@ -13,8 +13,8 @@ from typing import Any, Protocol
 from pathfleet.core.storage import store_tasks as tasks
 from pathfleet.core.storage.tasks import R, Task
 from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable, Unreachable
-from pathfleet.store._contract import File, checked_file
-from pathfleet.store.pmxcfs import PmxcfsStore
+from pathfleet.store._common.contract import File, checked_file
+from pathfleet.store._pmxcfs.engine import PmxcfsStore
 
 #: The files that only root can read.
 _PRIVATE = "priv/"

@@ -8,7 +8,7 @@ from typing import cast
 
 from msgspec import Struct
 
-from pathfleet.store._contract import Change, File, Store
+from pathfleet.store._common.contract import Change, File, Store
 
 
 class Seat(Struct, frozen=True):

@@ -7,9 +7,9 @@ from collections.abc import AsyncIterator, Iterable
 from typing import Final
 
 from pathfleet.errors import StoreError, StoreUnavailable
-from pathfleet.store._contract import Change
-from pathfleet.store.etcd_gateway import Gateway
-from pathfleet.store.etcd_messages import Event, Range, Watched, below
+from pathfleet.store._common.contract import Change
+from pathfleet.store._etcd.gateway import Gateway
+from pathfleet.store._etcd.messages import Event, Range, Watched, below
 
 #: Events within this time become one Change.
 GATHER_SECONDS: Final = 0.02

@@ -19,8 +19,8 @@ from pathlib import Path
 from typing import Final
 
 from pathfleet.errors import LockBusy, StoreError, StoreUnavailable, ValueTooBig
-from pathfleet.store._contract import conflict
-from pathfleet.store.libqb import Connection
+from pathfleet.store._common.contract import conflict
+from pathfleet.store._pmxcfs.libqb import Connection
 
 _TEMPORARY: Final = re.compile(r"\.tmp\.\d+$")
 #: After this multiple of the lease, pmxcfs may have given the lock to another process.

@@ -26,8 +26,7 @@ from typing import Any, Final, Self
 import msgspec
 
 from pathfleet.errors import SettingsError, StoreError, StoreUnavailable
-from pathfleet.store import etcd_url
-from pathfleet.store._contract import (
+from pathfleet.store._common.contract import (
     LEASE_SECONDS,
     ONLINE_SECONDS,
     Change,
@@ -42,10 +41,12 @@ from pathfleet.store._contract import (
     not_a_member,
     still_online,
 )
-from pathfleet.store.etcd_errors import OUT_OF_RANGE, EtcdRefused, alarmed
-from pathfleet.store.etcd_gateway import Answer, Gateway
-from pathfleet.store.etcd_locks import Locks, grant, new_lease, renewed
-from pathfleet.store.etcd_messages import (
+from pathfleet.store._common.extras import LargeStore, Seat
+from pathfleet.store._etcd import url as etcd_url
+from pathfleet.store._etcd.errors import OUT_OF_RANGE, EtcdRefused, alarmed
+from pathfleet.store._etcd.gateway import Answer, Gateway
+from pathfleet.store._etcd.locks import Locks, grant, new_lease, renewed
+from pathfleet.store._etcd.messages import (
     Alarms,
     Done,
     Event,
@@ -61,11 +62,10 @@ from pathfleet.store.etcd_messages import (
     reading,
     removing,
 )
-from pathfleet.store.etcd_seats import Seats
-from pathfleet.store.etcd_tls import certificate_end
-from pathfleet.store.etcd_url import Address
-from pathfleet.store.etcd_watch import GATHER_SECONDS, Watch
-from pathfleet.store.large import LargeStore, Seat
+from pathfleet.store._etcd.seats import Seats
+from pathfleet.store._etcd.tls import certificate_end
+from pathfleet.store._etcd.url import Address
+from pathfleet.store._etcd.watch import GATHER_SECONDS, Watch
 
 DEADLINE_SECONDS: Final = 5.0
 #: The deadline of calls for interactive commands, because a slow etcd needs that long to elect a leader.

@@ -15,7 +15,7 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet.errors import StoreError, StoreUnavailable, ValueTooBig
-from pathfleet.store.libqb import Connection
+from pathfleet.store._pmxcfs.libqb import Connection
 
 T = TypeVar("T")
 

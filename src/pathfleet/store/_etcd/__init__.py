@@ -1,0 +1,1 @@
+"""The store in an etcd v3 cluster."""

@@ -1,0 +1,1 @@
+"""The store in pmxcfs, the cluster file system of Proxmox VE."""
