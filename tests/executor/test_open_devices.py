@@ -14,7 +14,7 @@ import pytest
 
 from pathfleet.core.report.users import GUEST, PROGRAM
 from pathfleet.core.storage.tasks import FindOpenDevices, OpenDevices, OpenDisk
-from pathfleet.executor._open_devices import OpenDevicesWork
+from pathfleet.executor._use.open_devices import OpenDevicesWork
 from pathfleet.system._use.scan import Scanner
 from pathfleet.system.users import LunUsers
 from tests.patience import block_until, until

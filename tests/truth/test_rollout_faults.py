@@ -68,7 +68,7 @@ async def test_it_does_not_wait_for_a_port_that_failed_later(tmp_path):
 @in_simulated_time
 async def test_retries_end(tmp_path, monkeypatch, faults, is_harmful):
     if not is_harmful:
-        monkeypatch.setattr("pathfleet.executor._rollout.retries.QUIET_SECONDS", (60,))
+        monkeypatch.setattr("pathfleet.executor._config.retries.QUIET_SECONDS", (60,))
     async with rolling_out(tmp_path, faults=faults, is_harmful=is_harmful) as (fleet, attempts):
         await fleet.admin.repairs(PORT, wait=130)
         async with fleet.open_store() as store:

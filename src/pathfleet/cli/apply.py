@@ -10,10 +10,10 @@ import click
 
 from pathfleet.cli import confirm, local, logs, render
 from pathfleet.errors import PathfleetError
-from pathfleet.executor.apply import Applier
-from pathfleet.executor.follow import Follower
-from pathfleet.executor.planned import PlannedLosses
-from pathfleet.executor.verify import Watch
+from pathfleet.executor._config.apply import Applier
+from pathfleet.executor._config.follow import Follower
+from pathfleet.executor._config.planned_losses import PlannedLosses
+from pathfleet.executor._config.verify import Watch
 from pathfleet.lab import MARKER
 from pathfleet.settings import Settings
 from pathfleet.store import PROXMOX_REPORTER, open_store

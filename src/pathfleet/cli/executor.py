@@ -16,16 +16,16 @@ from pathfleet.cli.apply import follower_of
 from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.core.facts import NodeFacts
 from pathfleet.errors import PathfleetError
-from pathfleet.executor.group_tasks import GroupWork
-from pathfleet.executor.map_tasks import MapWork
-from pathfleet.executor.naming import read_setup
-from pathfleet.executor.planned import PlannedLosses
-from pathfleet.executor.private_files import watching
-from pathfleet.executor.proxmox import ProxmoxWork
-from pathfleet.executor.retired import Retirements
-from pathfleet.executor.service import Executor, TaskSocket
-from pathfleet.executor.store_work import StoreWork
-from pathfleet.executor.verify import Watch
+from pathfleet.executor._config.naming import read_setup
+from pathfleet.executor._config.planned_losses import PlannedLosses
+from pathfleet.executor._config.verify import Watch
+from pathfleet.executor._doctor.private_files import watching
+from pathfleet.executor._platform.proxmox import ProxmoxWork
+from pathfleet.executor._platform.store_work import StoreWork
+from pathfleet.executor._server.service import Executor, TaskSocket
+from pathfleet.executor._storage.group_tasks import GroupWork
+from pathfleet.executor._storage.map_tasks import MapWork
+from pathfleet.executor._storage.retired import Retirements
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.store._pmxcfs.engine import PmxcfsStore

@@ -19,16 +19,16 @@ from pathfleet.core.facts import NodeFacts
 from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask
 from pathfleet.core.storage.tasks import Holder, PathSeen
 from pathfleet.errors import CannotTell
-from pathfleet.executor.apply import Applier
-from pathfleet.executor.follow import Follower
-from pathfleet.executor.group_tasks import GroupWork
-from pathfleet.executor.map_tasks import MapWork
-from pathfleet.executor.naming import read_setup
-from pathfleet.executor.planned import PlannedLosses
-from pathfleet.executor.proxmox import unavailable
-from pathfleet.executor.retired import Retirements
-from pathfleet.executor.service import Executor, TaskSocket
-from pathfleet.executor.verify import Watch
+from pathfleet.executor._config.apply import Applier
+from pathfleet.executor._config.follow import Follower
+from pathfleet.executor._config.naming import read_setup
+from pathfleet.executor._config.planned_losses import PlannedLosses
+from pathfleet.executor._config.verify import Watch
+from pathfleet.executor._platform.proxmox import unavailable
+from pathfleet.executor._server.service import Executor, TaskSocket
+from pathfleet.executor._storage.group_tasks import GroupWork
+from pathfleet.executor._storage.map_tasks import MapWork
+from pathfleet.executor._storage.retired import Retirements
 from pathfleet.lab.control import Question, ask
 from pathfleet.lab.devices import Map
 from pathfleet.lab.kernel import Kernel

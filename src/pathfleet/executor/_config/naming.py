@@ -23,7 +23,7 @@ from pathfleet.core.facts import NodeFacts, without_keys
 from pathfleet.core.paths._timers import Timers
 from pathfleet.core.paths.maps import Map
 from pathfleet.errors import CannotTell, NotRunning
-from pathfleet.executor import _waiting_io, stranded
+from pathfleet.executor._config import stranded_maps, waiting_io
 from pathfleet.system._doctor import examine_disks
 from pathfleet.system._maps import udev
 from pathfleet.system._maps.dropins import TRIAL, Files
@@ -187,11 +187,11 @@ async def read_setup(
         version,
         {map_.uuid: map_.revision for map_ in maps if map_.revision},
         await asyncio.to_thread(_paths, sysfs, protocols),
-        await asyncio.to_thread(stranded.among, maps, sysfs),
+        await asyncio.to_thread(stranded_maps.among, maps, sysfs),
         {wwid: bare.candidates(wwid) for wwid in bare.luns},
         await asyncio.to_thread(lambda: {map_.uuid: _timers(map_, read_timers) for map_ in maps}),
-        (*queued(maps), *await _waiting_io.about_to_queue(maps, sysfs)),
-        await _waiting_io.blocking_a_reload(maps, sysfs),
+        (*queued(maps), *await waiting_io.about_to_queue(maps, sysfs)),
+        await waiting_io.blocking_a_reload(maps, sysfs),
     )
 
 

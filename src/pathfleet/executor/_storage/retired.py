@@ -8,8 +8,8 @@ from collections.abc import Collection
 
 from pathfleet.core.config import blacklist, reading, retired
 from pathfleet.errors import CannotTell, NotRunning
-from pathfleet.executor import _queued
-from pathfleet.executor.naming import why_not_reconfigure
+from pathfleet.executor._config import queued_io
+from pathfleet.executor._config.naming import why_not_reconfigure
 from pathfleet.system._maps.dropins import Files
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._maps.sysfs import Sysfs
@@ -67,7 +67,7 @@ class Retirements:
         try:
             version, files = await self._multipathd.version(), self._files
             why = await asyncio.to_thread(lambda: why_not_reconfigure(files, files.on_disk(), version))
-            why = why or await _queued.why_not_reread(self._multipathd, files, self._sysfs)
+            why = why or await queued_io.why_not_reread(self._multipathd, files, self._sysfs)
             if why is None:
                 await self._multipathd.reconfigure()
         except NotRunning:  # it reads them when it starts

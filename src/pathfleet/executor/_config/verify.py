@@ -19,7 +19,7 @@ from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.render import DropIns
 from pathfleet.core.paths.health import Verdict
 from pathfleet.errors import CannotTell, NeedsRoot, NotRunning, PathfleetError
-from pathfleet.executor.planned import PlannedLosses
+from pathfleet.executor._config.planned_losses import PlannedLosses
 from pathfleet.system._maps.multipathd import DaemonState, Multipathd
 from pathfleet.system._process.deadlines import deadline
 

@@ -20,11 +20,11 @@ from pathfleet.core.config.names import Kept
 from pathfleet.core.config.render import DropIns, Wanted
 from pathfleet.core.paths.health import Verdict
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning, Refused, StoreError
-from pathfleet.executor import _queued, naming, stranded
-from pathfleet.executor._leftovers import Leftovers
-from pathfleet.executor.naming import Naming
-from pathfleet.executor.retired import Retirements
-from pathfleet.executor.verify import Failed, Unit, Watch
+from pathfleet.executor._config import naming, queued_io, stranded_maps
+from pathfleet.executor._config.leftovers import Leftovers
+from pathfleet.executor._config.naming import Naming
+from pathfleet.executor._config.verify import Failed, Unit, Watch
+from pathfleet.executor._storage.retired import Retirements
 from pathfleet.system._maps.dropins import Attempt, Files, Journal, Locked, State
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._maps.sysfs import Sysfs
@@ -79,7 +79,7 @@ class Applier:
         sysfs: Sysfs,
         *,
         watch: Watch | None = None,
-        queueing_maps: _queued.QueueingMaps | None = None,
+        queueing_maps: queued_io.QueueingMaps | None = None,
     ) -> None:
         self._queueing_maps = queueing_maps
         self._multipathd = multipathd
@@ -147,7 +147,7 @@ class Applier:
 
     async def why_wait(self, *, is_rollback: bool = False) -> str | None:
         """Return why multipathd must not reconfigure now, None if it can."""
-        return await _queued.why_not_reread(self._multipathd, self._files, self._sysfs, is_rollback=is_rollback)
+        return await queued_io.why_not_reread(self._multipathd, self._files, self._sysfs, is_rollback=is_rollback)
 
     @contextlib.asynccontextmanager
     async def _locked(self) -> AsyncIterator[None]:
@@ -224,7 +224,7 @@ class Applier:
             return Outcome(await self.digest(), f"not applied, nothing was changed: {error}")
         why = await asyncio.to_thread(naming.why_not_reconfigure, self._files, wanted.drop_ins, before.version)
         maps, leaving = (verdict.map for verdict in before.verdicts.values()), before.owned - wanted.wwids
-        why = why or map_changes.why_wait(await asyncio.to_thread(stranded.among, maps, self._sysfs, leaving))
+        why = why or map_changes.why_wait(await asyncio.to_thread(stranded_maps.among, maps, self._sysfs, leaving))
         if why is None or before.pid is None:
             why = before.queueing_risk
         if why:  # the configuration is not the cause, so other nodes go on
@@ -247,11 +247,11 @@ class Applier:
             async with self._watch.looking():
                 pid, maps = await self._watch.pid(), await self._multipathd.maps()
                 version = await self._multipathd.version()
-            risk = await _queued.why_wait(self._multipathd, self._files, self._sysfs, maps, new, leaving=leaving)
+            risk = await queued_io.why_wait(self._multipathd, self._files, self._sysfs, maps, new, leaving=leaving)
         except NotRunning as error:
             if isinstance(error, NotInstalled) and not self._files.root.exists():
                 raise
-            risk = await _queued.why_wait_for_start(self._queueing_maps, self._files, self._sysfs, new, leaving)
+            risk = await queued_io.why_wait_for_start(self._queueing_maps, self._files, self._sysfs, new, leaving)
             return Before(None, owned=owned, queueing_risk=risk)
         return Before(pid, map_changes.verdicts(maps), owned, version=version, queueing_risk=risk)
 

@@ -16,7 +16,7 @@ from pathfleet.core.storage import tasks, volumes
 from pathfleet.core.storage.tasks import MadeGroup, Zeroed
 from pathfleet.core.storage.volumes import LogicalVolume
 from pathfleet.errors import Busy, Refused
-from pathfleet.executor.map_tasks import MapWork, listed
+from pathfleet.executor._storage.map_tasks import MapWork, listed
 from pathfleet.system._disks.blank import data_on
 from pathfleet.system._process import program
 from pathfleet.system._process.deadlines import waited

@@ -33,9 +33,9 @@ from pathfleet.core.storage.proxmox_tasks import (
 )
 from pathfleet.core.storage.tasks import Done
 from pathfleet.errors import Busy, CannotTell, NotRunning, Refused, StoreError
-from pathfleet.executor import _queued
-from pathfleet.executor.naming import why_not_reconfigure
-from pathfleet.executor.verify import Failed, Unit, Watch
+from pathfleet.executor._config import queued_io
+from pathfleet.executor._config.naming import why_not_reconfigure
+from pathfleet.executor._config.verify import Failed, Unit, Watch
 from pathfleet.store import PROXMOX_REPORTER
 from pathfleet.system._alerts.proxmox import Notifications
 from pathfleet.system._maps.dropins import TRIAL, Attempt, Files
@@ -238,8 +238,8 @@ class ProxmoxWork:
                 if why := await asyncio.to_thread(why_not_reconfigure, self._files, then, version):
                     raise Refused(f"nothing was changed: {why}")
                 pid, maps = await self._watch.pid(), await self._multipathd.maps()
-            why = await _queued.why_not_reread(self._multipathd, self._files, self._sysfs)
-            why = why or await _queued.why_wait(
+            why = await queued_io.why_not_reread(self._multipathd, self._files, self._sysfs)
+            why = why or await queued_io.why_wait(
                 self._multipathd, self._files, self._sysfs, maps, then, is_trial=is_trial
             )
             if why:
@@ -319,7 +319,9 @@ class ProxmoxWork:
 
     async def _postpone(self, undone: str) -> str | None:
         """Return why multipathd must keep the `undone` settings, and then reconfigure it as soon as it can."""
-        why = await _queued.why_not_reread(self._multipathd, self._files, self._sysfs, undone=undone, is_rollback=True)
+        why = await queued_io.why_not_reread(
+            self._multipathd, self._files, self._sysfs, undone=undone, is_rollback=True
+        )
         if self._postponed is not None:
             self._postponed.cancel()
         await self._note_undone(undone if why else None)
@@ -338,7 +340,7 @@ class ProxmoxWork:
             await asyncio.sleep(self._applied_seconds)
             with contextlib.suppress(CannotTell):
                 async with self._verifying:
-                    if await _queued.why_not_reread(self._multipathd, self._files, self._sysfs, undone=undone):
+                    if await queued_io.why_not_reread(self._multipathd, self._files, self._sysfs, undone=undone):
                         continue
                     with contextlib.suppress(NotRunning):  # it reads the files when it starts
                         await self._multipathd.reconfigure()

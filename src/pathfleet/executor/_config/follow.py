@@ -24,7 +24,7 @@ from pathfleet.core.config.render import Wanted, wanted
 from pathfleet.core.config.retired import is_allowed
 from pathfleet.core.config.rollout import Go, Repair, Stopped, Turn, turn
 from pathfleet.errors import LockBusy, Refused, StoreError
-from pathfleet.executor.apply import Applier, Outcome
+from pathfleet.executor._config.apply import Applier, Outcome
 from pathfleet.store import Change, Store
 from pathfleet.store._common.extras import extras
 from pathfleet.system._process.atomic_files import DiskTrouble
@@ -314,7 +314,7 @@ class Follower:
             return outcome
         error, repair = outcome.error, None
         if outcome.of_maps:
-            from pathfleet.executor._rollout import retries  # noqa: PLC0415 - an idle executor needs no model of the SAN
+            from pathfleet.executor._config import retries  # noqa: PLC0415 - an idle executor needs no model of the SAN
 
             error, repair = await retries.explained(self._store, plan.digest, error, began)
         self._failure = plan.digest, error, repair
@@ -326,7 +326,7 @@ class Follower:
         roll = cluster.roll
         if roll is None or roll.digest != plan.digest or self._node not in roll.awaited:
             return False
-        from pathfleet.executor._rollout import retries  # noqa: PLC0415
+        from pathfleet.executor._config import retries  # noqa: PLC0415
 
         if not await retries.is_due(self._store, roll.awaited[self._node]):
             return False

@@ -19,7 +19,7 @@ from pathfleet.core.config.effective import merged, of_node
 from pathfleet.core.paths.health import usable
 from pathfleet.core.paths.maps import Map, decode
 from pathfleet.errors import CannotTell, NotRunning
-from pathfleet.executor import naming
+from pathfleet.executor._config import naming
 from pathfleet.system._maps import kernel_values as kernel
 from pathfleet.system._maps.dropins import Files
 from pathfleet.system._maps.multipathd import Multipathd, named

@@ -30,15 +30,15 @@ from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask, ChangeProxmox, 
 from pathfleet.core.storage.store_tasks import AnyStoreTask, StoreTask
 from pathfleet.core.storage.tasks import Done, VolumeList, Zeroed
 from pathfleet.errors import Busy, CannotTell, Malformed, PathfleetError, Refused
-from pathfleet.executor import proxmox
-from pathfleet.executor._journal import Journal, JournalSource
-from pathfleet.executor._open_devices import OpenDevicesWork
-from pathfleet.executor.group_tasks import GroupWork
-from pathfleet.executor.map_tasks import MapWork
-from pathfleet.executor.retired import Retirements
-from pathfleet.executor.store_work import StoreWork
-from pathfleet.executor.task_locks import TaskLocks
-from pathfleet.executor.task_log import Log
+from pathfleet.executor._logs.journal import Journal, JournalSource
+from pathfleet.executor._platform import proxmox
+from pathfleet.executor._platform.store_work import StoreWork
+from pathfleet.executor._server.task_locks import TaskLocks
+from pathfleet.executor._server.task_log import Log
+from pathfleet.executor._storage.group_tasks import GroupWork
+from pathfleet.executor._storage.map_tasks import MapWork
+from pathfleet.executor._storage.retired import Retirements
+from pathfleet.executor._use.open_devices import OpenDevicesWork
 from pathfleet.system._doctor.node_files import files_to_send
 from pathfleet.system._process import deadlines, unix_socket
 from pathfleet.system._process.deadlines import deadline

@@ -19,7 +19,7 @@ from pathfleet.core.config.names import Seen
 from pathfleet.core.config.render import DropIns
 from pathfleet.core.paths.maps import Map
 from pathfleet.errors import CannotTell, NotRunning
-from pathfleet.executor import _waiting_io, naming, stranded
+from pathfleet.executor._config import naming, stranded_maps, waiting_io
 from pathfleet.system._maps.dropins import Files
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._maps.sysfs import Sysfs
@@ -46,9 +46,9 @@ async def why_wait(
 
     The LUNs that are `leaving` the allowlist lose their queueing. Raises NotRunning, CannotTell, DiskTrouble.
     """
-    if why := map_changes.why_not_reload(await _waiting_io.blocking_a_reload(maps, sysfs)):
+    if why := map_changes.why_not_reload(await waiting_io.blocking_a_reload(maps, sysfs)):
         return why
-    stalled = await _waiting_io.about_to_queue(maps, sysfs)
+    stalled = await waiting_io.about_to_queue(maps, sysfs)
     if names := [map_.name for map_ in maps if map_.uuid in stalled and map_.uuid in leaving]:
         return map_changes.waiting_io_at_risk(names, "this change")
     waiting = (*map_changes.queued(maps), *stalled)
@@ -90,7 +90,7 @@ async def _may_wait_at_start(queueing_maps: QueueingMaps | None, sysfs: Sysfs) -
         with suppress(CannotTell):  # without storage tasks, the executor cannot query device-mapper
             names = await queueing_maps()
             return tuple(wwid for wwid, map_ in maps.items() if map_.name in names)
-    return await _waiting_io.standing_still(maps, sysfs)
+    return await waiting_io.standing_still(maps, sysfs)
 
 
 async def why_not_reread(
@@ -100,11 +100,11 @@ async def why_not_reread(
 
     `undone` has the settings that it still uses, by default those of a postponed rollback.
     """
-    if why := await stranded.why_wait(multipathd, sysfs, is_rollback=is_rollback):
+    if why := await stranded_maps.why_wait(multipathd, sysfs, is_rollback=is_rollback):
         return why
     try:
         maps = await multipathd.maps()
-        if why := map_changes.why_not_reload(await _waiting_io.blocking_a_reload(maps, sysfs)):
+        if why := map_changes.why_not_reload(await waiting_io.blocking_a_reload(maps, sysfs)):
             return why
         names = await _endangered_by_rollback(multipathd, files, sysfs, maps, undone)
     except NotRunning:
@@ -122,7 +122,7 @@ async def _endangered_by_rollback(
         undone = attempt.undone if attempt else await asyncio.to_thread(files.undone_trial)
     if undone is None:
         return []
-    waiting = {*map_changes.queued(maps), *await _waiting_io.about_to_queue(maps, sysfs)}
+    waiting = {*map_changes.queued(maps), *await waiting_io.about_to_queue(maps, sysfs)}
     if not waiting:
         return []
     seen = await asyncio.to_thread(naming.seen, files, sysfs)
@@ -136,7 +136,7 @@ def _repairable(maps: Collection[Map], sysfs: Sysfs, seen: Seen, undone: str) ->
     restored = merged((*seen.earlier, *seen.later, seen.ours.baseline, seen.ours.overrides))
     can_fail_paths = any(key[-1] in _PATH_KEYWORDS for key, _ in tried.items() ^ restored.items())
     suspects = (map_ for map_ in maps if can_fail_paths or not any(group.paths for group in map_.path_groups))
-    return {map_.uuid for map_ in suspects if _waiting_io.has_running_disk(sysfs.map_slaves(map_.sysfs) or (), sysfs)}
+    return {map_.uuid for map_ in suspects if waiting_io.has_running_disk(sysfs.map_slaves(map_.sysfs) or (), sysfs)}
 
 
 def _setup(seen: Seen, maps: Collection[Map], waiting: Collection[str], effective: str) -> Setup:

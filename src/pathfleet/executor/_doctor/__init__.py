@@ -1,0 +1,1 @@
+"""Watch the files that only root can read, for the agent's examinations."""

@@ -1,0 +1,1 @@
+"""Read the journal for the agent."""

@@ -1,0 +1,1 @@
+"""Change the configuration of Proxmox VE, and write to pmxcfs for the agent."""

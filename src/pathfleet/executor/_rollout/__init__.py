@@ -1,1 +1,0 @@
-"""The part of a rollout that reads the SAN."""

@@ -1,0 +1,1 @@
+"""The tasks on maps, paths and volume groups."""

@@ -1,0 +1,1 @@
+"""Read the open devices of all processes for the agent."""
