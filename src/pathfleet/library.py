@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from pathfleet._released import names_of
 from pathfleet.agent._maps.own_maps import collector as collector  # noqa: PLC0414 - also a name of this module
-from pathfleet.api.ask import Asker
-from pathfleet.api.client import Client
-from pathfleet.api.own_agent import AGENT_SECONDS
+from pathfleet.api._client.ask import Asker
+from pathfleet.api._client.client import Client
+from pathfleet.api._client.own_agent import AGENT_SECONDS
 from pathfleet.core.matrix.column import UNREAD_STATE
 from pathfleet.core.paths.listing import Answer, with_io_errors, with_other_luns, with_stalls
 from pathfleet.core.view import Status

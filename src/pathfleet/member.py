@@ -34,16 +34,16 @@ from pathfleet.agent._traffic.recorder import IoRecorder
 from pathfleet.agent._use.publisher import Reader, publish_users
 from pathfleet.agent._use.removals import release_unused
 from pathfleet.agent._use.unmounts import follow_unmounts
-from pathfleet.api import history
-from pathfleet.api._own_alerts import ask_permit
+from pathfleet.api._alerts.operations import elsewhere
+from pathfleet.api._alerts.without_store import ask_permit
+from pathfleet.api._client.exchange import transport_errors
+from pathfleet.api._client.forward import Peers
+from pathfleet.api._client.relay import Relay
+from pathfleet.api._history import operations as history
+from pathfleet.api._server.operation import Operation
+from pathfleet.api._server.server import OPERATIONS, Server
+from pathfleet.api._server.service import Service
 from pathfleet.api._use.unused import ask_unused
-from pathfleet.api.alerts import elsewhere
-from pathfleet.api.exchange import transport_errors
-from pathfleet.api.forward import Peers
-from pathfleet.api.operation import Operation
-from pathfleet.api.relay import Relay
-from pathfleet.api.server import OPERATIONS, Server
-from pathfleet.api.service import Service
 from pathfleet.cluster._alerts import deliveries
 from pathfleet.cluster._alerts.node_sender import OwnAlerts
 from pathfleet.cluster._alerts.sender import ClusterSender

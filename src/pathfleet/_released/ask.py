@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from pathfleet.api.ask import Asker
-from pathfleet.api.own_agent import OwnAgent
+from pathfleet.api._client.ask import Asker
+from pathfleet.api._client.own_agent import OwnAgent
 from pathfleet.cli.causes import _causes
 from pathfleet.cluster._view.live import Live
 from pathfleet.core.fabric._causes.document import CausesDocument

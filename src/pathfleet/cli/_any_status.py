@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from pathfleet.api.ask import Asker
+from pathfleet.api._client.ask import Asker
 from pathfleet.cli import _lookup
 from pathfleet.core import typed
 from pathfleet.core._lookup.answer import NameMatches

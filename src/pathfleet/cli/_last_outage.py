@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pathfleet.api.ask import Asker
+from pathfleet.api._client.ask import Asker
 from pathfleet.cli import render
 from pathfleet.core.answers import LastOutage
 from pathfleet.core.pasting import argument

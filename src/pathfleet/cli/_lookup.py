@@ -13,7 +13,7 @@ import shlex
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final
 
-from pathfleet.api.ask import Asker
+from pathfleet.api._client.ask import Asker
 from pathfleet.cli import render
 from pathfleet.cli.cells import io_marks
 from pathfleet.core._lookup.answer import UNKNOWN_VOLUME, NameMatch, NameMatches, NodeDevice

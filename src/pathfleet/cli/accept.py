@@ -8,7 +8,7 @@ from functools import partial
 
 import click
 
-from pathfleet.api.ask import Asker
+from pathfleet.api._client.ask import Asker
 from pathfleet.cli import EXIT_UNAVAILABLE, confirm, local, render
 from pathfleet.cli.peers import Peers
 from pathfleet.cluster._doctor.accept import Acceptance, Acceptor, described, implied_action

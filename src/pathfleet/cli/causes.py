@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from pathfleet._released import names_of
-from pathfleet.api.ask import Asker
+from pathfleet.api._client.ask import Asker
 from pathfleet.cli import local, render
 from pathfleet.cli.problem_lines import STYLES as STYLES  # noqa: PLC0414 - also a name of this module
 from pathfleet.cli.problem_lines import problem_lines

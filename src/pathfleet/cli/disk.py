@@ -10,7 +10,7 @@ from pathlib import Path
 from msgspec.structs import asdict, replace
 
 from pathfleet import library
-from pathfleet.api.ask import Asker
+from pathfleet.api._client.ask import Asker
 from pathfleet.cli import render
 from pathfleet.cli._lookup import print_match
 from pathfleet.core._lookup.answer import NameMatch

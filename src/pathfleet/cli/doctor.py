@@ -11,7 +11,7 @@ from itertools import zip_longest
 import click
 from msgspec.structs import replace
 
-from pathfleet.api.ask import Asker
+from pathfleet.api._client.ask import Asker
 from pathfleet.cli import local, render
 from pathfleet.cli._incidents import rows as incident_rows
 from pathfleet.cli.connections import unknown_node

@@ -16,7 +16,7 @@ from click.core import ParameterSource
 from msgspec.structs import replace
 
 from pathfleet.agent._history.tables import duration
-from pathfleet.api.ask import Asker
+from pathfleet.api._client.ask import Asker
 from pathfleet.cli import history_outages, local, render
 from pathfleet.cli._incidents import rows as incident_rows
 from pathfleet.cli._incidents.rows import INDENT, timestamp

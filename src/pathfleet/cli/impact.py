@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 import click
 from click.shell_completion import CompletionItem
 
-from pathfleet.api.ask import Asker
-from pathfleet.api.own_agent import CURRENT_SECONDS
+from pathfleet.api._client.ask import Asker
+from pathfleet.api._client.own_agent import CURRENT_SECONDS
 from pathfleet.cli import local, render
 from pathfleet.cli.arguments import Duration
 from pathfleet.cli.render import Line
@@ -148,7 +148,7 @@ def _stored(current: Settings) -> Fabric:
 def _worked_out(san: Fabric, components: Sequence[str], current: Settings, *, waits: bool) -> Advised:
     import asyncio
 
-    from pathfleet.api._roll_call import with_refusing_agents
+    from pathfleet.api._client.roll_call import with_refusing_agents
     from pathfleet.core.fabric.impact_text import worded
 
     found = asyncio.run(with_refusing_agents(san.impact(components), san))

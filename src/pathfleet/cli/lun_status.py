@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from pathfleet.api.ask import Asker
+from pathfleet.api._client.ask import Asker
 from pathfleet.cli import render
 from pathfleet.cli._last_outage import print_last_outage
 from pathfleet.cli.cells import port_cell

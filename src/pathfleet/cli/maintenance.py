@@ -11,9 +11,9 @@ import click
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.api._roll_call import roll_call
-from pathfleet.api.ask import Asker
-from pathfleet.api.own_agent import CURRENT_SECONDS
+from pathfleet.api._client.ask import Asker
+from pathfleet.api._client.own_agent import CURRENT_SECONDS
+from pathfleet.api._client.roll_call import roll_call
 from pathfleet.cli import causes, confirm, impact, local, maintenance_ha, render
 from pathfleet.cli.arguments import Duration
 from pathfleet.cli.peers import Peers

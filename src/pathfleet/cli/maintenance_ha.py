@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from pathfleet.api._roll_call import roll_call
+from pathfleet.api._client.roll_call import roll_call
 from pathfleet.cli import render
 from pathfleet.cluster._config import progress
 from pathfleet.cluster._fabric import maintenance as windows

@@ -15,7 +15,7 @@ import click
 from click.shell_completion import CompletionItem
 from msgspec.structs import replace
 
-from pathfleet.api.own_agent import OwnAgent, sources_mark
+from pathfleet.api._client.own_agent import OwnAgent, sources_mark
 from pathfleet.cli import local, render
 from pathfleet.cli.cells import IO_ERRORS, flags_cell, io_marks, lun_cell, port_cell
 from pathfleet.core import typed

@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet import library
-from pathfleet.api.ask import Asker
+from pathfleet.api._client.ask import Asker
 from pathfleet.cli import connections, local, render
 from pathfleet.cli._node_ports import ask_ports, print_ports
 from pathfleet.cli.causes import lines as cause_lines

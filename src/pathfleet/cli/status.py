@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import click
 from click.shell_completion import CompletionItem
 
-from pathfleet.api.ask import Asker
+from pathfleet.api._client.ask import Asker
 from pathfleet.cli import local, one_line, render
 from pathfleet.core.answers import Mention, Summary
 from pathfleet.errors import PathfleetError, StoreError

@@ -30,7 +30,7 @@ from pathfleet.agent._maps.known_maps import KnownMaps
 from pathfleet.agent._report.loop import Agent
 from pathfleet.agent._traffic.meter import Traffic
 from pathfleet.agent._traffic.recorder import write_samples
-from pathfleet.api.server import OPERATIONS
+from pathfleet.api._server.server import OPERATIONS
 from pathfleet.cluster._store.tokens import Access, Role
 from pathfleet.core.alerts import deliveries
 from pathfleet.core.alerts.record import Record

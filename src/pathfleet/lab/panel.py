@@ -6,9 +6,9 @@ import hmac
 
 from msgspec import Struct
 
-from pathfleet.api.envelope import JSONResponse, envelope
-from pathfleet.api.operation import Call, Operation, operation
-from pathfleet.api.sign_in import with_cookie
+from pathfleet.api._server.envelope import JSONResponse, envelope
+from pathfleet.api._server.operation import Call, Operation, operation
+from pathfleet.api._server.sign_in import with_cookie
 from pathfleet.cluster._store.tokens import Role, digest, new_secret
 from pathfleet.errors import BadRequest, Busy, SettingsError, Unauthorized
 from pathfleet.lab.control import Control, Question

@@ -8,7 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.api._incidents import reading
-from pathfleet.api.service import Service
+from pathfleet.api._server.service import Service
 from pathfleet.core._incidents.finding import can_be_id
 from pathfleet.core._incidents.grouping import SKEW_SECONDS
 from pathfleet.core._lookup.answer import LoggedAt, NameMatches

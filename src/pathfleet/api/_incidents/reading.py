@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.api.service import Service
+from pathfleet.api._server.service import Service
 from pathfleet.cluster._alerts import deliveries as alert_deliveries
 from pathfleet.cluster._view.live import Live
 from pathfleet.core._incidents.document import Incident

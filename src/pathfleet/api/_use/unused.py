@@ -9,9 +9,9 @@ from urllib.parse import urlencode
 import msgspec
 from msgspec import Struct
 
-from pathfleet.api.openapi import PREFIX
-from pathfleet.api.operation import Call, operation
-from pathfleet.api.relay import Relay
+from pathfleet.api._client.relay import Relay
+from pathfleet.api._server.openapi import PREFIX
+from pathfleet.api._server.operation import Call, operation
 from pathfleet.cluster._store.tokens import NODE, Principal, Role
 from pathfleet.cluster._view.live import Live
 from pathfleet.core._use.states import is_removed

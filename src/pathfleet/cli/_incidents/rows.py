@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from pathfleet.agent._history.tables import duration
-from pathfleet.api.ask import Asker
+from pathfleet.api._client.ask import Asker
 from pathfleet.cli import history_outages, render
 from pathfleet.cli.render import STYLES, Line
 from pathfleet.core._incidents.document import Incident, IncidentHarm

@@ -1,0 +1,77 @@
+"""Import the multipath files of a node, as `pathfleet config import` does there."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from msgspec import field
+from msgspec.structs import asdict, replace
+
+from pathfleet.api._client.tasks import Executors
+from pathfleet.api._config.change import Change, carried_out
+from pathfleet.api._server.operation import Call, operation
+from pathfleet.cluster._config import config_files, drift, importing
+from pathfleet.cluster._config.effects import Changed
+from pathfleet.cluster._config.plan import Plan
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.core import typed
+from pathfleet.core.config.drift import Difference
+from pathfleet.core.config.proposal import Left, NodeFiles
+from pathfleet.core.storage.tasks import ReadFiles
+from pathfleet.errors import Conflict, Malformed, PathfleetError, Refused
+
+
+class NewImport(Change, frozen=True, rename="kebab", kw_only=True, forbid_unknown_fields=True):
+    """The files of a `node`, `without` some LUNs. `digest` is the combined one.
+
+    `previewed`: the `combined-digest` of a dry run. If the import would have another result: 409.
+    """
+
+    node: str
+    without: tuple[str, ...] = ()
+    previewed: str | None = None
+
+
+class ImportedFiles(Changed, frozen=True, rename="kebab"):
+    """An import with its effects. `left` has what cannot be imported.
+
+    `effective`: in a dry run, by node the effective values that change, or why they are unknown.
+    """
+
+    left: tuple[Left, ...] = ()
+    effective: dict[str, list[Difference] | str] = field(default_factory=dict)
+
+
+@operation("POST", "/cluster/multipath/import", needs=Role.ADMIN, summary="Import the files of a node", tag="config")
+async def import_files(call: Call, body: NewImport) -> ImportedFiles:
+    """Import multipath.conf, conf.d, wwids and bindings. The files and existing settings of the cluster stay."""
+    store, nodes = call.service.store, Executors(call)
+    made = await importing.plan(store, await _files(nodes, body.node), without=body.without, nodes=nodes)
+
+    async def checked() -> Plan:
+        if made.plan.before.combined_digest != body.digest:
+            raise Conflict("the configuration has changed since you read it; preview the import again")
+        if body.previewed not in (None, made.plan.after.combined_digest):
+            raise Conflict(f"the files of {body.node} have changed since the preview; preview the import again")
+        return made.plan
+
+    found = ImportedFiles(**asdict(await carried_out(call, checked(), body)), left=made.left)
+    if not body.dry_run:
+        return found
+    names = typed.in_order({body.node, *(await store.members()).nodes, *await config_files.published(store)})
+    effective = await drift.compare(made.plan.after, names, nodes.effective)
+    # other changes also warn that an import should come first
+    return replace(found, effective=effective, warnings=(*made.plan.warnings, *found.review.warnings))
+
+
+async def _files(nodes: Executors, node: str) -> NodeFiles:
+    try:
+        files = await nodes.do(node, ReadFiles())
+    except Malformed as error:  # up to release 0.4, there is no such task
+        raise Refused(f"{node} cannot send its files; upgrade it, or run `pathfleet config import` there") from error
+    with suppress(PathfleetError):  # the preview tells that the effective values are unknown
+        files = importing.with_policy(files, (await nodes.effective(node)).text)
+    return files
+
+
+OPERATIONS = (import_files,)

@@ -1,0 +1,1 @@
+"""The operations that list, mute and accept problems."""

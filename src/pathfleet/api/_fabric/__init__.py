@@ -1,0 +1,1 @@
+"""The operations on the parts of the SAN and on maintenance windows."""

@@ -1,0 +1,1 @@
+"""The operations that find what any name stands for."""

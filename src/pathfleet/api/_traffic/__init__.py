@@ -1,0 +1,1 @@
+"""The operations and metrics about I/O."""

@@ -1,0 +1,1 @@
+"""The operations that show the matrix, its nodes and its changes."""

@@ -1,0 +1,100 @@
+"""The LUNs that are expected on a node because it had them."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable
+from typing import Annotated, Final
+
+import msgspec
+from msgspec import Meta, Struct
+
+from pathfleet.api._server.operation import Call, operation
+from pathfleet.api._view.nodes import forwarded
+from pathfleet.cluster._config import record as config_record
+from pathfleet.cluster._doctor.accept import cover_following, not_covered
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.core import typed
+from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.storage.volumes import Wwid
+from pathfleet.core.words import listed
+from pathfleet.errors import PathfleetError, StoreError
+
+log = logging.getLogger(__name__)
+
+#: The node writes to its disk before it responds.
+_DEADLINE_SECONDS: Final = 15.0
+
+
+class Accepted(Struct, frozen=True, rename="kebab", forbid_unknown_fields=True):
+    """The LUNs to accept. Null means all LUNs, and also forgets removed ones."""
+
+    wwids: Annotated[tuple[Wwid, ...], Meta(min_length=1, max_length=10_000)] | None = None
+
+
+@operation(
+    "GET",
+    "/nodes/{node}/multipath/expected",
+    needs=Role.AUDITOR,
+    summary="List the LUNs and paths that are expected on a node because it had them",
+    tag="nodes",
+)
+async def of_node(call: Call, node: str) -> tuple[ExpectedLun, ...]:
+    """Return the LUNs. One with `missing-since` has no map on the node since that time."""
+    if node != call.service.node:
+        return await forwarded(call, node, ("multipath", "expected"), tuple[ExpectedLun, ...])
+    return call.service.expected.expected()
+
+
+@operation(
+    "POST",
+    "/nodes/{node}/multipath/expected/accept",
+    needs=Role.OPERATOR,
+    summary="Make the current maps and paths of LUNs the baseline of a node",
+    tag="nodes",
+)
+async def accept(call: Call, node: str, body: Accepted) -> tuple[ExpectedLun, ...]:
+    """Return the accepted LUNs as they were expected before. A missing LUN is no longer expected on the node.
+
+    That the LUNs then have fewer paths than on other nodes, or a single point of failure, is acknowledged too.
+    """
+    accepted = await accept_on(call, node, body)
+    names_of = {lun.wwid: lun.name for lun in accepted}
+    if unknown := [each for each in typed.luns(body.wwids or (), names_of.items()) if each not in names_of]:
+        call.warnings.append(f"not accepted, because node {node} has no such LUN: {listed(unknown)}")
+    if not call.principal.is_node:  # else the first node does it
+        await record(call, node, accepted)
+        try:
+            await cover_following(call.service.store, node, accepted)
+        except PathfleetError as error:
+            call.warnings.append(not_covered(node, error))
+    return accepted
+
+
+async def record(call: Call, node: str, accepted: Iterable[ExpectedLun]) -> None:
+    """Record who accepted a loss. An error becomes a warning."""
+    if lost := [lun.name or lun.wwid for lun in accepted if lun.differs]:
+        names = listed(lost)
+        try:
+            await config_record.note(call.service.store, f"accepted the paths of {names} on {node}")
+        except StoreError as error:
+            log.warning("accepted-without-record node=%s luns=%s error=%s", node, names, error)
+            call.warnings.append(f"accepted, but not recorded: {error}")
+
+
+async def accept_on(call: Call, node: str, body: Accepted) -> tuple[ExpectedLun, ...]:
+    """Accept LUNs on a node. Raises PathfleetError."""
+    if node == call.service.node:
+        return await call.service.expected.accept(body.wwids and _meant(call, body.wwids))
+    path, content = ("multipath", "expected", "accept"), msgspec.json.encode(body)
+    return await forwarded(
+        call, node, path, tuple[ExpectedLun, ...], content=content, deadline_seconds=_DEADLINE_SECONDS
+    )
+
+
+def _meant(call: Call, texts: tuple[str, ...]) -> tuple[str, ...]:
+    names = {lun.wwid: lun.name for lun in call.service.expected.expected()}
+    return tuple(typed.luns(texts, names.items(), parameter="wwids"))
+
+
+OPERATIONS = (of_node, accept)
