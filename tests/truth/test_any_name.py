@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from pathfleet.agent._device_names import DeviceNames, _current
 from pathfleet.api.client import Client
-from pathfleet.cli._lookup import show
+from pathfleet.cli._lookup.describe import show
 from pathfleet.core._logs.binding import device_number
 from pathfleet.core._lookup.answer import NameMatch, NameMatches, NodeDevice
 from pathfleet.core._lookup.names import read_name

@@ -22,7 +22,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from pathfleet._version import __version__
-from pathfleet.cli import apart, crash
+from pathfleet.cli._terminal import crash, second_process
 from pathfleet.errors import BadRequest, CannotTell, NotRunning, PathfleetError, SettingsError, StoreUnavailable
 
 _EXIT_UNKNOWN = 3
@@ -31,8 +31,7 @@ EXIT_UNAVAILABLE = 69
 _EXIT_INTERRUPTED = 130
 _EXIT_CLOSED = 141
 
-#: All commands by purpose, as `pathfleet --help` lists them. `pathfleet NAME` is the function NAME in
-#: `pathfleet.cli.NAME`. Only the command that runs is imported, because imports take most of its time.
+#: All commands by purpose, as `pathfleet --help` lists them.
 COMMANDS = {
     "Daily work": {
         "status": "Show the health of every LUN on every node.",
@@ -74,6 +73,39 @@ COMMANDS = {
         "demo": "Simulate a SAN and run an agent on each of its hosts.",
         "lab": "Break and repair the simulated SAN of a running demo.",
     },
+}
+
+#: `pathfleet NAME` is the function NAME in the module NAME of this folder. Only the command that runs is imported,
+#: because imports take most of its time.
+_FOLDERS = {
+    "accept": "_doctor",
+    "agent": "_services",
+    "alerts": "_alerts",
+    "audit": "_audit",
+    "baseline": "_maps",
+    "bundle": "_audit",
+    "causes": "_fabric",
+    "cluster": "_etcd",
+    "completion": "_terminal",
+    "config": "_config",
+    "demo": "_lab",
+    "doctor": "_doctor",
+    "events": "_view",
+    "executor": "_services",
+    "fabric": "_fabric",
+    "history": "_history",
+    "impact": "_fabric",
+    "inspect": "_audit",
+    "lab": "_lab",
+    "maintenance": "_fabric",
+    "maps": "_maps",
+    "name": "_fabric",
+    "node": "_view",
+    "status": "_view",
+    "storage": "_storage",
+    "store": "_store",
+    "token": "_store",
+    "top": "_traffic",
 }
 
 #: What a group without a subcommand runs on a terminal. A script gets the usage and 64 for the missing word.
@@ -139,7 +171,7 @@ class _Commands(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name not in self.list_commands(ctx):
             return None
-        command = getattr(import_module(f"pathfleet.cli.{cmd_name}"), cmd_name)
+        command = getattr(import_module(f"pathfleet.cli.{_FOLDERS[cmd_name]}.{cmd_name}"), cmd_name)
         assert isinstance(command, click.Command)  # noqa: S101 - see COMMANDS
         return command
 
@@ -177,7 +209,7 @@ def pathfleet(ctx: click.Context, config_file: Path | None) -> None:
     # a service manager follows the process that it started
     is_service = ctx.invoked_subcommand in COMMANDS["Services"] or "NOTIFY_SOCKET" in os.environ
     if not is_service and ctx.invoked_subcommand != "audit" and _is_on_pmxcfs(config_file):
-        apart.begin()
+        second_process.begin()
 
 
 def _is_on_pmxcfs(config_file: Path | None) -> bool:
@@ -208,7 +240,7 @@ def main() -> None:
     if code == _EXIT_INTERRUPTED and " ".join(called.words[:2]) in _REPEATABLE:
         _complain("pathfleet: interrupted; the steps above stay; to continue, run the same command again")
     crash.drop_unwritten()
-    apart.end(code)
+    second_process.end(code)
     sys.exit(code)
 
 
@@ -242,7 +274,7 @@ def _run(called: _Called) -> int:
 
 def _not_text(error: UnicodeEncodeError) -> int:
     """Report the argument that caused an error. They are not checked earlier, because a file name has any bytes."""
-    from pathfleet.cli.arguments import is_text  # noqa: PLC0415 - only failures need it
+    from pathfleet.cli._terminal.arguments import is_text  # noqa: PLC0415 - only failures need it
 
     for argument in sys.argv[1:]:
         if not is_text(argument):
@@ -268,7 +300,7 @@ def _exit_code(error: PathfleetError) -> int:
 
 def _complain(text: str) -> None:
     """Print an error, wrapped for a terminal, without control characters that a device or a node may have sent."""
-    from pathfleet.cli.render import say  # noqa: PLC0415 - only failures need it
+    from pathfleet.cli._terminal.render import say  # noqa: PLC0415 - only failures need it
 
     for line in text.split("\n"):
         say(line, err=True)

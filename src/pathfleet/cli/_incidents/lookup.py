@@ -6,8 +6,8 @@ import shlex
 from collections.abc import Sequence
 
 from pathfleet.api._client.ask import Asker
-from pathfleet.cli import render
 from pathfleet.cli._incidents import rows
+from pathfleet.cli._terminal import render
 from pathfleet.core._incidents.document import Incident
 from pathfleet.core._lookup.answer import LoggedAt, NameMatches
 

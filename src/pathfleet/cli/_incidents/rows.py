@@ -8,8 +8,9 @@ from typing import Final
 
 from pathfleet.agent._history.tables import duration
 from pathfleet.api._client.ask import Asker
-from pathfleet.cli import history_outages, render
-from pathfleet.cli.render import STYLES, Line
+from pathfleet.cli._history import faults as history_outages
+from pathfleet.cli._terminal import render
+from pathfleet.cli._terminal.render import STYLES, Line
 from pathfleet.core._incidents.document import Incident, IncidentHarm
 from pathfleet.core._incidents.grouping import TOGETHER_SECONDS
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED

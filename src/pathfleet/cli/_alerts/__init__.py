@@ -1,0 +1,1 @@
+"""The command for alerts and their routes."""

@@ -1,0 +1,1 @@
+"""The commands that read hosts without an agent."""

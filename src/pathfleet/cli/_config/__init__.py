@@ -1,0 +1,1 @@
+"""The command `config`, with a module for each group of its subcommands."""

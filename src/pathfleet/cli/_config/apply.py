@@ -1,0 +1,103 @@
+"""`pathfleet config apply`: apply the cluster configuration on this node."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from pathlib import Path
+
+import click
+
+from pathfleet.cli._client import this_node
+from pathfleet.cli._services import logs
+from pathfleet.cli._terminal import confirm, render
+from pathfleet.errors import PathfleetError
+from pathfleet.executor._config.apply import Applier
+from pathfleet.executor._config.follow import Follower
+from pathfleet.executor._config.planned_losses import PlannedLosses
+from pathfleet.executor._config.verify import Watch
+from pathfleet.lab import MARKER
+from pathfleet.settings import Settings
+from pathfleet.store import PROXMOX_REPORTER, open_store
+from pathfleet.system._maps.devicemapper import queueing_maps
+from pathfleet.system._maps.dropins import ROOT, Files
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.multipathd_unit import MultipathdUnit
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._maps.wwids import Wwids
+from pathfleet.system._services.sd_notify import Notifier
+
+
+@click.command("apply")
+@click.option("--retry", is_flag=True, help="Clear the failures of this configuration and try it again.")
+@click.option("--no-canary", "--at-once", is_flag=True, help="Apply on all nodes in parallel, without a canary node.")
+@click.option("--follow", is_flag=True, help="Keep running and apply each change. The executor does this too.")
+@click.option(
+    "--directory",
+    type=click.Path(path_type=Path, file_okay=False),
+    default=ROOT,
+    show_default=True,
+    help="Use this directory for the multipath files.",
+)
+@confirm.yes_option
+@click.pass_context
+def apply(
+    ctx: click.Context, *, retry: bool, no_canary: bool, follow: bool, directory: Path, yes: bool = False
+) -> None:
+    """Apply the cluster configuration on this node. Needs root.
+
+    One node of the cluster applies a configuration first. If multipathd and all paths work there, the others follow.
+    If multipathd stops, hangs or loses paths, the node rolls back.
+
+    Exit code: 0 if the configuration is applied, 69 with the reason if it is not, 64 for wrong usage.
+    """
+    if follow and (retry or no_canary):
+        raise click.UsageError("--retry and --no-canary are for a single run, without --follow")
+    current = this_node.settings(ctx)
+    if os.geteuid() != 0 and not _is_simulated(current):
+        raise PathfleetError("multipathd accepts a configuration only from root: run this as root")
+    logs.to_stderr(current.log_level)
+    if follow:
+        asyncio.run(follower_of(current, directory).run())
+        return
+    if retry or no_canary:  # these start a rollout on all nodes
+        from pathfleet.cli._config.change import heed  # noqa: PLC0415 - the executor needs neither
+        from pathfleet.cluster._storage.bad_time import cautions  # noqa: PLC0415
+
+        heed(this_node.in_store(ctx, cautions, writing=False), "Apply the configuration now?", yes=yes)
+    follower = follower_of(current, directory)
+    outcome = asyncio.run(follower.once(retry=retry, no_canary=no_canary))
+    if follower.still_queueing:
+        render.say(f"warning: {follower.still_queueing}", err=True)
+    if outcome.error is not None:
+        raise PathfleetError(f"node {current.node}: {outcome.error}")
+    from pathfleet.cli._config.rollout import shown_digest  # noqa: PLC0415 - the executor does not need it
+
+    digest = shown_digest(outcome.digest)
+    click.echo(f"applied: {digest}" if outcome.digest else "nothing is configured: removed all files of pathfleet")
+
+
+def _is_simulated(current: Settings) -> bool:
+    return (Path(current.state_directory).parent / MARKER).exists()
+
+
+def follower_of(current: Settings, directory: Path) -> Follower:
+    """Return the service that applies configurations on this node. `directory` has the multipath files."""
+    if _is_simulated(current):  # it must not change the files of this machine
+        from pathfleet.lab import executor  # noqa: PLC0415 - a real node does not need the lab
+
+        return executor.follower_of(current, Sysfs(Path(current.sysfs)))
+    state = current.root_directory
+    Files(directory, state).adopt(Path(current.state_directory))
+    multipathd, store = Multipathd(current.multipathd_socket), open_store(current.store_url, node=current.node)
+    applier = Applier(
+        multipathd,
+        MultipathdUnit(),
+        Files(directory, state),
+        Wwids(directory, state),
+        Sysfs(Path(current.sysfs)),
+        watch=Watch(multipathd, planned=PlannedLosses(store)),
+        queueing_maps=queueing_maps,
+    )
+    notifier = Notifier.from_environment(os.environ)
+    return Follower(store, applier, notifier=notifier, reporter=PROXMOX_REPORTER if directory == ROOT else None)

@@ -1,0 +1,444 @@
+"""Commands that change multipath.cfg: `pathfleet config set`, `unset`, `lun`, `alias` and `clear`."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable
+from functools import partial, wraps
+
+import click
+from click.shell_completion import CompletionItem
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.cli._client import this_node
+from pathfleet.cli._client.peers import Peers
+from pathfleet.cli._config import rollout
+from pathfleet.cli._maps.maps import complete_wwid
+from pathfleet.cli._terminal import confirm, render
+from pathfleet.cli._terminal.arguments import Comment
+from pathfleet.cli._terminal.confirm import confirmed as confirmed  # noqa: PLC0414 - a released name
+from pathfleet.cluster._config import config_files, drift, write
+from pathfleet.cluster._config.allowlist import plan_addition
+from pathfleet.cluster._config.author import written_by
+from pathfleet.cluster._config.config_files import Edit
+from pathfleet.cluster._config.effects import Changed, Review
+from pathfleet.cluster._config.node_lists import resolved
+from pathfleet.cluster._config.plan import Plan
+from pathfleet.cluster._view.node_tasks import Step
+from pathfleet.core import typed
+from pathfleet.core.config import configuration, editing, properties
+from pathfleet.core.config.map_changes import some
+from pathfleet.core.config.renames import Rename
+from pathfleet.errors import Refused
+from pathfleet.store import Store
+
+Prepare = Callable[[Store], Awaitable[Plan]]
+
+
+class How(Struct, frozen=True):
+    """The options of a change. `yes` answers all questions, `agreed` all except the one about renames.
+
+    `is_guided`: the change is a step of a job, which always asks on a terminal and follows the rollout itself.
+    """
+
+    digest: str | None
+    no_canary: bool
+    dry_run: bool
+    output: str
+    yes: bool = False
+    agreed: bool = False
+    is_guided: bool = False
+
+
+no_canary_option = click.option(
+    "--no-canary",
+    "--at-once",
+    "no_canary",
+    is_flag=True,
+    help="Apply on all nodes in parallel, without a canary node.",
+)
+
+
+def comment_option(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the option `--comment`, which `pathfleet config history` shows."""
+
+    @wraps(command)
+    def commented(*arguments: object, comment: str | None, **more: object) -> None:
+        with written_by(comment=comment):
+            command(*arguments, **more)
+
+    return click.option("--comment", type=Comment(), help="Describe the change for `pathfleet config history`.")(
+        commented
+    )
+
+
+def change_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options of every change, and pass them to the command as `how`."""
+
+    @wraps(command)
+    def with_how(
+        *arguments: object, digest: str | None, no_canary: bool, dry_run: bool, yes: bool, output: str, **more: object
+    ) -> None:
+        command(*arguments, how=How(digest, no_canary, dry_run, output, yes), **more)
+
+    options = (
+        click.option("--digest", help="Fail if the file does not have this digest anymore."),
+        no_canary_option,
+        confirm.dry_run_option,
+        click.option("--yes", is_flag=True, help="Write the change and rename maps without asking."),
+        comment_option,
+        render.output_option(),
+    )
+    for option in reversed(options):
+        with_how = option(with_how)
+    return with_how
+
+
+def carry_out(ctx: click.Context, prepare: Prepare, how: How, *, naming: str | None = None) -> None:
+    """Show the effects of a change on each node, then write it unless it is a dry run.
+
+    `naming` is the LUN that the change names. Raises what `prepare` does; Refused for renames without confirmation.
+    """
+    outcome = _carried_out(ctx, prepare, how, naming)
+    render.show(outcome, how.output, lambda: _print_outcome(outcome, how))
+    _follow(ctx, outcome, how)
+
+
+def carry_out_step(ctx: click.Context, prepare: Prepare, how: How) -> Changed:
+    """Carry out a change within a job, and return it for the job's own JSON. Raises what `carry_out` does."""
+    how = replace(how, is_guided=True)
+    outcome = _carried_out(ctx, prepare, how)
+    if how.dry_run:
+        print_changes(outcome)
+    else:
+        _print_outcome(outcome, how)
+    return outcome
+
+
+def _follow(ctx: click.Context, outcome: Changed, how: How) -> None:
+    only_renames = outcome.review.renames and not outcome.diff
+    if outcome.written and not (only_renames or outcome.by_proxmox):
+        rollout.follow_on_terminal(ctx, how.output)
+
+
+def _carried_out(ctx: click.Context, prepare: Prepare, how: How, naming: str | None = None) -> Changed:
+    async def work(store: Store) -> Changed:
+        plan, nodes = await prepare(store), Peers(this_node.settings(ctx))
+        return await write.carry_out(
+            store, nodes, plan, partial(_confirm, plan, how), print_step,
+            dry_run=how.dry_run, no_canary=how.no_canary, naming=naming,
+        )  # fmt: skip
+
+    # a dry run needs no right to write
+    return this_node.in_store(ctx, work, writing=not how.dry_run)
+
+
+def _confirm(plan: Plan, how: How, planned: Changed) -> tuple[Rename, ...]:
+    """Show a change, ask if it can harm maps in use, and return the confirmed renames. Raises Refused."""
+    if how.output == "table":
+        print_changes(planned)
+    review = planned.review
+    if review.renames and review.renames == review.implied:
+        if not (how.yes or confirm.asks(output=how.output)):
+            warn(write.unasked(review.renames))
+        confirm.ask("Rename these maps?", yes=how.yes, output=how.output)
+    elif review.renames:
+        if not (how.yes or (how.output == "table" and confirmed("Rename these maps?"))):
+            raise Refused("nothing was changed, because the change renames maps; confirm that with --yes")
+    elif how.is_guided or _removes(plan) or _can_harm(review) or (plan.is_first and review.unknown):
+        confirm.ask("Write this for the whole cluster?", yes=how.yes or how.agreed, output=how.output)
+    return review.renames
+
+
+def _can_harm(review: Review) -> bool:
+    changes_queueing = any(effect.about == "queueing" for effect in review.effects)
+    return changes_queueing or bool(review.dangers or review.cautions or review.hidden or review.replaced)
+
+
+def _removes(plan: Plan) -> bool:
+    luns = plan.before.configuration.wwids.keys() - plan.after.configuration.wwids.keys()
+    return bool(luns or (plan.before.overrides and not plan.after.overrides))
+
+
+def print_changes(planned: Changed) -> None:
+    """Print what a change does to files, and on each node."""
+    print_text(planned.diff)
+    for warning in planned.warnings:
+        warn(warning)
+    print_review(planned.review)
+
+
+def print_review(seen: Review) -> None:
+    """Print the effects on each node, and the nodes whose effects are unknown."""
+    for effect in seen.effects:
+        is_everywhere = effect.everywhere and len(effect.nodes) > 1 and not seen.unknown
+        where = "all nodes" if is_everywhere else ", ".join(typed.in_order(effect.nodes))
+        render.say(f"{where}: {effect.what}")
+    if seen.renames:
+        rows = [
+            (each.node, each.wwid, each.before, each.after, "; ".join(each.used_by) or "-") for each in seen.renames
+        ]
+        render.print_table("renamed maps", ("NODE", "WWID", "NOW", "THEN", "IN USE BY"), rows)
+    for why in dict.fromkeys(seen.unknown.values()):
+        nodes = ", ".join(node for node in seen.unknown if seen.unknown[node] == why)
+        warn(f"the effects on {nodes} are unknown: {why}")
+
+
+def print_step(step: Step) -> None:
+    """Print a completed step on standard error."""
+    render.say(str(step), err=True)
+
+
+def warn(text: str) -> None:
+    """Print a warning on standard error."""
+    render.say(f"warning: {text}", err=True)
+
+
+def heed(cautions: tuple[str, ...], question: str | None, *, yes: bool = False, output: str = "table") -> None:
+    """Print the cautions against a change, and ask the question about them on a terminal. Raises Refused."""
+    for caution in cautions:
+        warn(caution)
+    if cautions and question:
+        confirm.ask(question, yes=yes, output=output)
+
+
+def print_text(lines: Iterable[str]) -> None:
+    """Print lines of a file with their tabs, but without terminal control characters."""
+    for line in lines:
+        click.echo("\t".join(map(render.clean, line.split("\t"))))
+
+
+def _print_outcome(outcome: Changed, how: How) -> None:
+    if how.dry_run:
+        print_changes(outcome)
+    if outcome.written and outcome.by_proxmox:
+        render.print_line("done; see `pathfleet config status`")
+    elif outcome.written:
+        order = "all nodes apply it now" if how.no_canary else "one node applies it first, then the others"
+        if outcome.review.renames and not outcome.diff:
+            order = "each node renames its maps now"
+        if how.is_guided or render.terminal_width():
+            render.say(f"written; {order}")
+        else:
+            render.say(f"written, digest {outcome.combined_digest}; {order}: see `pathfleet config status`")
+    else:
+        render.say("nothing was changed" if how.dry_run else "nothing to change")
+    kept = {lun for each in outcome.review.outranked if each.setting.is_sure for lun in each.setting.luns}
+    if outcome.written and kept:
+        render.say(f"the change has no effect on {some(typed.in_order(kept))}; see the warnings above")
+
+
+def complete_property(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
+    """Return the matching properties, or after `=` the words that the property accepts."""
+    per_lun = ctx.params.get("wwid") is not None
+    name, equals, value = incomplete.partition("=")
+    rows = [row for row in properties.PROPERTIES if row.is_for(per_lun=per_lun)]
+    if equals:
+        words = [word for row in rows if row.name == name for word in row.words]
+        return [CompletionItem(f"{name}={word}") for word in words if word.startswith(value)]
+    return [CompletionItem(row.name, help=row.help) for row in rows if row.name.startswith(name)]
+
+
+def complete_configured(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
+    """Return the matching LUNs of the allowlist."""
+    try:
+        current = this_node.in_store(ctx, config_files.read, writing=False)
+        return render.completions(dict.fromkeys(current.configuration.wwids), incomplete)
+    except Exception:  # noqa: BLE001 - a completion must not print errors
+        return []
+
+
+def _property(name: str) -> str:
+    """Return the name of a property. In multipath.conf, it has underscores."""
+    return name.replace("_", "-")
+
+
+def _pairs(assignments: Iterable[str]) -> dict[str, str]:
+    pairs: dict[str, str] = {}
+    for assignment in assignments:
+        written, equals, value = assignment.partition("=")
+        name = _property(written)
+        if not equals or not name:
+            raise click.UsageError(f"{assignment!r}: write PROPERTY=VALUE")
+        if name in pairs:
+            raise click.UsageError(f"{name} is given twice")
+        pairs[name] = value
+    return pairs
+
+
+def with_members(ctx: click.Context, values: dict[str, str]) -> dict[str, str]:
+    """Return properties whose `nodes` are spelled as in the cluster, and warn about unknown ones."""
+    if "nodes" not in values:
+        return values
+    return this_node.in_store(ctx, lambda store: resolved(store, values, warn), writing=False)
+
+
+def _edited(ctx: click.Context, edit: Edit, how: How, *, naming: str | None = None) -> None:
+    carry_out(ctx, lambda store: config_files.plan(store, edit, digest=how.digest), how, naming=naming)
+
+
+_assignments = click.argument(
+    "assignments", nargs=-1, required=True, metavar="PROPERTY=VALUE...", shell_complete=complete_property
+)
+_wwid_option = click.option(
+    "--wwid", is_eager=True, shell_complete=complete_configured, help="Change this LUN instead of the defaults."
+)
+_overrides_option = click.option(
+    "--overrides",
+    "in_overrides",
+    is_flag=True,
+    help="Change the section `overrides` instead of the defaults. It outranks the device entries of all arrays.",
+)
+_configured = click.argument("wwid", shell_complete=complete_configured)
+
+
+@click.command("set")
+@_assignments
+@_wwid_option
+@_overrides_option
+@change_options
+@click.pass_context
+def set_(
+    ctx: click.Context, assignments: tuple[str, ...], wwid: str | None, how: How, *, in_overrides: bool = False
+) -> None:
+    """Set properties for all LUNs or for one. Other properties stay.
+
+    The device entry of an array outranks the defaults, and multipath has built-in entries for most arrays. The preview
+    names the LUNs that keep their value. `--overrides` changes them too.
+    """
+    _set(ctx, wwid, with_members(ctx, _pairs(assignments)), (), how, in_overrides=in_overrides)
+
+
+@click.command("unset")
+@click.argument("names", nargs=-1, required=True, metavar="PROPERTY...", shell_complete=complete_property)
+@_wwid_option
+@_overrides_option
+@change_options
+@click.pass_context
+def unset(
+    ctx: click.Context, names: tuple[str, ...], wwid: str | None, how: How, *, in_overrides: bool = False
+) -> None:
+    """Unset properties for all LUNs or for one. The defaults of multipath-tools apply again."""
+    _set(ctx, wwid, {}, tuple(map(_property, names)), how, in_overrides=in_overrides)
+
+
+def _set(
+    ctx: click.Context,
+    wwid: str | None,
+    values: dict[str, str],
+    delete: tuple[str, ...],
+    how: How,
+    *,
+    in_overrides: bool,
+) -> None:
+    async def above_devices(store: Store) -> Plan:
+        before = await config_files.read(store)
+        text = editing.above_devices(before.overrides, values, delete)
+        return await config_files.plan_overrides(store, text, digest=how.digest or before.overrides_digest)
+
+    if in_overrides and wwid is not None:
+        raise click.UsageError(
+            "--overrides is for all LUNs; the properties of a LUN outrank device entries without it"
+        )
+    if in_overrides:
+        carry_out(ctx, above_devices, how)
+    elif wwid is None:
+        _edited(ctx, lambda text: configuration.set_defaults(text, values, delete), how)
+    else:
+        _edited(ctx, lambda text: configuration.set_wwid(text, wwid, values, delete), how)
+
+
+@click.group()
+def lun() -> None:
+    """Manage the allowlist, the LUNs that get maps."""
+
+
+@lun.command("add")
+@click.argument("wwid")
+@click.option("--alias", "name", help="Name the map on all nodes.")
+@click.option("--force", is_flag=True, help="Add a LUN that no node sees.")
+@change_options
+@click.pass_context
+def add(ctx: click.Context, wwid: str, name: str | None, how: How, *, force: bool) -> None:
+    """Add a LUN to the allowlist. Every node that sees the LUN creates its map.
+
+    WWID can also be the current name of the map. If only some nodes see the LUN, and all nodes responded, the command
+    sets the property `nodes`: the LUN is missing if one of these nodes loses it.
+    """
+    values = {} if name is None else {"alias": name}
+    disks = Peers(this_node.settings(ctx)).disks
+    carry_out(ctx, lambda store: plan_addition(store, disks, wwid, values, digest=how.digest, force=force), how)
+
+
+@lun.command("set")
+@_configured
+@_assignments
+@change_options
+@click.pass_context
+def lun_set(ctx: click.Context, wwid: str, assignments: tuple[str, ...], how: How) -> None:
+    """Set properties of a LUN. Other properties stay."""
+    values = with_members(ctx, _pairs(assignments))
+    _edited(ctx, lambda text: configuration.set_wwid(text, wwid, values), how)
+
+
+@lun.command("remove")
+@_configured
+@click.option("--force", is_flag=True, help="Remove a LUN that a storage uses.")
+@change_options
+@click.pass_context
+def remove(ctx: click.Context, wwid: str, how: How, *, force: bool) -> None:
+    """Remove a LUN from the allowlist. Maps in use stay until they are closed. The data of the LUN stays."""
+    carry_out(ctx, lambda store: config_files.plan_removal(store, wwid, digest=how.digest, force=force), how)
+
+
+@click.command()
+@click.argument("wwid", shell_complete=complete_wwid)
+@click.argument("alias")
+@change_options
+@click.pass_context
+def alias(ctx: click.Context, wwid: str, alias: str, how: How) -> None:
+    """Name the map of a LUN on all nodes.
+
+    Lists every map that changes its name, with its guests and mounts, and asks before it renames them. A node that is
+    offline or joins later keeps the old name until you run the command again.
+    """
+    _edited(ctx, lambda text: configuration.set_wwid(text, wwid, {"alias": alias}), how, naming=wwid)
+
+
+@click.command()
+@click.option("--yes", is_flag=True, help="Write the change and rename maps, instead of only showing it.")
+@click.option("--force", is_flag=True, help="Remove LUNs that a storage uses.")
+@confirm.dry_run_option
+@no_canary_option
+@comment_option
+@render.output_option()
+@click.pass_context
+def clear(ctx: click.Context, *, yes: bool, force: bool, no_canary: bool, output: str, dry_run: bool = False) -> None:
+    """Remove all defaults, LUNs and custom configuration.
+
+    Nodes remove the files and allowlist entries of pathfleet, and use only their own files again. Maps in use stay
+    until they are closed.
+    """
+    how = How(None, no_canary, dry_run or not yes, output, yes)
+    is_empty = False
+
+    async def prepare(store: Store) -> Plan:
+        nonlocal is_empty
+        plan = await config_files.plan_clear(store, force=force)
+        if plan.before.files == plan.after.files:
+            # nodes keep their files if the store loses its own, until it has an empty one
+            keeping = [node.node for node in (await drift.look(store)).nodes if node.digest] if plan.changes else []
+            if keeping:
+                warning = (
+                    f"the cluster store has no configuration, and this removes the one that is left on {some(keeping)}"
+                )
+                return replace(plan, warnings=(warning,))
+            is_empty = True
+        return plan
+
+    outcome = _carried_out(ctx, prepare, how)
+    nothing = "nothing to remove: the cluster store has no configuration"
+    render.show(outcome, output, lambda: render.say(nothing) if is_empty else _print_outcome(outcome, how))
+    _follow(ctx, outcome, how)
+    if not (yes or is_empty):
+        render.say("run the command with --yes to write this", err=True)

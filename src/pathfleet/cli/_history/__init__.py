@@ -1,0 +1,1 @@
+"""The command that shows what changed in the cluster."""

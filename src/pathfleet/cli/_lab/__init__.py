@@ -1,0 +1,1 @@
+"""The commands that run and break a simulated SAN."""

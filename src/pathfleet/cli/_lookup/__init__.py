@@ -1,0 +1,1 @@
+"""Print what any name stands for."""

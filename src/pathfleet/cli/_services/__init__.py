@@ -1,0 +1,1 @@
+"""The commands that systemd starts, and their log."""

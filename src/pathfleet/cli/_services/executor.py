@@ -1,0 +1,128 @@
+"""`pathfleet executor`: the service for root tasks on this node."""
+
+from __future__ import annotations
+
+import asyncio
+import grp
+import os
+import pwd
+from functools import partial
+from pathlib import Path
+
+import click
+
+from pathfleet.cli._client import this_node
+from pathfleet.cli._config.apply import follower_of
+from pathfleet.cli._services import logs
+from pathfleet.cluster._platform.platform import platform_of
+from pathfleet.core.facts import NodeFacts
+from pathfleet.errors import PathfleetError
+from pathfleet.executor._config.naming import read_setup
+from pathfleet.executor._config.planned_losses import PlannedLosses
+from pathfleet.executor._config.verify import Watch
+from pathfleet.executor._doctor.private_files import watching
+from pathfleet.executor._platform.proxmox import ProxmoxWork
+from pathfleet.executor._platform.store_work import StoreWork
+from pathfleet.executor._server.service import Executor, TaskSocket
+from pathfleet.executor._storage.group_tasks import GroupWork
+from pathfleet.executor._storage.map_tasks import MapWork
+from pathfleet.executor._storage.retired import Retirements
+from pathfleet.settings import Settings
+from pathfleet.store import open_store
+from pathfleet.store._pmxcfs.engine import PmxcfsStore
+from pathfleet.system._alerts.proxmox import Notifications
+from pathfleet.system._disks.disk_reader import DISK_READER
+from pathfleet.system._doctor.examine import examine
+from pathfleet.system._logs.journalctl import Journalctl
+from pathfleet.system._maps.dropins import ROOT, Files
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.multipathd_unit import MultipathdUnit
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._maps.wwids import Wwids
+from pathfleet.system._process import memory
+from pathfleet.system._process.program import Changes
+from pathfleet.system._storage.lvm import LVM
+
+#: The agent's user and group in packaging/pathfleet.sysusers.
+_NAME = "pathfleet"
+#: A reply has been sent after this time.
+_SENT_SECONDS = 2.0
+
+
+@click.command()
+@click.option(
+    "--directory",
+    type=click.Path(path_type=Path, file_okay=False),
+    default=ROOT,
+    show_default=True,
+    help="The directory of multipathd's files.",
+)
+@click.pass_context
+def executor(ctx: click.Context, directory: Path) -> None:
+    """Run the service for root tasks on this node.
+
+    It applies the cluster configuration and runs the storage tasks that it receives over `executor-socket`.
+    The setting `storage-tasks` turns those off. On SIGTERM it finishes running tasks and exits.
+    """
+    if os.geteuid() != 0:
+        raise PathfleetError("the executor requires root: run this as root, or start pathfleet-executor")
+    current = this_node.settings(ctx)
+    this_node.refuse_others(Path(current.executor_socket))
+    logs.to_stderr(current.log_level)
+    memory.return_when_freed()
+    asyncio.run(_run(current, directory))
+
+
+async def _run(current: Settings, directory: Path) -> None:
+    multipathd = Multipathd(current.multipathd_socket)
+    socket = Path(current.executor_socket)
+    maps = MapWork(multipathd, lvm=LVM(DISK_READER, change=Changes(socket.with_name("changes.lock"))))
+
+    async def look(*, skip_lvm: bool = False) -> NodeFacts:
+        # a client of its own, because a client keeps the last reply
+        own, run = Multipathd(current.multipathd_socket), DISK_READER if current.storage_tasks else None
+        facts = await examine(current.node, multipathd=own, sysfs=Path(current.sysfs), run=run, skip_lvm=skip_lvm)
+        asyncio.get_running_loop().call_later(_SENT_SECONDS, memory.release)
+        return facts
+
+    state, sysfs = current.root_directory, Path(current.sysfs)
+    files, wwids = Files(directory, state), Wwids(directory, state)
+    read = partial(read_setup, multipathd, files, wwids, Sysfs(sysfs), sysfs)
+    user, group = _agent()
+    store = open_store(current.store_url, node=current.node)
+    work = StoreWork(store) if isinstance(store, PmxcfsStore) else None
+    follower = follower_of(current, directory)
+    watch = Watch(multipathd, planned=PlannedLosses(follower.store))
+    proxmox = ProxmoxWork(
+        multipathd,
+        MultipathdUnit(),
+        files,
+        wwids,
+        watch=watch,
+        handed_over=follower.wake,
+        sysfs=Sysfs(sysfs),
+        notifications=Notifications(current.node) if platform_of(store).has_notifications else None,
+    )
+    retired = Retirements(Multipathd(current.multipathd_socket), files, wwids, Sysfs(sysfs))
+    tasks = Executor(
+        maps,
+        GroupWork(maps, run=DISK_READER),
+        look,
+        read,
+        storage=current.storage_tasks,
+        proxmox=proxmox.do,
+        retired=retired,
+        examine_without_lvm=partial(look, skip_lvm=True),
+        root=sysfs.parent,
+    )
+    counter = TaskSocket(tasks, () if user is None else (user,), work, journal=Journalctl())
+    async with proxmox.running(), counter.open(socket, group=group), watching(sysfs.parent, counter.touch):
+        await follower.run()
+    if work is not None:
+        await work.close()
+
+
+def _agent() -> tuple[int | None, int | None]:
+    """Return the agent's user and group, None if they do not exist."""
+    user = next((each.pw_uid for each in pwd.getpwall() if each.pw_name == _NAME), None)
+    return user, next((each.gr_gid for each in grp.getgrall() if each.gr_name == _NAME), None)

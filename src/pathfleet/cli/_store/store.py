@@ -1,0 +1,272 @@
+"""`pathfleet store`: check, back up, restore and repair the cluster store, and remove nodes from it."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shlex
+import sys
+import time
+from pathlib import Path
+
+import click
+from msgspec.structs import replace
+
+from pathfleet import saved
+from pathfleet.cli import EXIT_UNAVAILABLE
+from pathfleet.cli._client import this_node
+from pathfleet.cli._client.peers import Peers
+from pathfleet.cli._config.change import no_canary_option, print_changes, print_step, print_text, warn
+from pathfleet.cli._terminal import confirm, render
+from pathfleet.cluster._config import record
+from pathfleet.cluster._config.author import written_by
+from pathfleet.cluster._config.effects import Changed
+from pathfleet.cluster._platform.platform import platform_of
+from pathfleet.cluster._store import backup, restore, store_files
+from pathfleet.cluster._store.check import check
+from pathfleet.cluster._view import forgotten
+from pathfleet.core import typed
+from pathfleet.core._storages import file as storage_luns
+from pathfleet.core.fabric import notes, windows
+from pathfleet.core.guests import last_known
+from pathfleet.core.words import listed
+from pathfleet.errors import NotFound, Refused
+from pathfleet.settings import Settings
+from pathfleet.store import Member, Store, checked_file, not_a_member, open_store, still_online
+
+_AFTER_REPAIR = {
+    storage_luns.FILE: "agents find the LUNs of each shared storage again, at the latest when it is in use",
+    last_known.FILE: "the guests of forgotten nodes are unknown now; check these nodes before you free a volume",
+    windows.FILE: "open maintenance windows are forgotten; start them again before anyone takes out another component",
+    notes.FILE: "fabrics may have other letters now, also in open maintenance windows; see `pathfleet fabric list`",
+}
+
+
+@click.group()
+def store() -> None:
+    """Check, back up, restore or repair the cluster store."""
+
+
+@store.command("check")
+@click.option("--write", is_flag=True, help="Test writes and locks with a temporary file.")
+@render.output_option()
+@click.pass_context
+def check_(ctx: click.Context, output: str, *, write: bool) -> None:
+    """Check the cluster store and print what to repair.
+
+    Changes nothing without --write. Exit code: 0, or 69.
+    """
+    current = this_node.settings(ctx)
+    steps = asyncio.run(check(open_store(current.store_url)))
+    if write and steps[0].outcome == "ok":  # otherwise this creates a missing store
+        steps = asyncio.run(check(open_store(current.store_url, node=current.node)))
+    rows = [(step.outcome, step.step, "-" if step.took is None else f"{step.took} ms", step.says) for step in steps]
+    render.show(
+        {"store": current.store_url, "steps": steps},
+        output,
+        lambda: _print(current.store_url, rows),
+    )
+    if any(step.outcome == "failed" for step in steps):
+        ctx.exit(EXIT_UNAVAILABLE)
+
+
+@store.command("backup")
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False, allow_dash=True))
+@click.option("--force", is_flag=True, help="Replace FILE if it exists.")
+@click.pass_context
+def backup_(ctx: click.Context, file: Path, *, force: bool) -> None:
+    """Save a backup of the cluster store.
+
+    It has the configuration, storages, tokens, notification targets and mutes.
+
+    FILE gets the mode 0600, because it has the passwords of notification targets. `-` is standard output.
+
+    Exit code: 0; 1 if the backup is written, but a file of the cluster store is damaged; 69 if it is not written.
+    """
+    taken = this_node.in_store(ctx, lambda opened: backup.take(opened, int(time.time())), writing=False)
+    if str(file) == "-":
+        if not sys.stdout:
+            raise Refused("standard output is closed; name a file")
+        click.echo(backup.encode(taken), nl=False)
+    else:
+        if os.path.lexists(file):
+            _refuse_replacing(file, taken, force=force)
+        saved.write(file, backup.encode(taken), private=True)
+        render.say(f"saved to {file}: {', '.join(taken.subjects) or 'nothing is configured in this store'}")
+    for name in taken.damaged:
+        warn(f"{name} in the cluster store is damaged, so this backup cannot restore it; keep your earlier backups")
+    ctx.exit(1 if taken.damaged else 0)
+
+
+def _refuse_replacing(file: Path, taken: backup.Backup, *, force: bool) -> None:
+    if file.is_symlink() or not file.is_file():
+        raise Refused(f"{file} is not a regular file; name another one, or `-` for standard output")
+    if not force:
+        raise Refused(f"{file} exists; name another file, or replace it with --force")
+    if taken.damaged or taken.is_emptied or not taken.subjects:
+        raise Refused(f"the cluster store is damaged or empty, so {file} may be the last good copy; name another file")
+
+
+@store.command("restore")
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False, allow_dash=True))
+@confirm.dry_run_option
+@click.option("--yes", is_flag=True, help="Restore without asking, also if maps get other names.")
+@click.option("--force", is_flag=True, help="Remove LUNs that a storage uses.")
+@no_canary_option
+@render.output_option()
+@click.pass_context
+def restore_(
+    ctx: click.Context, file: Path, output: str, *, dry_run: bool, yes: bool, force: bool, no_canary: bool
+) -> None:
+    """Restore a backup of any store into this one.
+
+    Shows the difference and the effect on each node, and asks. What was added since the backup is removed. If the
+    command is interrupted, run it again. `-` is standard input. Exit code: 0, 64 or 69.
+    """
+    try:
+        found = backup.decode(saved.read_text(file, backup.SIZE_LIMIT, dash=True), str(file))
+    except saved.Unreadable as error:
+        raise Refused(str(error)) from error
+
+    async def work(opened: Store) -> tuple[Changed, str]:
+        nodes = Peers(this_node.settings(ctx))
+        planned = await restore.plan(opened, nodes, found, force=force)
+        if output == "table":
+            render.say(f"backup of {render.moment(found.time)}, made by pathfleet {found.release}")
+            print_changes(planned.shown)
+        if dry_run or not planned.changes:
+            return planned.shown, "nothing was changed" if planned.changes else "nothing to restore"
+        if not (yes or (confirm.asks(output=output) and confirm.confirmed("Restore this backup?"))):
+            raise Refused("nothing was changed; confirm the restore with --yes")
+        with written_by(comment=restore.described(planned)):
+            await restore.write(opened, nodes, planned, print_step, no_canary=no_canary)
+        rollout = "; `pathfleet config status` shows the rollout" if planned.configuration.changes else ""
+        return replace(planned.shown, written=True), f"restored{rollout}"
+
+    outcome, end = this_node.in_store(ctx, work, writing=not dry_run)
+    render.show(outcome, output, lambda: render.say(end))
+
+
+@store.command("repair")
+@click.pass_context
+def repair_(ctx: click.Context) -> None:
+    """Move damaged files of the cluster store aside.
+
+    Their entries are then missing, so add them again or restore a backup. Nothing is deleted. Exit code: 0, or 69.
+    """
+    moved = this_node.in_store(ctx, store_files.repair)
+    for name, copy in moved.items():
+        render.say(f"moved {name} aside; `pathfleet store show {copy}` prints it")
+        if name in _AFTER_REPAIR:
+            warn(_AFTER_REPAIR[name])
+    if moved.keys() & store_files.LASTING:
+        warn("a new backup lacks what was moved aside; restore an earlier one before you replace it")
+    if not moved:
+        render.print_line("no file is damaged")
+
+
+@store.command("show")
+@click.argument("name", type=checked_file)
+@click.pass_context
+def show_(ctx: click.Context, name: str) -> None:
+    """Print a stored file, such as the copy of a damaged one.
+
+    Files below priv/ contain secrets. Exit code: 0, 64 or 69.
+    """
+    if name.partition(".damaged-")[0] not in store_files.ALL:
+        raise NotFound(f"{name} is not a file of pathfleet; these are: {', '.join(store_files.ALL)}")
+    file = this_node.in_store(ctx, lambda opened: opened.read(name), writing=False)
+    if file is None:
+        raise NotFound(f"the cluster store has no file {name}")
+    if sys.stdout.isatty():
+        print_text(file.content.decode(errors="replace").splitlines())
+    else:
+        click.echo(file.content, nl=False)
+
+
+@store.command("forget")
+@click.argument("node")
+@click.option(
+    "--force", is_flag=True, help="Stop protecting the disks of its last known guests. The node must be off."
+)
+@confirm.dry_run_option
+@confirm.yes_option
+@click.pass_context
+def forget_(ctx: click.Context, node: str, *, dry_run: bool, yes: bool, force: bool = False) -> None:
+    """Remove a node that is gone for good from the cluster store.
+
+    Refused while its agent runs. Should its agent run again, it is there again. On Proxmox VE, the node stays in the
+    cluster, and only its agent is forgotten. Its last known guests still count as using their disks.
+
+    Exit code: 0, or 69.
+    """
+
+    async def work(opened: Store) -> str:
+        members = (await opened.members()).nodes
+        kept = await forgotten.kept_users(opened) if force else {}
+        name = typed.node(node, {*members, *kept})
+        if name in kept and name not in members:
+            return await _drop_users(opened, name, kept[name], dry_run=dry_run, yes=yes)
+        if name not in members:
+            raise not_a_member(name, typed.hint(name, members))
+        if platform_of(opened).keeps_members:
+            return await _forget_agent(
+                opened, name, members[name], this_node.settings(ctx), dry_run=dry_run, yes=yes, force=force
+            )
+        if members[name].online:
+            raise still_online(name)
+        users = _users_text(await forgotten.last_users(opened, name), force=force)
+        more = f". {users}" if users else ""
+        if dry_run:
+            return f"would remove node {name} and its last report; nothing was changed{more}"
+        confirm.ask(render.clean(f"Remove node {name} and its last report? {users}".strip()), yes=yes)
+        async with record.noted(opened, f"removed node {name} from the cluster store"):
+            await forgotten.remove(opened, name, int(time.time()), keeps_users=not force)
+        return f"removed node {name}; it returns if its agent starts again{more}"
+
+    render.say(this_node.in_store(ctx, work, writing=not dry_run))
+
+
+def _users_text(last: last_known.LastKnown, *, force: bool) -> str:
+    """Return the last known users of a node and the effect on them, "" without users."""
+    if not last.users:
+        return ""
+    effect = "Their disks are no longer protected" if force else "Freeing or retiring their disks needs --force"
+    return f"Its LUNs may still be in use by {listed(map(last_known.title, last.users), 20)}. {effect}."
+
+
+async def _drop_users(opened: Store, name: str, last: last_known.LastKnown, *, dry_run: bool, yes: bool) -> str:
+    """Drop the kept users of a node that is no longer a member, and return the result in words."""
+    users = _users_text(last, force=True)
+    if dry_run:
+        return f"would drop the last report of node {name}; nothing was changed. {users}"
+    confirm.ask(render.clean(f"Drop the last report of node {name}? {users}"), yes=yes)
+    async with record.noted(opened, f"dropped the last known guests and mounts of node {name}"):
+        await forgotten.keep_users(opened, name, last_known.LastKnown())
+    return f"dropped the last report of node {name}. {users}"
+
+
+async def _forget_agent(
+    opened: Store, name: str, member: Member, current: Settings, *, dry_run: bool, yes: bool, force: bool
+) -> str:
+    """Forget the agent of a Proxmox VE node, and return the result in words."""
+    if name != current.node or current.api_socket_file.exists():  # an agent removes its socket when it stops
+        await forgotten.refuse_reporting(opened, name, member, int(time.time()))
+    effect = (
+        f"Its paths and guests are not seen. While {name} is online, "
+        "`impact` cannot tell for components that it may use."
+        if member.online is not False
+        else f"If it is gone for good, keep it powered off, and run `pvecm delnode {shlex.quote(name)}`."
+    )
+    effect = f"{effect} {_users_text(await forgotten.last_users(opened, name), force=force)}".strip()
+    if dry_run:
+        return f"would forget the agent of node {name}; nothing was changed. {effect}"
+    confirm.ask(render.clean(f"Forget the agent of node {name}? {effect}"), yes=yes)
+    async with record.noted(opened, f"forgot the agent of node {name}"):
+        await forgotten.forget(opened, name, int(time.time()), keeps_users=not force)
+    return f"forgot the agent of node {name} until it reports again. {effect}"
+
+
+def _print(url: str, rows: list[tuple[str, str, str, str]]) -> None:
+    render.print_line(url)
+    render.print_table(None, ("OUTCOME", "STEP", "TOOK", "SAYS"), rows)

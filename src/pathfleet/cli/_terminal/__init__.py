@@ -1,0 +1,1 @@
+"""What all commands share: arguments, questions, tables, interruptions and crashes."""

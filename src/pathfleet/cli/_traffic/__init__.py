@@ -1,0 +1,1 @@
+"""The command that shows I/O, and the latency of ports for `status`."""
