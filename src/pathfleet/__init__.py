@@ -8,7 +8,7 @@ from pathfleet._released import OldModules
 from pathfleet._version import __version__ as __version__
 
 if TYPE_CHECKING:
-    from pathfleet.capture.audit import Audit
+    from pathfleet.capture._audit.audit import Audit
     from pathfleet.core.paths.listing import Answer
     from pathfleet.core.view import Status
     from pathfleet.errors import PathfleetError
@@ -20,7 +20,7 @@ sys.meta_path.insert(0, OldModules())
 
 _MODULES = {
     "Answer": "core.paths.listing",
-    "Audit": "capture.audit",
+    "Audit": "capture._audit.audit",
     "PathfleetError": "errors",
     "Status": "core.view",
 }

@@ -23,7 +23,7 @@ from pathfleet.errors import BadRequest, PathfleetError
 from pathfleet.settings import Settings, load
 
 if TYPE_CHECKING:
-    from pathfleet.capture.audit import Audit
+    from pathfleet.capture._audit.audit import Audit
 
 File = str | os.PathLike[str]
 
@@ -52,8 +52,9 @@ def read_captures(
 
     A source that cannot be read raises nothing: it is an unknown node.
     """
-    from pathfleet.capture import audit, ssh  # noqa: PLC0415 - other commands start faster without them
-    from pathfleet.capture.sources import read  # noqa: PLC0415
+    from pathfleet.capture._audit import audit  # noqa: PLC0415 - other commands start faster without them
+    from pathfleet.capture._sources import ssh  # noqa: PLC0415 - other commands start faster without them
+    from pathfleet.capture._sources.sources import read  # noqa: PLC0415
 
     names = _names(sources)
     if not names:

@@ -8,9 +8,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.capture.audit import Audited
-from pathfleet.capture.model import Capture, Doubt, paths
-from pathfleet.capture.scsi import on_one_host
+from pathfleet.capture._audit.audit import Audited
+from pathfleet.capture._bundle.model import Capture, Doubt, paths
+from pathfleet.capture._maps.scsi import on_one_host
 from pathfleet.core.doctor.findings import listed
 from pathfleet.core.doctor.problems import Problem, title
 from pathfleet.core.doctor.rules import BY_CODE

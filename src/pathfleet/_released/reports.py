@@ -5,10 +5,10 @@ from __future__ import annotations
 import io
 from pathlib import Path
 
-from pathfleet.capture import contents
-from pathfleet.capture.contents import _Job, _pieces
-from pathfleet.capture.model import Capture
-from pathfleet.capture.streams import Budget, Stream
+from pathfleet.capture._bundle.model import Capture
+from pathfleet.capture._sources import contents
+from pathfleet.capture._sources.contents import _Job, _pieces
+from pathfleet.capture._sources.streams import Budget, Stream
 from pathfleet.errors import CannotTell
 
 

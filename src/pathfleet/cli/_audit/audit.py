@@ -10,9 +10,11 @@ import click
 from msgspec.structs import replace
 
 from pathfleet import saved
-from pathfleet.capture import bundle, changes, html, sources, ssh
-from pathfleet.capture.anonymize import Anonymizer
-from pathfleet.capture.audit import Audit, Audited
+from pathfleet.capture._audit import changes, html
+from pathfleet.capture._audit.audit import Audit, Audited
+from pathfleet.capture._bundle import bundle
+from pathfleet.capture._bundle.anonymize import Anonymizer
+from pathfleet.capture._sources import sources, ssh
 from pathfleet.cli._audit.bundle import FILE, captures_of, refuse_unwritable, source_options
 from pathfleet.cli._doctor.problem_lines import io_errors, problem_lines
 from pathfleet.cli._fabric import impact

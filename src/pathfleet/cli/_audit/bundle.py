@@ -10,10 +10,11 @@ from typing import Any, TypeVar
 
 import click
 
-from pathfleet.capture import bundle as bundles
-from pathfleet.capture import node, sources, ssh
-from pathfleet.capture.anonymize import Anonymizer
-from pathfleet.capture.model import Capture
+from pathfleet.capture._bundle import bundle as bundles
+from pathfleet.capture._bundle.anonymize import Anonymizer
+from pathfleet.capture._bundle.model import Capture
+from pathfleet.capture._sources import sources, ssh
+from pathfleet.capture._sources import this_node as node
 from pathfleet.cli._client import this_node
 from pathfleet.cli._terminal import render
 from pathfleet.cli._view.words import number

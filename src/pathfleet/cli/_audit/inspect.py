@@ -9,8 +9,9 @@ from msgspec.structs import replace
 
 from pathfleet import saved
 from pathfleet.agent._maps.collector import Snapshot
-from pathfleet.capture import replay, texts
-from pathfleet.capture.model import LACKS, MAPS_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture
+from pathfleet.capture._audit import replay
+from pathfleet.capture._bundle.model import LACKS, MAPS_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture
+from pathfleet.capture._text import recognition
 from pathfleet.cli._maps.maps import exit_code, print_maps, warn_unchecked
 from pathfleet.cli._terminal import render
 from pathfleet.core.paths.maps import Daemon
@@ -65,7 +66,7 @@ def inspect(ctx: click.Context, file: str, at: int | None, output: str) -> None:
 
 def _capture(file: str) -> Capture:
     try:
-        capture, *others = texts.read(saved.read_bytes(file, SIZE_LIMIT, dash=True), "the file")
+        capture, *others = recognition.read(saved.read_bytes(file, SIZE_LIMIT, dash=True), "the file")
     except saved.Unreadable as error:
         return Capture(file, "unreadable", trouble=str(error))
     several = "the file has the output of several hosts; use `pathfleet audit`"

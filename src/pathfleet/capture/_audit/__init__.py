@@ -1,0 +1,1 @@
+"""Judge captures together, as a live cluster would."""

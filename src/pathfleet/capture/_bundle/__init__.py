@@ -1,0 +1,1 @@
+"""A capture as a value: how it is put together, anonymized and saved."""

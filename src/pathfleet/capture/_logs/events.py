@@ -1,0 +1,101 @@
+"""Give a capture the events of its log, tied to its LUNs and ports."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from functools import cache
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.agent._logs.devices import Devices
+from pathfleet.capture._bundle.model import Capture, paths
+from pathfleet.capture._maps.subsystems import WHOLE, with_disk
+from pathfleet.capture._sysfs.tree import Tree
+from pathfleet.core._logs.binding import Device, bound, device_number, devices_of
+from pathfleet.core._logs.events import Event
+from pathfleet.core._logs.hints import rank_with_hints
+from pathfleet.core._logs.kinds import MOUNT_CHANGED, STOPPED, kind_of
+from pathfleet.core.paths.health import Facts, judge_all
+from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report._log import VERSION, NodeLog
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.system._maps.sysfs import Sysfs
+
+_EVENTS_LIMIT: Final = 10_000
+_NAMESPACE: Final = re.compile(r"(nvme\d+(?:c\d+)?)n\d+(?:p\d+)?")
+
+
+def with_log(
+    capture: Capture,
+    events: Sequence[Event],
+    as_of: int | None,
+    sysfs: Sysfs | None = None,
+    *,
+    booted: int | None = None,
+    is_partial: bool = False,
+) -> Capture:
+    """Return a capture with a log. `events` are those of a `Tally`, and `as_of` is the capture's time in their clock.
+
+    `is_partial`: messages of this boot are known to be missing. `booted` dates the devices in `sysfs`.
+    """
+    if sysfs:
+        events = _with_ended_stops(events, capture, sysfs)
+    look_up = cache(_Devices(capture, sysfs, booted).look_up)
+    kept = sorted(filter(_counts, bound(events, look_up)), key=_importance)
+    log = NodeLog(VERSION, events=tuple(kept[:_EVENTS_LIMIT]), cut=len(kept[_EVENTS_LIMIT:]), as_of=as_of)
+    lacks = ("whole-log",) if is_partial or log.cut else ()
+    return replace(capture, log=log, lacks=(*capture.lacks, *lacks))
+
+
+def _with_ended_stops(events: Sequence[Event], capture: Capture, sysfs: Sysfs) -> Sequence[Event]:
+    """End the stops of file systems that are gone. One can stop after the message of its unmount, or log none."""
+    # only sysfs also has those of containers
+    mounted = {*(sysfs.names("fs/ext4") or ()), *(sysfs.names("fs/xfs") or ())}
+    if not mounted:
+        return events
+    mounted.update(mount.device for mount in capture.lun_mounts)
+    for uuid in sysfs.names("fs/btrfs") or ():
+        mounted.update(sysfs.names(f"fs/btrfs/{uuid}/devices") or ())
+    return [
+        replace(event, is_over=True) if event.kind == STOPPED and event.device not in mounted else event
+        for event in events
+    ]
+
+
+def _counts(event: Event) -> bool:
+    """Return whether an event is a fault, or a mark that rules compare with faults."""
+    if event.kind == MOUNT_CHANGED:
+        return bool(event.luns)
+    return kind_of(event).role != "mark" or event.kind in ("logged-in", "session-ended")
+
+
+def _importance(event: Event) -> tuple[bool, bool, int, int]:
+    return event.is_former, kind_of(event).role != "harm", rank_with_hints(event), -(event.last or 0)
+
+
+class _Devices:
+    """What the names in messages stand for at the time of a capture."""
+
+    def __init__(self, capture: Capture, sysfs: Sysfs | None, booted: int | None) -> None:
+        luns = (*capture.maps, *map(with_disk, capture.namespaces))
+        volumes = {volume.device: Device(volume.luns) for volume in capture.volumes if volume.luns}
+        self._listed = volumes | devices_of(luns, capture.ports)
+        disks = (path.dev for path in paths(*capture.maps) if re.fullmatch(r"sd[a-z]{1,4}", path.dev))
+        self._disks = {device_number(disk): disk for disk in disks}
+        facts = Facts(ports=capture.ports)
+        snapshot = Snapshot(Daemon.RUNNING, verdicts=tuple(judge_all(luns, facts)), facts=facts)
+        initiators = tuple(session.initiator for session in (*capture.lost, *capture.sessions))
+        # with `now` at 0, a device that the source's sysfs lacks is not taken for one that has just gone
+        self._in_sysfs = Devices(sysfs or Tree(), snapshot, initiators=initiators, now=0, booted=booted or 0)
+
+    def look_up(self, name: str) -> Device | None:
+        name = self._disks.get(name, name)
+        return self._in_sysfs.look_up(name) or self._listed.get(name) or self._in_subsystem(name)
+
+    def _in_subsystem(self, name: str) -> Device | None:
+        """Return the row of a whole NVMe subsystem, whose devices have the namespace number 0."""
+        match = _NAMESPACE.fullmatch(name)
+        device = self._listed.get(f"{match[1]}n0") if match else None
+        return device if device and device.luns[0].startswith(WHOLE) else None

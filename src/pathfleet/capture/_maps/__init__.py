@@ -1,0 +1,1 @@
+"""Read maps and paths from the listings of multipath and nvme."""
