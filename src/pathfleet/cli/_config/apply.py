@@ -84,7 +84,7 @@ def _is_simulated(current: Settings) -> bool:
 def follower_of(current: Settings, directory: Path) -> Follower:
     """Return the service that applies configurations on this node. `directory` has the multipath files."""
     if _is_simulated(current):  # it must not change the files of this machine
-        from pathfleet.lab import executor  # noqa: PLC0415 - a real node does not need the lab
+        from pathfleet.lab._storage import executor  # noqa: PLC0415 - a real node does not need the lab
 
         return executor.follower_of(current, Sysfs(Path(current.sysfs)))
     state = current.root_directory

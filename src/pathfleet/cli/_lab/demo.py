@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING
 import click
 
 from pathfleet.cli._lab.lab import default_directory
-from pathfleet.lab import san_file
+from pathfleet.lab._fabric import san_file
 from pathfleet.system._process import memory
 
 if TYPE_CHECKING:
-    from pathfleet.lab.demo import Demo
+    from pathfleet.lab._demo.demo import Demo
 
 
 @click.command()
@@ -47,7 +47,7 @@ def demo(topology: str, seconds: float | None, directory: Path, *, bare: bool = 
     """
     logging.basicConfig(level=logging.ERROR, format="%(levelname)s %(name)s %(message)s")
     san = san_file.find(topology)
-    from pathfleet.lab.demo import Demo  # noqa: PLC0415 - loads all services, which an invalid file does not need
+    from pathfleet.lab._demo.demo import Demo  # noqa: PLC0415 - loads all services, which an invalid file does not need
 
     memory.return_when_freed()
     cluster = Demo.prepared(san, directory.absolute())

@@ -18,10 +18,11 @@ from pathfleet.cli._terminal import render
 from pathfleet.cluster._view import live
 from pathfleet.core.matrix.column import Column
 from pathfleet.errors import CannotTell, PathfleetError, SettingsError, StoreError
-from pathfleet.lab import MARKER, san_file
-from pathfleet.lab.control import LINE_LIMIT, Answer, GuestChange, Question, ask
-from pathfleet.lab.faults import FAULTS
-from pathfleet.lab.survey import survey
+from pathfleet.lab import MARKER
+from pathfleet.lab._demo.control import LINE_LIMIT, Answer, GuestChange, Question, ask
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.faults import FAULTS
+from pathfleet.lab._fabric.survey import survey
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 

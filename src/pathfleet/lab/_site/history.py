@@ -19,9 +19,9 @@ from pathfleet.core.history import SIMULATED, Change, grouped
 from pathfleet.core.hits import Hit
 from pathfleet.core.paths.health import health_of
 from pathfleet.core.report.users import GUEST
+from pathfleet.lab._fabric.san import San
 from pathfleet.lab._site.story import PAST_SECONDS, Incident
-from pathfleet.lab.san import San
-from pathfleet.lab.storage import Groups, Tools
+from pathfleet.lab._storage.lvm import Groups, Tools
 from pathfleet.store._sqlite.database import SQLiteFile
 
 #: By severity, the route of a notification and its delay in seconds.

@@ -1,4 +1,4 @@
-"""A past day of I/O that fits the simulated incidents, and ends near the load of `lab.traffic`."""
+"""A past day of I/O that fits the simulated incidents, and ends near the load of `lab._host.traffic`."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from pathfleet.core.fabric.report import Pair
 from pathfleet.core.traffic._history import SCALES
 from pathfleet.core.traffic._rings import Rings
 from pathfleet.core.traffic.rates import Rates
+from pathfleet.lab._fabric.fabric import Nexus
 from pathfleet.lab._site.story import Incident
-from pathfleet.lab.fabric import Nexus
 
 _HOST_IOPS: Final = 1750
 _REQUEST_BYTES: Final = 16_384

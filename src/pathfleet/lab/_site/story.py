@@ -10,7 +10,7 @@ from msgspec import Struct
 from pathfleet.core.doctor.findings import Severity
 from pathfleet.core.episodes import HARMS, Span
 from pathfleet.core.fabric.notes import LUN, Notes
-from pathfleet.lab.fabric import Fabric, Nexus
+from pathfleet.lab._fabric.fabric import Fabric, Nexus
 
 PAST_SECONDS: Final = 86_400
 

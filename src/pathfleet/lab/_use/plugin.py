@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from pathfleet.lab.commands import Commands
-from pathfleet.lab.fabric import LiveLun
-from pathfleet.lab.node import Node
+from pathfleet.lab._fabric.fabric import LiveLun
+from pathfleet.lab._host.node import Node
+from pathfleet.lab._maps.commands import Commands
 
 #: The plug-in waits for udev before it looks for the map.
 _UDEV_SECONDS: Final = 1.0

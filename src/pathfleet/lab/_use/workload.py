@@ -7,9 +7,9 @@ from shlex import quote
 from typing import Final
 
 from pathfleet.errors import SettingsError
+from pathfleet.lab._fabric.san import San
+from pathfleet.lab._storage.lvm import EXTENT, Group, Groups, Program, Volume, WholeLun
 from pathfleet.lab._use import plugin
-from pathfleet.lab.san import San
-from pathfleet.lab.storage import EXTENT, Group, Groups, Program, Volume, WholeLun
 
 _DISK_BYTES: Final = 16 * EXTENT
 

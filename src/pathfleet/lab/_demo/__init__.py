@@ -1,0 +1,1 @@
+"""Run the real agents on simulated hosts, and take orders to break and repair their SAN."""

@@ -1,0 +1,1 @@
+"""The simulated SAN: its topology, its state, its faults and its clock."""

@@ -1,0 +1,1 @@
+"""A simulated host: its kernel, sysfs, uevents, journal and boot."""

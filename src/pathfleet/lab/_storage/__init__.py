@@ -1,0 +1,1 @@
+"""Simulated LVM, and the executor that uses it."""
