@@ -9,8 +9,8 @@ from pathfleet._version import __version__ as __version__
 
 if TYPE_CHECKING:
     from pathfleet.capture._audit.audit import Audit
-    from pathfleet.core.paths.listing import Answer
-    from pathfleet.core.view import Status
+    from pathfleet.core._maps.listing import Answer
+    from pathfleet.core._view.view import Status
     from pathfleet.errors import PathfleetError
     from pathfleet.library import read_captures, read_cluster, read_node
 
@@ -19,10 +19,10 @@ __all__ = ["Answer", "Audit", "PathfleetError", "Status", "read_captures", "read
 sys.meta_path.insert(0, OldModules())
 
 _MODULES = {
-    "Answer": "core.paths.listing",
+    "Answer": "core._maps.listing",
     "Audit": "capture._audit.audit",
     "PathfleetError": "errors",
-    "Status": "core.view",
+    "Status": "core._view.view",
 }
 
 if not TYPE_CHECKING:  # else a type checker would accept any name

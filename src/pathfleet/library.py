@@ -16,9 +16,9 @@ from pathfleet.agent._maps.own_maps import collector as collector  # noqa: PLC04
 from pathfleet.api._client.ask import Asker
 from pathfleet.api._client.client import Client
 from pathfleet.api._client.own_agent import AGENT_SECONDS
-from pathfleet.core.matrix.column import UNREAD_STATE
-from pathfleet.core.paths.listing import Answer, with_io_errors, with_other_luns, with_stalls
-from pathfleet.core.view import Status
+from pathfleet.core._maps.listing import Answer, with_io_errors, with_other_luns, with_stalls
+from pathfleet.core._matrix.column import UNREAD_STATE
+from pathfleet.core._view.view import Status
 from pathfleet.errors import BadRequest, PathfleetError
 from pathfleet.settings import Settings, load
 

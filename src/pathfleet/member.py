@@ -60,13 +60,10 @@ from pathfleet.cluster._view.forgotten import end_with_returns, follow_kept_user
 from pathfleet.cluster._view.holders import Holders
 from pathfleet.cluster._view.live import Live, NoView
 from pathfleet.cluster._view.scaled_live import ScaledLive
-from pathfleet.core._use.ended import unusable_luns
-from pathfleet.core.alerts.record import Record
-from pathfleet.core.doctor.rules.failed_io import luns_with_errors
-from pathfleet.core.facts import NodeFacts
-from pathfleet.core.matrix.expectation import paths_expected
-from pathfleet.core.matrix.leaving import Demand
-from pathfleet.core.paths.listing import (
+from pathfleet.core._alerts.record import Record
+from pathfleet.core._doctor.rules.failed_io import luns_with_errors
+from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.core._maps.listing import (
     Answer,
     with_holds,
     with_io_errors,
@@ -74,12 +71,15 @@ from pathfleet.core.paths.listing import (
     with_size_zero,
     with_stalls,
 )
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.problems.examined import Examined
-from pathfleet.core.report.examination import mark
-from pathfleet.core.report.node import NodeInfo
-from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.storage.tasks import Examine, ExamineWithoutLvm
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._matrix.expectation import paths_expected
+from pathfleet.core._matrix.leaving import Demand
+from pathfleet.core._problems.examined import Examined
+from pathfleet.core._report.examination import mark
+from pathfleet.core._report.node import NodeInfo
+from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.core._storage.tasks import Examine, ExamineWithoutLvm
+from pathfleet.core._use.ended import unusable_luns
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store

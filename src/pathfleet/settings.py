@@ -15,7 +15,7 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet import saved
-from pathfleet.core import typed
+from pathfleet.core._text import typed_names
 from pathfleet.errors import SettingsError
 
 DEFAULT_FILE = Path("/etc/pathfleet/pathfleet.toml")
@@ -176,7 +176,7 @@ def load(file: Path | None = None, environment: Mapping[str, str] = os.environ) 
         return msgspec.convert(values, Settings, strict=False)  # variables are text, even for a boolean
     except msgspec.ValidationError as error:
         known = Settings.__struct_encode_fields__
-        hint = next((typed.hint(name, known) for name in values if name not in known and name in str(error)), "")
+        hint = next((typed_names.hint(name, known) for name in values if name not in known and name in str(error)), "")
         raise SettingsError(f"{file or DEFAULT_FILE} or PATHFLEET_… in the environment: {error}{hint}") from error
 
 

@@ -7,7 +7,7 @@ from itertools import chain, pairwise, repeat
 import pytest
 
 from pathfleet.agent.examination import Examiner
-from pathfleet.core._confirming.second_look import confirmed
+from pathfleet.core._doctor.second_look import confirmed
 from pathfleet.core.config import applied
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.facts import Disk, NodeFacts, Unexamined

@@ -4,7 +4,7 @@ import re
 
 from playwright.async_api import expect
 
-from pathfleet.core._storages import file
+from pathfleet.core._storage.luns import file
 from pathfleet.lab import san_file
 from pathfleet.store import open_store
 from tests.ui.pages import accessible_in_both_themes, fits, picture

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from pathfleet.core._alerts.until_0_6.beside_previous import NEW_CODES
-from pathfleet.core._storages import file as storage_luns
+from pathfleet.core._storage.luns import file as storage_luns
 from pathfleet.core.alerts import record
 from pathfleet.core.alerts.conditions import FIRST_RELEASES
 from pathfleet.core.doctor.mutes import FOREVER

@@ -6,9 +6,9 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.overview import Overview
-from pathfleet.core.alerts.record import Alert, Message
+from pathfleet.core._alerts.conditions import Condition
+from pathfleet.core._alerts.overview import Overview
+from pathfleet.core._alerts.record import Alert, Message
 
 _Titled = TypeVar("_Titled", Alert, Condition)
 

@@ -9,7 +9,7 @@ from pathfleet.api._client.ask import Asker
 from pathfleet.api._client.own_agent import OwnAgent
 from pathfleet.cli._fabric.causes import _causes
 from pathfleet.cluster._view.live import Live
-from pathfleet.core.fabric._causes.document import CausesDocument
+from pathfleet.core._fabric.causes.document import CausesDocument
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
 

@@ -11,15 +11,15 @@ from msgspec.structs import replace
 from pathfleet.capture._audit.audit import Audited
 from pathfleet.capture._bundle.model import Capture, Doubt, paths
 from pathfleet.capture._maps.scsi import on_one_host
-from pathfleet.core.doctor.findings import listed
-from pathfleet.core.doctor.problems import Problem, title
-from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.doctor.rules import captures as rules
-from pathfleet.core.fabric._causes.document import Cells
-from pathfleet.core.paths.ports import Port
-from pathfleet.core.problems.examined import Captured
-from pathfleet.core.problems.outputs import Plugin
-from pathfleet.core.view import Status
+from pathfleet.core._doctor.findings import listed
+from pathfleet.core._doctor.problems import Problem, title
+from pathfleet.core._doctor.rules import BY_CODE
+from pathfleet.core._doctor.rules import captures as rules
+from pathfleet.core._fabric.causes.document import Cells
+from pathfleet.core._maps.ports import Port
+from pathfleet.core._problems.examined import Captured
+from pathfleet.core._problems.outputs import Plugin
+from pathfleet.core._view.view import Status
 
 _RESULTS: Final[Mapping[str, Plugin]] = {
     **dict.fromkeys(("capture-unread", "no-luns"), "UNKNOWN"),

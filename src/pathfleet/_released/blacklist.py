@@ -1,12 +1,13 @@
-"""The parts of multipath's choice that release 0.4 had in `core.config.blacklist`."""
+"""The parts of multipath's choice that release 0.4 had in `core._config.blacklist`."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
-from pathfleet.core.config import choice, reading
-from pathfleet.core.config.blacklist import hidden
-from pathfleet.core.config.syntax import Tree, parse
+from pathfleet.core._config import path_choice
+from pathfleet.core._config.blacklist import hidden
+from pathfleet.core._config.language import reading
+from pathfleet.core._config.language.syntax import Tree, parse
 
 
 def hidden_by_files(
@@ -25,5 +26,5 @@ def hidden_by_files(
 
 def has_new_rules(texts: Iterable[str], effective: str) -> bool:
     """Return whether files blacklist by something other than the WWID, with a value that multipathd has not read."""
-    entries = (entry for text in texts for entry in choice.of_file(text) if not entry.is_exception)
+    entries = (entry for text in texts for entry in path_choice.of_file(text) if not entry.is_exception)
     return any(pattern not in effective for entry in entries if entry.keyword != "wwid" for pattern in entry.patterns)

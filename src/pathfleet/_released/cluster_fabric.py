@@ -1,11 +1,11 @@
-"""`core.fabric.san` as release 0.2 offered it."""
+"""`core._fabric.san` as release 0.2 offered it."""
 
 from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric import san
-from pathfleet.core.fabric._causes.document import CauseEntry
+from pathfleet.core._fabric import san
+from pathfleet.core._fabric.causes.document import CauseEntry
 
 
 class Fabric(san.Fabric):

@@ -6,13 +6,13 @@ from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.by_proxmox import KINDS
-from pathfleet.core.alerts.conditions import DELAYS, Condition, of_problems
-from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems import problems
-from pathfleet.core.doctor.rules import RULES
-from pathfleet.core.fabric._causes.document import CauseEntry
+from pathfleet.core._alerts.by_proxmox import KINDS
+from pathfleet.core._alerts.conditions import DELAYS, Condition, of_problems
+from pathfleet.core._doctor.findings import Examined
+from pathfleet.core._doctor.mutes import Mute
+from pathfleet.core._doctor.problems import problems
+from pathfleet.core._doctor.rules import RULES
+from pathfleet.core._fabric.causes.document import CauseEntry
 
 #: The delay that releases 0.2 and 0.3 have for a part that is down, and is known to come and go.
 AGAIN_SECONDS = 3600

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pathfleet.cluster._view.cluster_files import read_files
-from pathfleet.core.cluster_files import ClusterFiles
-from pathfleet.core.matrix.expectation import Expectations
+from pathfleet.core._matrix.expectation import Expectations
+from pathfleet.core._view.cluster_files import ClusterFiles
 from pathfleet.store import Store
 
 

@@ -10,10 +10,10 @@ from pathfleet.cluster._storage import guard, retire
 from pathfleet.cluster._storage.guard import _holders, _records
 from pathfleet.cluster._storage.retire import _EVERYWHERE, Scope, _refuse_state, _refuse_users
 from pathfleet.cluster._storage.silent_nodes import unchecked
-from pathfleet.core import typed
-from pathfleet.core.guests.usage import Target, Usage
-from pathfleet.core.storage.storagecfg import Storage
-from pathfleet.core.storage.tasks import MapUse
+from pathfleet.core._guests.usage import Target, Usage
+from pathfleet.core._storage.storagecfg import Storage
+from pathfleet.core._storage.tasks import MapUse
+from pathfleet.core._text import typed_names
 from pathfleet.store import Store
 
 
@@ -47,7 +47,7 @@ async def freeing(
 ) -> tuple[str, ...]:
     """Return the warnings against freeing a volume. Unless `force`, raises InUse if a node `without` may use it."""
     records = await _records(store)
-    where = tuple(typed.node(name, records.view.columns) for name in without)
+    where = tuple(typed_names.node(name, records.view.columns) for name in without)
     usage = records.complete(Usage(Target(tuple(luns), where, volume=f"/{volid.partition(':')[2]}")))
     guard.refuse_users(usage, f"volume {volid}", force=force)
     return *unchecked(without, what="volume"), *usage.warnings

@@ -7,9 +7,9 @@ from typing import Final, Literal
 
 from msgspec import Struct
 
-from pathfleet.core.doctor.findings import Severity
-from pathfleet.core.doctor.rules import RULES
-from pathfleet.core.problems.outputs import Plugin
+from pathfleet.core._doctor.findings import Severity
+from pathfleet.core._doctor.rules import RULES
+from pathfleet.core._problems.outputs import Plugin
 
 
 class Handling(Struct, frozen=True):

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from itertools import pairwise
 from typing import Final
 
-from pathfleet.core.fabric.observation import Losses
-from pathfleet.core.fabric.outage_log import KEPT_SECONDS
-from pathfleet.core.fabric.report import UP, Pair
+from pathfleet.core._fabric.observation import Losses
+from pathfleet.core._fabric.outage_log import KEPT_SECONDS
+from pathfleet.core._fabric.report import UP, Pair
 
 #: A connection that is lost so often, each time soon after the last, is unsteady until it has been quiet as long.
 _LOSSES: Final = 3

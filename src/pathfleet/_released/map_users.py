@@ -10,11 +10,11 @@ from msgspec.structs import replace
 
 from pathfleet.cluster._platform.guest_changes import _unread, read
 from pathfleet.cluster._view.node_tasks import Nodes
-from pathfleet.core.config.names import Kept
-from pathfleet.core.config.renames import Rename
-from pathfleet.core.guests.configs import Guests
-from pathfleet.core.guests.references import NAME, by_map_name, references
-from pathfleet.core.storage import tasks
+from pathfleet.core._config.map_names import Kept
+from pathfleet.core._config.renames import Rename
+from pathfleet.core._guests.configs import Guests
+from pathfleet.core._guests.references import NAME, by_map_name, references
+from pathfleet.core._storage import tasks
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
 

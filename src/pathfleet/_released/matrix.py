@@ -7,9 +7,9 @@ from collections.abc import Iterable
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.fabric._causes.document import CauseEntry
-from pathfleet.core.matrix.matrix import AgedCell, Document
-from pathfleet.core.view import status_of
+from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._matrix.matrix import AgedCell, Document
+from pathfleet.core._view.view import status_of
 
 
 class Remark(Struct, frozen=True):

@@ -6,13 +6,13 @@ import re
 from collections.abc import Collection, Iterable
 from typing import Final
 
+from pathfleet.core._fabric.notes import OnDemandOffer
+from pathfleet.core._problems.examined import Examined
+from pathfleet.core._problems.outputs import Concerned
+from pathfleet.core._report.users import GROUP, MOUNT
+from pathfleet.core._storage.plugins import WITHOUT_LUNS
+from pathfleet.core._storage.storagecfg import Storage, base_lun
 from pathfleet.core._use.reports import current_users
-from pathfleet.core.fabric.notes import OnDemandOffer
-from pathfleet.core.problems.examined import Examined
-from pathfleet.core.problems.outputs import Concerned
-from pathfleet.core.report.users import GROUP, MOUNT
-from pathfleet.core.storage.plugins import WITHOUT_LUNS
-from pathfleet.core.storage.storagecfg import Storage, base_lun
 
 #: By a piece of the type, because a vendor can have several plug-ins: its array's model, IQN or NQN, in lower case.
 _ARRAYS: Final = {

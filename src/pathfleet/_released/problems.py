@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.leaving import RETIRE, if_gone
-from pathfleet.core.problems.remedy import verbatim, worded
+from pathfleet.core._doctor.findings import Examined
+from pathfleet.core._doctor.leaving_steps import RETIRE, if_gone
+from pathfleet.core._problems.remedy import verbatim, worded
 
 
 def with_command(remedy: str, cells: Iterable[tuple[str, str]], examined: Examined) -> str:

@@ -9,8 +9,8 @@ from pathfleet.cluster._alerts.routes import Deliver
 from pathfleet.cluster._alerts.sender import ClusterSender
 from pathfleet.cluster._alerts.store_failure import Ask, Elsewhere, Outage
 from pathfleet.cluster._view.live import Live
-from pathfleet.core.alerts.record import Message, Record
-from pathfleet.core.alerts.routes import Route
+from pathfleet.core._alerts.record import Message, Record
+from pathfleet.core._alerts.routes import Route
 from pathfleet.store import Store
 from pathfleet.system._process.state_file import StateFile
 

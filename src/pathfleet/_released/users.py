@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._report.users import Users
 from pathfleet.core._use.reports import current_users
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.report.users import Users
 
 
 def reported_users(columns: Iterable[Column]) -> dict[str, Users]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from pathfleet.core.view import Source, Values, View
+from pathfleet.core._view.view import Source, Values, View
 
 
 def view_of(values: Values, now: float, files: Mapping[str, bytes] = {}, captured: Mapping[str, int] = {}) -> View:

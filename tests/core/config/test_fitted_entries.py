@@ -3,14 +3,14 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._storages.entries import fit
+from pathfleet.core._report.plugin_disks import PluginDisk
+from pathfleet.core._storage.luns.entries import fit
 from pathfleet.core.config.effects import Setup
 from pathfleet.core.config.names import Seen
 from pathfleet.core.guests import configs
 from pathfleet.core.matrix.column import judge
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.problems.examined import Examined
-from pathfleet.core.report._plugin_disks import PluginDisk
 from pathfleet.core.report.report import Report
 from pathfleet.core.report.users import Users
 from pathfleet.core.storage import storagecfg

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.core.fabric._replaced import Stages
+from pathfleet.core._fabric.replaced import Stages
 from pathfleet.core.fabric.report import Target
 
 #: Each controller is a target port group. A port's name has its fabric, its controller, and maybe a number.

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._storages import file
+from pathfleet.core._storage.luns import file
 from pathfleet.core.cluster_files import ClusterFiles
 from pathfleet.core.doctor import local
 from pathfleet.core.facts import GroupBackup, NodeFacts

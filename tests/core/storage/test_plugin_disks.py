@@ -2,10 +2,10 @@
 
 import pytest
 
-from pathfleet.core._storages.plugin_disks import Evidence, learn
+from pathfleet.core._report.plugin_disks import PluginDisk, latest
+from pathfleet.core._storage.luns.plugin_disks import Evidence, learn
 from pathfleet.core.guests import configs
 from pathfleet.core.report import users
-from pathfleet.core.report._plugin_disks import PluginDisk, latest
 from pathfleet.core.report.users import GROUP, GUEST, MOUNT, POOL, User, Users
 from pathfleet.core.storage import storagecfg
 

@@ -1,6 +1,6 @@
 import pytest
 
-from pathfleet.core._storages.sources import own_users
+from pathfleet.core._storage.luns.sources import own_users
 from pathfleet.core.storage import storagecfg
 
 

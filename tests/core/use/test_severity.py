@@ -1,8 +1,9 @@
-"""The tables of `core.problems._severity` and `core._use.ended`, and what all outputs make of them."""
+"""The tables of `core._problems.severity` and `core._use.ended`, and what all outputs make of them."""
 
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core._problems.severity import severity_of
 from pathfleet.core._use.ended import Memory, remembered
 from pathfleet.core.alerts.conditions import of_problems
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, on_node
@@ -12,7 +13,6 @@ from pathfleet.core.doctor.problems import acceptance, problems
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.problems._severity import severity_of
 from pathfleet.core.problems.record import ProblemRecord
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.report.snapshot import Snapshot

@@ -1,1 +1,1 @@
-"""The modules that moved into the layers of `core.fabric`. That package imports them under their old names."""
+"""The released modules of `core.fabric` whose names are now in several modules of `core._fabric`."""

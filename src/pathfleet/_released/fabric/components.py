@@ -1,6 +1,6 @@
 """The released names of `core.fabric.components`."""
 
-from pathfleet.core.fabric._answers.components import (
+from pathfleet.core._fabric.answers.components import (
     ArrayEntry,
     ArrayPort,
     Component,

@@ -1,7 +1,7 @@
 """The released names of `core.fabric.document`."""
 
 from pathfleet._released.matrix import Explained
-from pathfleet.core.fabric._causes.document import (
+from pathfleet.core._fabric.causes.document import (
     NO_RETURN,
     OF_UNKNOWN,
     STORE_TITLE,
@@ -9,9 +9,9 @@ from pathfleet.core.fabric._causes.document import (
     CausesDocument,
     Possible,
 )
-from pathfleet.core.fabric._causes.entries import entries
-from pathfleet.core.fabric._causes.troubles import NodeTrouble, StoreTrouble, of_node, of_store
-from pathfleet.core.wire import Severity
+from pathfleet.core._fabric.causes.entries import entries
+from pathfleet.core._fabric.causes.troubles import NodeTrouble, StoreTrouble, of_node, of_store
+from pathfleet.core._store.wire import Severity
 
 __all__ = [
     "NO_RETURN",

@@ -4,11 +4,11 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from pathfleet.core.fabric._maintenance import downtime
-from pathfleet.core.fabric._maintenance.downtime import boots_of, has_rebooted
-from pathfleet.core.fabric._maintenance.stopwatch import Stopwatch
-from pathfleet.core.fabric._model.graph import Graph, Outage
-from pathfleet.core.fabric.windows import Window
+from pathfleet.core._fabric.maintenance import downtime
+from pathfleet.core._fabric.maintenance.downtime import boots_of, has_rebooted
+from pathfleet.core._fabric.maintenance.stopwatch import Stopwatch
+from pathfleet.core._fabric.model.graph import Graph, Outage
+from pathfleet.core._fabric.windows import Window
 
 __all__ = [
     "Span",

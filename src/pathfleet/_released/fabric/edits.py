@@ -1,6 +1,6 @@
 """The released names of `core.fabric.edits`."""
 
-from pathfleet.core.fabric._answers.edits import (
+from pathfleet.core._fabric.answers.edits import (
     joined,
     lettered,
     named,

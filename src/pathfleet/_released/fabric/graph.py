@@ -1,7 +1,7 @@
 """The released names of `core.fabric.graph`."""
 
-from pathfleet.core.fabric._model.building import build
-from pathfleet.core.fabric._model.graph import (
+from pathfleet.core._fabric.model.building import build
+from pathfleet.core._fabric.model.graph import (
     KINDS,
     Connection,
     Gap,
@@ -15,7 +15,7 @@ from pathfleet.core.fabric._model.graph import (
     members,
     union,
 )
-from pathfleet.core.fabric._model.lun_groups import group_of
+from pathfleet.core._fabric.model.lun_groups import group_of
 
 __all__ = [
     "KINDS",

@@ -1,5 +1,5 @@
 """The released names of `core.fabric.host`."""
 
-from pathfleet.core.fabric._model.host import SILENCE, Host, silence
+from pathfleet.core._fabric.model.host import SILENCE, Host, silence
 
 __all__ = ["SILENCE", "Host", "silence"]

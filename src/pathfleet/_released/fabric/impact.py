@@ -2,13 +2,13 @@
 
 from collections.abc import Collection, Iterable, Mapping
 
-from pathfleet.core.fabric._causes.causes import Cause
-from pathfleet.core.fabric._causes.users import Blocking
-from pathfleet.core.fabric._impact.answer import SILENT_NODES, AfterReboot, Answer, Doubt, Impact, Loss
-from pathfleet.core.fabric._impact.impact import answers, impact, needing
-from pathfleet.core.fabric._impact.impact import with_users as _with_users
-from pathfleet.core.fabric._model.graph import Graph, Part
-from pathfleet.core.report.users import Users
+from pathfleet.core._fabric.causes.causes import Cause
+from pathfleet.core._fabric.causes.users import Blocking
+from pathfleet.core._fabric.impact.answer import SILENT_NODES, AfterReboot, Answer, Doubt, Impact, Loss
+from pathfleet.core._fabric.impact.impact import answers, impact, needing
+from pathfleet.core._fabric.impact.impact import with_users as _with_users
+from pathfleet.core._fabric.model.graph import Graph, Part
+from pathfleet.core._report.users import Users
 
 __all__ = [
     "SILENT_NODES",

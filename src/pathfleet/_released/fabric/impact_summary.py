@@ -6,13 +6,13 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from pathfleet.core.fabric._answers.impact_summary import Summarizer
-from pathfleet.core.fabric._causes.document import CauseEntry
-from pathfleet.core.fabric._impact.answer import Impact
-from pathfleet.core.fabric._maintenance.window_status import MaintenanceWindow
-from pathfleet.core.fabric._model.graph import Graph
-from pathfleet.core.fabric._model.naming import Names
-from pathfleet.core.report.users import Users
+from pathfleet.core._fabric.answers.impact_summary import Summarizer
+from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._fabric.impact.answer import Impact
+from pathfleet.core._fabric.maintenance.window_status import MaintenanceWindow
+from pathfleet.core._fabric.model.graph import Graph
+from pathfleet.core._fabric.model.naming import Names
+from pathfleet.core._report.users import Users
 
 __all__ = ["Summing"]
 

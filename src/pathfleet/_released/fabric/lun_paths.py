@@ -1,5 +1,5 @@
 """The released names of `core.fabric.lun_paths`."""
 
-from pathfleet.core.fabric._answers.lun_paths import LunPath, paths_of
+from pathfleet.core._fabric.answers.lun_paths import LunPath, paths_of
 
 __all__ = ["LunPath", "paths_of"]

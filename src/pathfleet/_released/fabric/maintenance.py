@@ -1,8 +1,8 @@
 """The released names of `core.fabric.maintenance`."""
 
-from pathfleet.core.fabric._maintenance.maintenance import Maintenance
-from pathfleet.core.fabric._maintenance.records import closed, entry, with_outages, with_paths
-from pathfleet.core.fabric._maintenance.window_status import (
+from pathfleet.core._fabric.maintenance.maintenance import Maintenance
+from pathfleet.core._fabric.maintenance.records import closed, entry, with_outages, with_paths
+from pathfleet.core._fabric.maintenance.window_status import (
     PLANNED,
     STEADY_SECONDS,
     MaintenanceWindow,

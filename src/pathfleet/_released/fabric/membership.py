@@ -2,11 +2,11 @@
 
 from collections.abc import Iterable, Mapping
 
-from pathfleet.core.fabric._model.arrays import detect_arrays
-from pathfleet.core.fabric._model.fabrics import fabrics
-from pathfleet.core.fabric._model.membership import Membership, membership
-from pathfleet.core.fabric._model.parts import DIRECT
-from pathfleet.core.fabric.report import FabricReport, Target
+from pathfleet.core._fabric.model.arrays import detect_arrays
+from pathfleet.core._fabric.model.fabrics import fabrics
+from pathfleet.core._fabric.model.membership import Membership, membership
+from pathfleet.core._fabric.model.parts import DIRECT
+from pathfleet.core._fabric.report import FabricReport, Target
 
 __all__ = ["DIRECT", "Membership", "arrays", "fabrics", "membership"]
 

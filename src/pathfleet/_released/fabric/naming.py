@@ -1,6 +1,6 @@
 """The released names of `core.fabric.naming`."""
 
-from pathfleet.core.fabric._model.naming import (
+from pathfleet.core._fabric.model.naming import (
     PORTS_NAMED,
     UNPLACED,
     Names,

@@ -1,5 +1,5 @@
 """The released names of `core.fabric.nodes`."""
 
-from pathfleet.core.fabric._state.nodes import Nodes
+from pathfleet.core._fabric.state.nodes import Nodes
 
 __all__ = ["Nodes"]

@@ -1,8 +1,8 @@
 """The released names of `core.fabric.parts`."""
 
-from pathfleet.core.fabric._model.connections import with_parents
-from pathfleet.core.fabric._model.part_finding import parts_of
-from pathfleet.core.fabric._model.parts import (
+from pathfleet.core._fabric.model.connections import with_parents
+from pathfleet.core._fabric.model.part_finding import parts_of
+from pathfleet.core._fabric.model.parts import (
     AT_ARRAY,
     AT_NODE,
     DIRECT_CABLES,

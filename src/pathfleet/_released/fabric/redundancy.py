@@ -1,6 +1,6 @@
 """The released names of `core.fabric.redundancy`."""
 
-from pathfleet.core.fabric._model.graph import Weakness
-from pathfleet.core.fabric._model.redundancy import weaknesses
+from pathfleet.core._fabric.model.graph import Weakness
+from pathfleet.core._fabric.model.redundancy import weaknesses
 
 __all__ = ["Weakness", "weaknesses"]

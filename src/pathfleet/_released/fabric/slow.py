@@ -1,11 +1,11 @@
 """The released names of `core.fabric.slow`."""
 
-from pathfleet.core.fabric._causes import slow
-from pathfleet.core.fabric._causes.document import Slowness
-from pathfleet.core.fabric._causes.slow import slow_parts
-from pathfleet.core.fabric._model.graph import Graph, Part
-from pathfleet.core.fabric._model.ids import Mode
-from pathfleet.core.fabric._model.naming import Names
+from pathfleet.core._fabric.causes import slow
+from pathfleet.core._fabric.causes.document import Slowness
+from pathfleet.core._fabric.causes.slow import slow_parts
+from pathfleet.core._fabric.model.graph import Graph, Part
+from pathfleet.core._fabric.model.ids import Mode
+from pathfleet.core._fabric.model.naming import Names
 
 __all__ = ["SLOW", "Slowness", "evidence", "remedy", "slow_parts"]
 

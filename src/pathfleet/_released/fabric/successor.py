@@ -1,7 +1,7 @@
 """The released names of `core.fabric.successor`."""
 
-from pathfleet.core.fabric._causes.successor import CLOSED, GIVEN_UP, successor, unresolved
-from pathfleet.core.fabric._model.ids import CauseId
+from pathfleet.core._fabric.causes.successor import CLOSED, GIVEN_UP, successor, unresolved
+from pathfleet.core._fabric.model.ids import CauseId
 
 __all__ = ["CLOSED", "GIVEN_UP", "part_of", "successor", "unresolved"]
 

@@ -1,5 +1,5 @@
 """The released names of `core.fabric.suspects`."""
 
-from pathfleet.core.fabric._causes.suspects import Evidence, suspects
+from pathfleet.core._fabric.causes.suspects import Evidence, suspects
 
 __all__ = ["Evidence", "suspects"]

@@ -1,5 +1,5 @@
 """The released names of `core.fabric.takeover`."""
 
-from pathfleet.core.fabric._impact.takeover import Takeover, takeover
+from pathfleet.core._fabric.impact.takeover import Takeover, takeover
 
 __all__ = ["Takeover", "takeover"]

@@ -1,14 +1,14 @@
 """The released names of `core.fabric.texts`."""
 
-from pathfleet.core.fabric._causes import texts
-from pathfleet.core.fabric._causes.causes import Cause
-from pathfleet.core.fabric._causes.document import REMOVE_DELETED
-from pathfleet.core.fabric._causes.effects import Affected, affected
-from pathfleet.core.fabric._causes.entries import ports
-from pathfleet.core.fabric._causes.remedies import remedy
-from pathfleet.core.fabric._causes.titles import down_part as down
-from pathfleet.core.fabric._causes.titles import title
-from pathfleet.core.fabric._model.naming import Names
+from pathfleet.core._fabric.causes import texts
+from pathfleet.core._fabric.causes.causes import Cause
+from pathfleet.core._fabric.causes.document import REMOVE_DELETED
+from pathfleet.core._fabric.causes.effects import Affected, affected
+from pathfleet.core._fabric.causes.entries import ports
+from pathfleet.core._fabric.causes.remedies import remedy
+from pathfleet.core._fabric.causes.titles import down_part as down
+from pathfleet.core._fabric.causes.titles import title
+from pathfleet.core._fabric.model.naming import Names
 
 __all__ = ["REMOVE_DELETED", "Affected", "affected", "down", "effect", "lost", "ports", "remedy", "title"]
 

@@ -1,5 +1,5 @@
 """The released names of `core.fabric.unseen`."""
 
-from pathfleet.core.fabric._model.unseen import UnseenCables
+from pathfleet.core._fabric.model.unseen import UnseenCables
 
 __all__ = ["UnseenCables"]

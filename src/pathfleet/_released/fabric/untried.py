@@ -2,10 +2,10 @@
 
 from collections.abc import Mapping, Sequence
 
-from pathfleet.core.boot.left_out import NotLoggedIn
-from pathfleet.core.fabric._model.untried import changes, reasons, untried_paths, with_luns
-from pathfleet.core.fabric._model.untried import remedy as _remedy
-from pathfleet.core.fabric.report import FabricReport
+from pathfleet.core._boot.left_out import NotLoggedIn
+from pathfleet.core._fabric.model.untried import changes, reasons, untried_paths, with_luns
+from pathfleet.core._fabric.model.untried import remedy as _remedy
+from pathfleet.core._fabric.report import FabricReport
 
 __all__ = ["changes", "reasons", "remedy", "untried", "with_luns"]
 

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
-from pathfleet.core.fabric._causes.effects import Affected, lun_fates
-from pathfleet.core.fabric._causes.users import (
+from pathfleet.core._fabric.causes.effects import Affected, lun_fates
+from pathfleet.core._fabric.causes.users import (
     LISTED,
     AffectedUser,
     Blocked,
@@ -21,8 +21,8 @@ from pathfleet.core.fabric._causes.users import (
     summary,
     used_by,
 )
-from pathfleet.core.fabric._model.graph import Graph
-from pathfleet.core.problems.older import without_users
+from pathfleet.core._fabric.model.graph import Graph
+from pathfleet.core._problems.older import without_users
 
 __all__ = [
     "LISTED",

@@ -1,9 +1,9 @@
 """The released names of `core.fabric.watch`."""
 
-from pathfleet.core.fabric._causes.settling import SETTLE_SECONDS, SETTLE_UNTOLD_SECONDS
-from pathfleet.core.fabric._causes.watch import Seen, follow
-from pathfleet.core.fabric._model.graph import Graph
-from pathfleet.core.fabric.report import UNTOLD
+from pathfleet.core._fabric.causes.settling import SETTLE_SECONDS, SETTLE_UNTOLD_SECONDS
+from pathfleet.core._fabric.causes.watch import Seen, follow
+from pathfleet.core._fabric.model.graph import Graph
+from pathfleet.core._fabric.report import UNTOLD
 
 __all__ = ["SETTLE_SECONDS", "SETTLE_UNTOLD_SECONDS", "Seen", "follow", "is_settled"]
 

@@ -6,7 +6,7 @@ import math
 import time
 from typing import Final
 
-from pathfleet.core.wire import REFRESH
+from pathfleet.core._store.wire import REFRESH
 
 #: The executor renews its value within this time.
 _RECENT_SECONDS: Final = 35

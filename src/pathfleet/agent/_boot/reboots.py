@@ -13,10 +13,10 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core._report.boot import BOOT_SECONDS
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._report.users import GUEST, Users
 from pathfleet.core._use.ended import unusable_luns
-from pathfleet.core.report.boot import BOOT_SECONDS
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import GUEST, Users
 from pathfleet.errors import PathfleetError, SettingsError
 from pathfleet.system._process.state_file import StateFile, written
 

@@ -17,22 +17,33 @@ from pathfleet.agent._fabric.link_losses import LinkLosses, LossReader
 from pathfleet.agent._fabric.losses_by_host import LossesByHost, RecoveryReader
 from pathfleet.agent._fabric.storage_ports import StoragePorts
 from pathfleet.agent._maps.known_maps import Reports
-from pathfleet.core.fabric import observation
-from pathfleet.core.fabric._replaced import Removals, Stages, lacks_only_unusable
-from pathfleet.core.fabric._stall_log import StallLog
-from pathfleet.core.fabric.measured import UNMEASURED, Measured
-from pathfleet.core.fabric.notes import NO_NOTES
-from pathfleet.core.fabric.observation import Known, Memory, Observation, Portals, Session, Unmapped
-from pathfleet.core.fabric.outage_log import Log
-from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Pair, Target, fits, numbers_text, portal_of
-from pathfleet.core.paths.health import Facts, Verdict, usable
-from pathfleet.core.paths.maps import Map, device_names
-from pathfleet.core.paths.nvme import Namespace
-from pathfleet.core.paths.ports import Port
-from pathfleet.core.report.examination import marks
-from pathfleet.core.report.report import NO_MAP
-from pathfleet.core.reuse import Reused
-from pathfleet.core.wire import Content
+from pathfleet.core._fabric import observation
+from pathfleet.core._fabric.measured import UNMEASURED, Measured
+from pathfleet.core._fabric.notes import NO_NOTES
+from pathfleet.core._fabric.observation import Known, Memory, Observation, Portals, Session, Unmapped
+from pathfleet.core._fabric.outage_log import Log
+from pathfleet.core._fabric.replaced import Removals, Stages, lacks_only_unusable
+from pathfleet.core._fabric.report import (
+    DOWN,
+    GONE,
+    UNTOLD,
+    UP,
+    Initiator,
+    Pair,
+    Target,
+    fits,
+    numbers_text,
+    portal_of,
+)
+from pathfleet.core._fabric.stall_log import StallLog
+from pathfleet.core._maps.health import Facts, Verdict, usable
+from pathfleet.core._maps.maps import Map, device_names
+from pathfleet.core._maps.nvme import Namespace
+from pathfleet.core._maps.ports import Port
+from pathfleet.core._maps.reuse import Reused
+from pathfleet.core._report.examination import marks
+from pathfleet.core._report.report import NO_MAP
+from pathfleet.core._store.wire import Content
 from pathfleet.errors import SettingsError
 from pathfleet.store import VALUE_LIMIT
 from pathfleet.system._process.state_file import StateFile, written

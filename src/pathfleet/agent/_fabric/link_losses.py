@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Protocol, runtime_checkable
 
-from pathfleet.core.fabric.report import DOWN, Initiator
+from pathfleet.core._fabric.report import DOWN, Initiator
 
 
 @runtime_checkable

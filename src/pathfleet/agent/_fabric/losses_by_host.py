@@ -14,8 +14,8 @@ from typing import Final, Protocol, runtime_checkable
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.observation import Session
-from pathfleet.core.fabric.report import UP, Pair
+from pathfleet.core._fabric.observation import Session
+from pathfleet.core._fabric.report import UP, Pair
 
 #: A new iscsid takes over its sessions one after the other.
 _TAKEOVER_SECONDS: Final = 30

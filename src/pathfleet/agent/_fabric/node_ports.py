@@ -9,10 +9,10 @@ from functools import partial
 from msgspec.structs import replace
 
 from pathfleet.agent._traffic.meter import Traffic
-from pathfleet.core import wire
-from pathfleet.core._node_ports import NodePort, NodePorts, reported_ports
-from pathfleet.core.fabric import report
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core._fabric import report
+from pathfleet.core._fabric.node_ports import NodePort, NodePorts, reported_ports
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._store import wire
 from pathfleet.errors import CannotTell
 from pathfleet.system._fabric.port_hardware import WAIT_SECONDS, read_ports
 from pathfleet.system._maps.sysfs import Sysfs

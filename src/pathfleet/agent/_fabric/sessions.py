@@ -11,15 +11,15 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.boot import left_out
-from pathfleet.core.boot.forecast import Maps
-from pathfleet.core.boot.left_out import Had, NotLoggedIn, NotMapped
-from pathfleet.core.boot.logins import Logins
-from pathfleet.core.boot.outlook import Fault
-from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.facts import NodeFacts
-from pathfleet.core.report.examination import Examination, marks
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core._boot import left_out
+from pathfleet.core._boot.forecast import Maps
+from pathfleet.core._boot.left_out import Had, NotLoggedIn, NotMapped
+from pathfleet.core._boot.logins import Logins
+from pathfleet.core._boot.outlook import Fault
+from pathfleet.core._doctor.findings import Examined
+from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.core._report.examination import Examination, marks
+from pathfleet.core._report.snapshot import Snapshot
 from pathfleet.errors import CannotTell, SettingsError
 from pathfleet.system._process.state_file import StateFile, written
 

@@ -10,10 +10,10 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric import _layouts
-from pathfleet.core.fabric._layouts import Layout, layout_of
-from pathfleet.core.fabric.observation import Known, Observation
-from pathfleet.core.fabric.report import GONE, UP, Initiator, Pair, Target, is_iscsi_connection, portal_of
+from pathfleet.core._fabric import layouts as _layouts
+from pathfleet.core._fabric.layouts import Layout, layout_of
+from pathfleet.core._fabric.observation import Known, Observation
+from pathfleet.core._fabric.report import GONE, UP, Initiator, Pair, Target, is_iscsi_connection, portal_of
 from pathfleet.errors import SettingsError
 from pathfleet.system._process.state_file import StateFile, written
 

@@ -6,8 +6,8 @@ from sqlite3 import Connection
 from typing import Final
 
 from pathfleet.agent._history import faults, tables
-from pathfleet.core.history import Change, CopiedEntry, Copy, Present
-from pathfleet.core.outages import within
+from pathfleet.core._history.changes import Change, CopiedEntry, Copy, Present
+from pathfleet.core._history.faults import within
 from pathfleet.decoding import decoded
 
 #: A page ends with the second in which its entries reach this number of names.

@@ -18,10 +18,19 @@ import msgspec
 from msgspec.structs import replace
 
 from pathfleet.agent._history import tables
-from pathfleet.core.episodes import Episode, Span
-from pathfleet.core.history import Entry
-from pathfleet.core.incidents import whole_causes
-from pathfleet.core.outages import Narrowing, Outage, Outages, Wanted, as_of_now, of_cause, of_episode, uncovered
+from pathfleet.core._history.changes import Entry
+from pathfleet.core._history.episodes import Episode, Span
+from pathfleet.core._history.faults import (
+    Narrowing,
+    Outage,
+    Outages,
+    Wanted,
+    as_of_now,
+    of_cause,
+    of_episode,
+    uncovered,
+)
+from pathfleet.core._history.folding import whole_causes
 from pathfleet.decoding import decoded
 
 _SCHEMA: Final = (

@@ -9,11 +9,11 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.agent._history import faults, node_events, tables
-from pathfleet.core import _history_merge as merge
-from pathfleet.core._history_merge import MARGIN_SECONDS, Gap, OwnCause
-from pathfleet.core.episodes import STORE, Episode, Span
-from pathfleet.core.history import CLOCK, REBOOT, CopiedEntry, Copy
-from pathfleet.core.outages import uncovered
+from pathfleet.core._history import merge
+from pathfleet.core._history.changes import CLOCK, REBOOT, CopiedEntry, Copy
+from pathfleet.core._history.episodes import STORE, Episode, Span
+from pathfleet.core._history.faults import uncovered
+from pathfleet.core._history.merge import MARGIN_SECONDS, Gap, OwnCause
 
 #: The windows that were copied. A failure of the store stays in the history, but is then no longer a gap.
 _SCHEMA: Final = "CREATE TABLE IF NOT EXISTS copied_1 (start INTEGER, end INTEGER)"

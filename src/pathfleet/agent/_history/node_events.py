@@ -9,13 +9,13 @@ from sqlite3 import Connection
 from msgspec import Struct
 
 from pathfleet.agent._history import faults, tables
-from pathfleet.core import _own_outages
-from pathfleet.core.alerts._own_impact import paths_id
-from pathfleet.core.episodes import Episode
-from pathfleet.core.history import REBOOT, REBOOTS, Change, CopiedEntry
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.report import _outages
-from pathfleet.core.report.boot import Boot
+from pathfleet.core._alerts.node_impact import paths_id
+from pathfleet.core._history import own_outages
+from pathfleet.core._history.changes import REBOOT, REBOOTS, Change, CopiedEntry
+from pathfleet.core._history.episodes import Episode
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._report import outages as _outages
+from pathfleet.core._report.boot import Boot
 from pathfleet.errors import Malformed
 
 
@@ -46,7 +46,7 @@ def record(db: Connection, before: NodeEvents, after: NodeEvents, now: int) -> N
 
 def _episodes(node: str, value: bytes) -> list[Episode]:
     with suppress(Malformed):
-        return [episode for episode in _own_outages.decode(value) if episode.id == paths_id(node) and episode.end]
+        return [episode for episode in own_outages.decode(value) if episode.id == paths_id(node) and episode.end]
     return []
 
 

@@ -14,11 +14,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster._alerts.node_sender import OwnAlerts
-from pathfleet.core import _own_outages
-from pathfleet.core._no_alert import routing_of
-from pathfleet.core.alerts._own_impact import own_id, paths_id
-from pathfleet.core.episodes import Episode
-from pathfleet.core.report._outages import KEY
+from pathfleet.core._alerts.node_impact import own_id, paths_id
+from pathfleet.core._history import own_outages
+from pathfleet.core._history.episodes import Episode
+from pathfleet.core._history.no_alert import routing_of
+from pathfleet.core._report.outages import KEY
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
 from pathfleet.system._process.state_file import StateFile, written
@@ -77,7 +77,7 @@ class OwnOutages:
             self._end(now)
             return
         routing = routing_of(self._alerts.routes or None)  # it may never have read them
-        moment = _own_outages.episode_of(node, losses, own.view, routing, now)
+        moment = own_outages.episode_of(node, losses, own.view, routing, now)
         self._current = self._current.continued(moment) if self._current else moment
         if self._alerts.store_trouble:
             self._is_unreported = True
@@ -87,7 +87,7 @@ class OwnOutages:
 
     def _end(self, now: int) -> None:
         if self._current and self._is_unreported:
-            self._ended = _own_outages.appended(self._ended, self._current.ended(now))
+            self._ended = own_outages.appended(self._ended, self._current.ended(now))
         self._current, self._is_unreported = None, False
 
     async def keep(self) -> None:
@@ -117,7 +117,7 @@ class OwnOutages:
                 continue
             with suppress(PathfleetError):  # the publisher of the report logs the errors of the store
                 if episodes != published:
-                    await store.put(KEY, _own_outages.encode(episodes))
+                    await store.put(KEY, own_outages.encode(episodes))
                     published, expiry = episodes, time.monotonic() + _PUBLISHED_SECONDS
                 elif time.monotonic() > expiry:
                     await store.clear(KEY)

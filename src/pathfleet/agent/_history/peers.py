@@ -8,8 +8,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from typing import Final
 
-from pathfleet.core._history_merge import MARGIN_SECONDS, Gap
-from pathfleet.core.history import Copy, Source
+from pathfleet.core._history.changes import Copy, Source
+from pathfleet.core._history.merge import MARGIN_SECONDS, Gap
 from pathfleet.errors import PathfleetError, StoreError, Unreachable
 
 log = logging.getLogger(__name__)

@@ -20,20 +20,20 @@ from pathfleet.agent._history import continuation, faults, gaps, node_events, ta
 from pathfleet.agent._history.peers import GapFiller
 from pathfleet.agent._history.tables import Seen
 from pathfleet.cluster._view.live import Live
-from pathfleet.core._history_merge import Gap
-from pathfleet.core._no_alert import routing_of
-from pathfleet.core.alerts.routes import Route
-from pathfleet.core.doctor.rules import OF_STORE
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.episodes import STORE, Episode, Episodes
-from pathfleet.core.fabric._causes.document import CauseEntry
-from pathfleet.core.fabric._model import ids as san_ids
-from pathfleet.core.history import HELD_SECONDS, Copy, History, Query, of_cell, of_head
-from pathfleet.core.history import Source as Source  # noqa: PLC0414 - also a name of this module
-from pathfleet.core.matrix.change import CellChange, NodeChange
-from pathfleet.core.matrix.matrix import Document
-from pathfleet.core.outages import Outages, Wanted
-from pathfleet.core.view import Change, ProblemsChange
+from pathfleet.core._alerts.routes import Route
+from pathfleet.core._doctor.rules import OF_STORE
+from pathfleet.core._doctor.rules.failed_io import IO_FAILED
+from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._fabric.model import ids as san_ids
+from pathfleet.core._history.changes import HELD_SECONDS, Copy, History, Query, of_cell, of_head
+from pathfleet.core._history.changes import Source as Source  # noqa: PLC0414 - also a name of this module
+from pathfleet.core._history.episodes import STORE, Episode, Episodes
+from pathfleet.core._history.faults import Outages, Wanted
+from pathfleet.core._history.merge import Gap
+from pathfleet.core._history.no_alert import routing_of
+from pathfleet.core._matrix.change import CellChange, NodeChange
+from pathfleet.core._matrix.matrix import Document
+from pathfleet.core._view.view import Change, ProblemsChange
 from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable
 from pathfleet.store._common.worker import Worker
 from pathfleet.store._sqlite.database import SQLiteFile

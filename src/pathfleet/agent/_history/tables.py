@@ -14,10 +14,9 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import asdict, replace
 
-from pathfleet.core import typed
-from pathfleet.core.fabric._causes.document import CauseEntry
-from pathfleet.core.fabric._model.ids import CauseId
-from pathfleet.core.history import (
+from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._fabric.model.ids import CauseId
+from pathfleet.core._history.changes import (
     CLOCK,
     SIMULATED,
     Change,
@@ -31,6 +30,7 @@ from pathfleet.core.history import (
     node_changes,
     steps,
 )
+from pathfleet.core._text import typed_names
 from pathfleet.decoding import decoded
 
 VERSION: Final = 1
@@ -453,7 +453,7 @@ def causes(db: Connection, since: int) -> list[Entry]:
 
     @cache
     def entry(text: str, nodes: str) -> Entry:
-        names = tuple(typed.in_order(texts[node] for node in decoded(nodes, list[int])))
+        names = tuple(typed_names.in_order(texts[node] for node in decoded(nodes, list[int])))
         return Entry(**asdict(decoded(text, Change)), time=0, first=0, nodes=names)
 
     later = (
@@ -537,7 +537,7 @@ def _entry(texts: _Texts, alike: Sequence[_Row]) -> Entry:
         time=last.number >> _NUMBERS,
         first=alike[-1].number >> _NUMBERS,
         times=max(times.values()) if times else len(alike),
-        nodes=tuple(typed.in_order(texts[name] for name in last.nodes)),
+        nodes=tuple(typed_names.in_order(texts[name] for name in last.nodes)),
         luns=tuple(texts[name] for name in [*luns][:_LUNS_SHOWN]),
         lun_count=len(luns),
     )

@@ -11,7 +11,7 @@ from typing import Final
 from pathfleet.agent._io_errors.failed_io import Failures
 from pathfleet.agent._use.publisher import Reader
 from pathfleet.cluster._view.live import Live
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core._report.snapshot import Snapshot
 from pathfleet.system._process import deadlines
 
 _READING_PAUSE_SECONDS: Final = 4.0

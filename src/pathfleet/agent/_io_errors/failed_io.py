@@ -16,15 +16,12 @@ from pathfleet.agent._io_errors.logged_errors import LoggedErrors, Progress, Sto
 from pathfleet.agent._io_errors.path_losses import Loss, PathLosses
 from pathfleet.agent._io_errors.tracks import Hit, SavedTrack, Track, Tracks
 from pathfleet.agent._use.last_users import LastUsers
+from pathfleet.core._doctor.mutes import Mute
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.lun_errors import LunError
-from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.report.failed_io import (
-    FailedIo,
-    Unchecked,
-)
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import Users
+from pathfleet.core._report.failed_io import FailedIo, Unchecked
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._report.users import Users
 from pathfleet.errors import SettingsError
 from pathfleet.system._maps.uevents import Uevent
 from pathfleet.system._process.state_file import StateFile, written

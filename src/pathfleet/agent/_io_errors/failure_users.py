@@ -8,15 +8,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.core._io_errors.unchecked_users import identity, without_explained_groups
 from pathfleet.core._logs.failure import users_of
 from pathfleet.core._logs.kinds import STOPPED
 from pathfleet.core._logs.lun_errors import LunError
-from pathfleet.core._unchecked import identity, without_explained_groups
-from pathfleet.core.report.failed_io import (
-    OPENERS,
-    FailedIo,
-)
-from pathfleet.core.report.users import GUEST, User, Users
+from pathfleet.core._report.failed_io import OPENERS, FailedIo
+from pathfleet.core._report.users import GUEST, User, Users
 
 _UNSEEN: Final = GUEST, "unknown guests"
 

@@ -13,7 +13,7 @@ from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.kinds import MOUNT_CHANGED, STOPPED, STOPPED_SOMEWHERE, is_answer
 from pathfleet.core._logs.lun_errors import LunError, are_near, lun_errors, shows_failure
 from pathfleet.core._logs.tally import Tally
-from pathfleet.core.report.users import FileSystem, Users
+from pathfleet.core._report.users import FileSystem, Users
 
 #: Errors wait at most this long for readings of the users and the maps.
 _PATIENCE_SECONDS: Final = 8

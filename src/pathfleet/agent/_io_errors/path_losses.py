@@ -12,14 +12,10 @@ from msgspec.structs import replace
 from pathfleet.agent._io_errors.failure_users import FailureUsers, Whom
 from pathfleet.agent._use.publisher import READ_SECONDS
 from pathfleet.core._logs.lun_errors import LunError
-from pathfleet.core.paths.health import Health, Verdict, seconds_left, waiting
-from pathfleet.core.report.failed_io import (
-    UNKNOWN_USER,
-    FailedIo,
-    joined_users,
-)
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import GROUP, User, Users
+from pathfleet.core._maps.health import Health, Verdict, seconds_left, waiting
+from pathfleet.core._report.failed_io import UNKNOWN_USER, FailedIo, joined_users
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._report.users import GROUP, User, Users
 from pathfleet.system._maps.uevents import LOST, Uevent
 
 #: After a longer time without a reading, it is unknown whether a path returned before the queueing ran out.

@@ -8,16 +8,9 @@ from msgspec.structs import replace
 
 from pathfleet.agent._io_errors.failure_users import FailureUsers
 from pathfleet.agent._io_errors.unchecked_users import UncheckedUsers
-from pathfleet.core import wire
 from pathfleet.core._logs.failure import adds_to, fails_differently
-from pathfleet.core.report.failed_io import (
-    SHOWN_SECONDS,
-    FailedIo,
-    both,
-    content,
-    decode,
-    joined_events,
-)
+from pathfleet.core._report.failed_io import SHOWN_SECONDS, FailedIo, both, content, decode, joined_events
+from pathfleet.core._store import wire
 
 #: The alert about a failure is sent within this time, even for a repeated one.
 _ANNOUNCED_SECONDS: Final = 360

@@ -15,15 +15,15 @@ from msgspec.structs import replace
 from pathfleet.agent._io_errors.failure_users import FailureUsers
 from pathfleet.agent._io_errors.recent_failure import RecentFailure
 from pathfleet.agent._io_errors.unchecked_users import UncheckedUsers
-from pathfleet.core._failed_io.reasons import LOST_PATHS, arrays_by_lun, reason_of, reasons_of
+from pathfleet.core._doctor.mutes import FOREVER, Mute
+from pathfleet.core._io_errors.reasons import LOST_PATHS, arrays_by_lun, reason_of, reasons_of
+from pathfleet.core._io_errors.unchecked_users import identity, is_covered, node_mark, track_mark
 from pathfleet.core._logs.failure import failure_of
 from pathfleet.core._logs.lun_errors import LunError
-from pathfleet.core._unchecked import identity, is_covered, node_mark, track_mark
-from pathfleet.core.doctor.mutes import FOREVER, Mute
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.report.failed_io import FAILURES_KEPT, FailedIo, Unchecked
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import User, Users
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._report.failed_io import FAILURES_KEPT, FailedIo, Unchecked
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._report.users import User, Users
 
 #: A node has at most this many tracks. Further failures join the newest one.
 _MOST_TRACKS: Final = FAILURES_KEPT

@@ -7,8 +7,8 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from pathfleet.core._logs.events import Event
-from pathfleet.core._unchecked import (
+from pathfleet.core._doctor.mutes import FOREVER, Mute
+from pathfleet.core._io_errors.unchecked_users import (
     RunningGuests,
     has_older_member,
     identity,
@@ -17,10 +17,10 @@ from pathfleet.core._unchecked import (
     with_failure,
     without,
 )
-from pathfleet.core.doctor.mutes import FOREVER, Mute
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.report.failed_io import SHOWN_SECONDS, STAND_INS, FailedIo, Unchecked, joined_events, joined_users
-from pathfleet.core.report.users import GROUP, GUEST, User, Users
+from pathfleet.core._logs.events import Event
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._report.failed_io import SHOWN_SECONDS, STAND_INS, FailedIo, Unchecked, joined_events, joined_users
+from pathfleet.core._report.users import GROUP, GUEST, User, Users
 
 
 class UncheckedUsers:

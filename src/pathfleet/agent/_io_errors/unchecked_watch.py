@@ -11,7 +11,7 @@ from typing import Final
 from pathfleet.agent._io_errors.tracks import Tracks
 from pathfleet.agent._use.publisher import Reader
 from pathfleet.cluster._view.live import Live, NoView
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core._report.snapshot import Snapshot
 from pathfleet.system._process import deadlines
 
 _PAUSE_SECONDS: Final = 10.0

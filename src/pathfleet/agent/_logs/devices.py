@@ -9,11 +9,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.core._fabric.report import Initiator
 from pathfleet.core._logs.binding import Device, devices_of
-from pathfleet.core.fabric.report import Initiator
-from pathfleet.core.paths.dmstatus import wwid_of
-from pathfleet.core.paths.ports import Port
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core._maps.dmstatus import wwid_of
+from pathfleet.core._maps.ports import Port
+from pathfleet.core._report.snapshot import Snapshot
 from pathfleet.system._fabric.connections import fc_host_of
 from pathfleet.system._fabric.nvme import PATH_NAME
 from pathfleet.system._maps import udev

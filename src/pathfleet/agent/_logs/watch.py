@@ -15,17 +15,17 @@ from msgspec.structs import replace
 
 from pathfleet.agent._logs.devices import GONE_SECONDS, Devices
 from pathfleet.agent._maps.collector import Collector
+from pathfleet.core._fabric.observation import Portals
 from pathfleet.core._logs import selection
 from pathfleet.core._logs.binding import bound
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE, kind_of
 from pathfleet.core._logs.lun_errors import shows_failure
 from pathfleet.core._logs.tally import Tally
-from pathfleet.core.fabric.observation import Portals
-from pathfleet.core.report import _log
-from pathfleet.core.report._log import NodeLog
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.storage._log_task import NewEvents, ReadLog
+from pathfleet.core._report import log as _log
+from pathfleet.core._report.log import NodeLog
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._storage.log_task import NewEvents, ReadLog
 from pathfleet.errors import Malformed, PathfleetError, StoreError
 from pathfleet.store import Store
 from pathfleet.system._process import deadlines

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from pathfleet.core.paths.health import Verdict, has_two_luns
-from pathfleet.core.paths.ports import Port
+from pathfleet.core._maps.health import Verdict, has_two_luns
+from pathfleet.core._maps.ports import Port
 from pathfleet.system._process.state_file import StateFile
 
 Counts = dict[str, int]

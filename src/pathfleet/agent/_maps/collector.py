@@ -25,21 +25,21 @@ from pathfleet.agent._maps.pathless import PathlessMaps
 from pathfleet.agent._maps.without_map import WithoutMap
 from pathfleet.agent._traffic.kept_verdicts import ImpairedFile
 from pathfleet.agent._traffic.meter import Traffic
-from pathfleet.core.fabric.measured import UNMEASURED, Measured
-from pathfleet.core.fabric.observation import Portals
-from pathfleet.core.fabric.report import Initiator, Pair, portal_of
-from pathfleet.core.matrix.leaving import Leaving
-from pathfleet.core.paths import arrays
-from pathfleet.core.paths.deadlines import deadlines
-from pathfleet.core.paths.health import Verdict, judge_all
-from pathfleet.core.paths.maps import Daemon, Map
-from pathfleet.core.paths.ports import Port
-from pathfleet.core.paths.stalls import Stalls
-from pathfleet.core.report import node_luns
-from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.report.report import NO_MAP
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.traffic.rates import IDLE, Rates
+from pathfleet.core._fabric.measured import UNMEASURED, Measured
+from pathfleet.core._fabric.observation import Portals
+from pathfleet.core._fabric.report import Initiator, Pair, portal_of
+from pathfleet.core._maps import arrays
+from pathfleet.core._maps.deadlines import deadlines
+from pathfleet.core._maps.health import Verdict, judge_all
+from pathfleet.core._maps.maps import Daemon, Map
+from pathfleet.core._maps.ports import Port
+from pathfleet.core._maps.stalls import Stalls
+from pathfleet.core._matrix.leaving import Leaving
+from pathfleet.core._report import node_luns
+from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.core._report.report import NO_MAP
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._traffic.rates import IDLE, Rates
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning, SettingsError
 from pathfleet.system._fabric.nvme import Namespaces
 from pathfleet.system._maps import devicemapper

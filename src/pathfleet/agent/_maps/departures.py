@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import Final
 
-from pathfleet.core.paths.health import Verdict, usable
-from pathfleet.core.paths.maps import Map, device_names
+from pathfleet.core._maps.health import Verdict, usable
+from pathfleet.core._maps.maps import Map, device_names
 from pathfleet.system._maps.uevents import LOST, Uevent
 
 #: Twice the uevents of 2,000 lost maps with 16 paths each. With more, the order counts as unknown.

@@ -15,10 +15,10 @@ from pathfleet.agent._maps.collector import Collector
 from pathfleet.core._logs.binding import device_number
 from pathfleet.core._lookup.answer import NodeDevice
 from pathfleet.core._lookup.names import PCI_ADDRESS
-from pathfleet.core.paths.health import usable
-from pathfleet.core.paths.ports import Port
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.storage.volumes import volume_of_dm
+from pathfleet.core._maps.health import usable
+from pathfleet.core._maps.ports import Port
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._storage.volumes import volume_of_dm
 from pathfleet.errors import CannotTell
 from pathfleet.system._fabric.ports import pci_function
 from pathfleet.system._maps.sysfs import Sysfs

@@ -12,10 +12,10 @@ from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 
 import msgspec
 
-from pathfleet.core.paths.dmstatus import KernelPath, unmangled
-from pathfleet.core.paths.health import Facts, KernelMap, of_one_number, on_one_port
-from pathfleet.core.paths.maps import Map, Path, PathGroup, device_names
-from pathfleet.core.paths.ports import Port
+from pathfleet.core._maps.dmstatus import KernelPath, unmangled
+from pathfleet.core._maps.health import Facts, KernelMap, of_one_number, on_one_port
+from pathfleet.core._maps.maps import Map, Path, PathGroup, device_names
+from pathfleet.core._maps.ports import Port
 from pathfleet.errors import CannotTell
 from pathfleet.system._fabric.ports import is_complete
 from pathfleet.system._maps import devicemapper

@@ -1,6 +1,6 @@
 """The maps that this node had. A lost map stays expected, even over a restart, until it is accepted or released.
 
-`core.matrix.leaving` decides whether a map that is gone is lost or released.
+`core._matrix.leaving` decides whether a map that is gone is lost or released.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.agent._maps.departures import Departures
-from pathfleet.core.matrix.leaving import Leaving, fate
-from pathfleet.core.paths import arrays
-from pathfleet.core.paths.health import Health, Verdict
-from pathfleet.core.report import report
-from pathfleet.core.report.report import MapReport
+from pathfleet.core._maps import arrays
+from pathfleet.core._maps.health import Health, Verdict
+from pathfleet.core._matrix.leaving import Leaving, fate
+from pathfleet.core._report import report
+from pathfleet.core._report.report import MapReport
 from pathfleet.errors import SettingsError
 from pathfleet.system._maps.uevents import Uevent
 from pathfleet.system._process.state_file import StateFile, written

@@ -13,13 +13,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.agent._maps.known_maps import KnownMaps
-from pathfleet.core.paths import arrays
-from pathfleet.core.paths.deadlines import DRIFT_SECONDS
-from pathfleet.core.paths.health import Hold, judge_all
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.paths.nvme import ENDING_STATES, Association, with_surplus_as_standby
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import GUEST, Users
+from pathfleet.core._maps import arrays
+from pathfleet.core._maps.deadlines import DRIFT_SECONDS
+from pathfleet.core._maps.health import Hold, judge_all
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._maps.nvme import ENDING_STATES, Association, with_surplus_as_standby
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._report.users import GUEST, Users
 from pathfleet.errors import SettingsError
 from pathfleet.system._fabric.nvme import Namespaces, Reading
 from pathfleet.system._process.state_file import StateFile, written

@@ -12,10 +12,10 @@ from msgspec.structs import replace
 
 from pathfleet.agent._use.publisher import Reader
 from pathfleet.cluster._view.cluster_files import read_files
-from pathfleet.core.cluster_files import ClusterFiles
-from pathfleet.core.fabric import notes
-from pathfleet.core.matrix.leaving import Demand
-from pathfleet.core.report.users import Users
+from pathfleet.core._fabric import notes
+from pathfleet.core._matrix.leaving import Demand
+from pathfleet.core._report.users import Users
+from pathfleet.core._view.cluster_files import ClusterFiles
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
 from pathfleet.system._process import deadlines

@@ -9,7 +9,7 @@ from typing import Final
 
 from pathfleet.agent._io_errors.failed_io import Failures
 from pathfleet.agent._use.publisher import READ_SECONDS
-from pathfleet.core.storage.tasks import Opened, OpenMaps
+from pathfleet.core._storage.tasks import Opened, OpenMaps
 from pathfleet.errors import PathfleetError, Refused
 
 log = logging.getLogger(__name__)

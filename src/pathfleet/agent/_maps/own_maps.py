@@ -9,7 +9,7 @@ from pathfleet.agent._maps.baseline import Baseline
 from pathfleet.agent._maps.collector import Collector
 from pathfleet.agent._maps.known_maps import KnownMaps
 from pathfleet.agent._traffic.meter import Traffic
-from pathfleet.core.paths.listing import Answer
+from pathfleet.core._maps.listing import Answer
 from pathfleet.errors import CannotTell
 from pathfleet.settings import Settings
 from pathfleet.system._fabric.connections import Connections as SysfsConnections

@@ -15,8 +15,8 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.storage.tasks import CountPaths, PathCounts
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._storage.tasks import CountPaths, PathCounts
 from pathfleet.errors import PathfleetError, Refused, SettingsError, Unreachable
 from pathfleet.system._maps.sysfs import MapDevice
 from pathfleet.system._maps.uevents import Uevent

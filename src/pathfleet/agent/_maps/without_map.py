@@ -10,7 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.agent._maps.known_maps import Reports
-from pathfleet.core.report.report import NO_MAP
+from pathfleet.core._report.report import NO_MAP
 from pathfleet.system._maps.sysfs import Sysfs
 
 #: A disk can go offline without a uevent.

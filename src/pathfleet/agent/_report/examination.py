@@ -13,18 +13,18 @@ from msgspec.structs import replace
 
 from pathfleet.agent._fabric.sessions import KnownSessions
 from pathfleet.agent._report.last_lvm_scan import LastScan
-from pathfleet.core._confirming.second_look import Suspect, confirmed
-from pathfleet.core.cluster_files import ClusterFiles
-from pathfleet.core.config import applied
-from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.fabric.notes import NO_NOTES, Notes
-from pathfleet.core.facts import NodeFacts, Unexamined
-from pathfleet.core.matrix.column import Column, Published
-from pathfleet.core.matrix.expectation import Expectations
-from pathfleet.core.problems.reasons import Unread
-from pathfleet.core.report import examination
-from pathfleet.core.report.examination import Examination
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core._config.rollout import applied
+from pathfleet.core._doctor.findings import Examined
+from pathfleet.core._doctor.second_look import Suspect, confirmed
+from pathfleet.core._fabric.notes import NO_NOTES, Notes
+from pathfleet.core._facts.node_facts import NodeFacts, Unexamined
+from pathfleet.core._matrix.column import Column, Published
+from pathfleet.core._matrix.expectation import Expectations
+from pathfleet.core._problems.reasons import Unread
+from pathfleet.core._report import examination
+from pathfleet.core._report.examination import Examination
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._view.cluster_files import ClusterFiles
 from pathfleet.errors import CannotTell, Malformed, PathfleetError
 from pathfleet.store import Store
 from pathfleet.system._doctor.examine import LIMIT_SECONDS

@@ -8,11 +8,11 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor import local
-from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.lvm_scan import Scan, scan_of, standing, with_scan
-from pathfleet.core.facts import NodeFacts
-from pathfleet.core.report.examination import VERSION, Examination
+from pathfleet.core._doctor import local
+from pathfleet.core._doctor.findings import Examined
+from pathfleet.core._doctor.lvm_scan import Scan, scan_of, standing, with_scan
+from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.core._report.examination import VERSION, Examination
 from pathfleet.errors import CannotTell, SettingsError
 from pathfleet.system._process.state_file import StateFile, written
 

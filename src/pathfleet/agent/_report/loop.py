@@ -23,13 +23,13 @@ from pathfleet.agent._maps.collector import Collector, Snapshot
 from pathfleet.agent._maps.on_demand import OnDemand
 from pathfleet.agent._report.publish import Publisher
 from pathfleet.agent._use.publisher import Reader, publish_last_users, read_last_users
-from pathfleet.core.paths.health import rank
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report.boot import Boot
-from pathfleet.core.report.node import NodeInfo
-from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.report.users import Users
-from pathfleet.core.traffic.document import INTERVAL
+from pathfleet.core._maps.health import rank
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._report.boot import Boot
+from pathfleet.core._report.node import NodeInfo
+from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.core._report.users import Users
+from pathfleet.core._traffic.document import INTERVAL
 from pathfleet.errors import CannotTell, NotRunning, PathfleetError, StoreError
 from pathfleet.store import Store
 from pathfleet.store._common.extras import extras

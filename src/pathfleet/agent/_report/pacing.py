@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 from typing import Final
 
-from pathfleet.core.paths.health import Health
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core._maps.health import Health
+from pathfleet.core._report.snapshot import Snapshot
 
 #: A state that lasts this long is written. Path checkers find the next failed paths each second.
 _SETTLED_SECONDS: Final = 3.0

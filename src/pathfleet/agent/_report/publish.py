@@ -13,14 +13,14 @@ from msgspec.structs import replace
 from pathfleet.agent._io_errors.failed_io import Failures
 from pathfleet.agent._report.pacing import Pacing
 from pathfleet.cluster._view.node_values import NodeValues
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report import boot, failed_io, node, nvme, proxmox, report, users
-from pathfleet.core.report.boot import Boot
-from pathfleet.core.report.detail import Details, detail_of
-from pathfleet.core.report.node import NodeInfo
-from pathfleet.core.report.snapshot import Snapshot, contents
-from pathfleet.core.report.users import Users
-from pathfleet.core.wire import Content
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._report import boot, failed_io, node, nvme, proxmox, report, users
+from pathfleet.core._report.boot import Boot
+from pathfleet.core._report.detail import Details, detail_of
+from pathfleet.core._report.node import NodeInfo
+from pathfleet.core._report.snapshot import Snapshot, contents
+from pathfleet.core._report.users import Users
+from pathfleet.core._store.wire import Content
 from pathfleet.errors import Malformed, StoreError
 from pathfleet.store import Store
 from pathfleet.store._common.extras import extras

@@ -13,13 +13,14 @@ from msgspec.structs import replace
 from pathfleet.agent._io_errors.failed_io import Failures
 from pathfleet.agent._report.loop import Agent
 from pathfleet.agent._use.publisher import READ_SECONDS, Reader
-from pathfleet.core import wire
-from pathfleet.core.paths.health import Health
-from pathfleet.core.report import _log, examination, failed_io, node, users
-from pathfleet.core.report._log import NodeLog
-from pathfleet.core.report.examination import Examination
-from pathfleet.core.report.snapshot import Snapshot, contents
-from pathfleet.core.report.users import Users
+from pathfleet.core._maps.health import Health
+from pathfleet.core._report import examination, failed_io, node, users
+from pathfleet.core._report import log as _log
+from pathfleet.core._report.examination import Examination
+from pathfleet.core._report.log import NodeLog
+from pathfleet.core._report.snapshot import Snapshot, contents
+from pathfleet.core._report.users import Users
+from pathfleet.core._store import wire
 from pathfleet.system._process import deadlines
 
 _STEP_SECONDS: Final = 3.0

@@ -15,13 +15,13 @@ from msgspec.structs import replace
 from pathfleet.agent._use.kept_file import KeptFile
 from pathfleet.cluster._platform.platform import Platform
 from pathfleet.cluster._view.live import Live, NoView
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._matrix.leaving import plugin_luns
+from pathfleet.core._report.plugin_disks import PluginDisk
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._report.users import GUEST, Users
+from pathfleet.core._storage.storagecfg import Storage
 from pathfleet.core._use.ended import unusable_luns
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.leaving import plugin_luns
-from pathfleet.core.report._plugin_disks import PluginDisk
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import GUEST, Users
-from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.errors import StoreError
 from pathfleet.system._maps.sysfs import Sysfs
 
@@ -120,7 +120,7 @@ class PluginDisks:
             self._learned_from, self._revision = inputs, revision
 
     async def _learn(self, users: Users, snapshot: Snapshot, storages: Mapping[str, Storage]) -> None:
-        from pathfleet.core._storages.plugin_disks import Evidence, learn  # noqa: PLC0415 - only plug-ins need it
+        from pathfleet.core._storage.luns.plugin_disks import Evidence, learn  # noqa: PLC0415 - only plug-ins need it
 
         if guests := await self._platform.guests():
             names = {verdict.map.uuid: verdict.map.name for verdict in snapshot.verdicts}

@@ -10,9 +10,9 @@ from typing import Annotated
 from msgspec import Meta, Struct
 
 from pathfleet.agent._traffic.standstill import StallEvidence
-from pathfleet.core.fabric.measured import Measured
-from pathfleet.core.fabric.report import Pair
-from pathfleet.core.wire import Count, Time
+from pathfleet.core._fabric.measured import Measured
+from pathfleet.core._fabric.report import Pair
+from pathfleet.core._store.wire import Count, Time
 from pathfleet.errors import SettingsError
 from pathfleet.system._process.state_file import StateFile, written
 

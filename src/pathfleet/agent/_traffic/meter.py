@@ -11,19 +11,19 @@ from msgspec.structs import replace
 
 from pathfleet.agent._traffic.path_samples import PathSamples, SampledLun, SampledPath
 from pathfleet.agent._traffic.standstill import StallEvidence, Standstill
-from pathfleet.core.fabric.measured import UNMEASURED, Measured
-from pathfleet.core.fabric.observation import Unmapped
-from pathfleet.core.fabric.report import Initiator, Pair, portal_of
-from pathfleet.core.paths import _timers as timers
-from pathfleet.core.paths._timers import Timers
-from pathfleet.core.paths.health import usable
-from pathfleet.core.paths.maps import Map
-from pathfleet.core.paths.ports import Port
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.traffic import link_errors, siblings
-from pathfleet.core.traffic.document import INTERVAL, POINTS, ConnectionIo, LunIo, NodeIo, Pace, PathIo, Series
-from pathfleet.core.traffic.link_errors import Errors
-from pathfleet.core.traffic.rates import NOTHING, Rates, Stat, added, together
+from pathfleet.core._fabric.measured import UNMEASURED, Measured
+from pathfleet.core._fabric.observation import Unmapped
+from pathfleet.core._fabric.report import Initiator, Pair, portal_of
+from pathfleet.core._maps import timers
+from pathfleet.core._maps.health import usable
+from pathfleet.core._maps.maps import Map
+from pathfleet.core._maps.ports import Port
+from pathfleet.core._maps.timers import Timers
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._traffic import link_errors, siblings
+from pathfleet.core._traffic.document import INTERVAL, POINTS, ConnectionIo, LunIo, NodeIo, Pace, PathIo, Series
+from pathfleet.core._traffic.link_errors import Errors
+from pathfleet.core._traffic.rates import NOTHING, Rates, Stat, added, together
 from pathfleet.errors import CannotTell
 
 #: Timers, speeds and error counters are read in every third sample. Some drivers query the adapter for each counter.

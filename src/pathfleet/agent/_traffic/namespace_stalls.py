@@ -15,10 +15,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.agent._traffic.path_samples import SampledLun, SampledPath
-from pathfleet.core.fabric.report import Pair
-from pathfleet.core.paths.health import usable
-from pathfleet.core.traffic import standstill
-from pathfleet.core.traffic.standstill import Wait
+from pathfleet.core._fabric.report import Pair
+from pathfleet.core._maps.health import usable
+from pathfleet.core._traffic import standstill
+from pathfleet.core._traffic.standstill import Wait
 
 #: A timeout resets the controller, which reconnects after 10 s by default. No path may have the requests meanwhile.
 _RECONNECT_SECONDS: Final = 25

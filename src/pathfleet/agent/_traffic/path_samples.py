@@ -10,13 +10,13 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.report import Pair, portal_of
-from pathfleet.core.paths.health import Verdict, initiator_of, target_of, usable
-from pathfleet.core.paths.maps import Map, Path
-from pathfleet.core.paths.nvme import Namespace
-from pathfleet.core.paths.ports import Port
-from pathfleet.core.traffic.rates import IDLE, NOTHING, Rates, Stat, growth, rates
-from pathfleet.core.traffic.siblings import Siblings
+from pathfleet.core._fabric.report import Pair, portal_of
+from pathfleet.core._maps.health import Verdict, initiator_of, target_of, usable
+from pathfleet.core._maps.maps import Map, Path
+from pathfleet.core._maps.nvme import Namespace
+from pathfleet.core._maps.ports import Port
+from pathfleet.core._traffic.rates import IDLE, NOTHING, Rates, Stat, growth, rates
+from pathfleet.core._traffic.siblings import Siblings
 
 #: The number of paths of quiet LUNs in one sample.
 QUIET_PATHS: Final = 400

@@ -13,11 +13,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.report import Pair
-from pathfleet.core.traffic._history import NodeIoHistory, Span
-from pathfleet.core.traffic._rings import Rings
-from pathfleet.core.traffic.rates import Rates
-from pathfleet.core.words import count
+from pathfleet.core._fabric.report import Pair
+from pathfleet.core._text.words import count
+from pathfleet.core._traffic.history import NodeIoHistory, Span
+from pathfleet.core._traffic.rates import Rates
+from pathfleet.core._traffic.rings import Rings
 from pathfleet.errors import CannotTell, Malformed
 from pathfleet.system._process.atomic_files import Directory, Disk, DiskTrouble
 from pathfleet.system._process.state_file import locked, written

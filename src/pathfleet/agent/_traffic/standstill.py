@@ -13,12 +13,12 @@ from msgspec import Struct
 
 from pathfleet.agent._traffic.namespace_stalls import EpisodeItems, NamespaceStalls
 from pathfleet.agent._traffic.path_samples import PathSamples, SampledLun, SampledPath
-from pathfleet.core.fabric.report import STALL_SECONDS, Pair
-from pathfleet.core.paths.health import usable
-from pathfleet.core.paths.nvme import Namespace
-from pathfleet.core.traffic import standstill
-from pathfleet.core.traffic._hang import Hang, Holder
-from pathfleet.core.traffic.standstill import Commands, Wait
+from pathfleet.core._fabric.report import STALL_SECONDS, Pair
+from pathfleet.core._maps.health import usable
+from pathfleet.core._maps.nvme import Namespace
+from pathfleet.core._traffic import standstill
+from pathfleet.core._traffic.hang import Hang, Holder
+from pathfleet.core._traffic.standstill import Commands, Wait
 
 #: The disks of each connection whose commands are counted.
 _WITNESSES: Final = 3

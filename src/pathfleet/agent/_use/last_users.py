@@ -12,9 +12,9 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.agent._use.kept_file import KeptFile
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._report.users import CRASHED, FORMER, GROUP, GUEST, PROGRAM, User, Users
 from pathfleet.core._use.ended import Memory, remembered, unusable_luns, with_mounts, with_released, without_records
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import CRASHED, FORMER, GROUP, GUEST, PROGRAM, User, Users
 from pathfleet.system._maps.uevents import Uevent
 
 #: A reading of the maps shows the loss of a last path within this time.

@@ -10,10 +10,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.core._report import node, users
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._report.users import User, Users
 from pathfleet.core._use.ended import unusable_luns, with_ended
-from pathfleet.core.report import node, users
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import User, Users
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
 from pathfleet.system._process import deadlines

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable
 
 from pathfleet.agent._use.last_users import LastUsers
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core._report.snapshot import Snapshot
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._use.mount_changes import mounted_places, watch_mounts
 

@@ -18,10 +18,10 @@ from pathfleet.cluster._alerts.store_failure import Elsewhere
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.live import Live
 from pathfleet.cluster._view.node_tasks import Step
-from pathfleet.core.alerts import routes
-from pathfleet.core.alerts.overview import Overview
-from pathfleet.core.alerts.routes import Route
-from pathfleet.core.cluster_size import SMALL
+from pathfleet.core._alerts import routes
+from pathfleet.core._alerts.overview import Overview
+from pathfleet.core._alerts.routes import Route
+from pathfleet.core._store.cluster_size import SMALL
 from pathfleet.errors import PathfleetError
 
 _DEADLINE_SECONDS: Final = 3.0

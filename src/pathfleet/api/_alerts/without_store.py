@@ -13,8 +13,8 @@ from pathfleet.api._client.forward import ANSWER_LIMIT, ROLE_HEADER, Peers, trus
 from pathfleet.api._server.operation import Call, operation
 from pathfleet.cluster._store.tokens import NODE, Role
 from pathfleet.cluster._view.holders import Holders
-from pathfleet.core.alerts._permits import Permit, Permits
-from pathfleet.core.view import Status
+from pathfleet.core._alerts.permits import Permit, Permits
+from pathfleet.core._view.view import Status
 from pathfleet.errors import PathfleetError
 
 _PERMIT_PATH: Final = ("cluster", "multipath", "alerts", "permit")

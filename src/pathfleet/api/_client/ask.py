@@ -17,7 +17,7 @@ from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
     from pathfleet.cluster._view.live import Live
-    from pathfleet.core.view import Status
+    from pathfleet.core._view.view import Status
     from pathfleet.store import Store
 
 _T = TypeVar("_T")
@@ -73,7 +73,7 @@ class Asker:
     async def view(self, store: Store) -> Live:
         """Return all reports from the store, with what only the agent knows. Raises StoreError."""
         from pathfleet.cluster._view import live
-        from pathfleet.core.view import Status
+        from pathfleet.core._view.view import Status
 
         found = await live.look(store, node=self._current.node)
         if not found.is_blind:  # the agent may not have noticed that yet
@@ -84,7 +84,7 @@ class Asker:
         """Return the `document` of the status."""
         import asyncio
 
-        from pathfleet.core.view import Status
+        from pathfleet.core._view.view import Status
 
         own = None if self._agent.waited else await asyncio.to_thread(self.own_status)
         if own:
@@ -94,7 +94,7 @@ class Asker:
 
     def own_status(self) -> Status | None:
         """Return the status of only this node, if its agent has lost LUNs that it cannot report through the store."""
-        from pathfleet.core.status import Status
+        from pathfleet.core._view.status import Status
 
         return self._agent.get(_path("own-status"), Status)
 

@@ -18,8 +18,8 @@ from msgspec.structs import replace
 from pathfleet.api._client.exchange import Agent, Failure
 from pathfleet.cluster._store.tokens import Role, digest, secret_for
 from pathfleet.cluster._view.live import Live
-from pathfleet.core import typed
-from pathfleet.core.report.node import PublishedNodeInfo, is_first_release
+from pathfleet.core._report.node import PublishedNodeInfo, is_first_release
+from pathfleet.core._text import typed_names
 from pathfleet.errors import Malformed, NotFound, PathfleetError, Unreachable
 from pathfleet.settings import Endpoint
 
@@ -146,7 +146,7 @@ class Peers:
         if column is None and not self._live.ready:
             raise Unreachable(f"node {self._name} is still reading the cluster store to find node {node!r}; try again")
         if column is None:
-            hint = typed.hint(node, self._live.columns)
+            hint = typed_names.hint(node, self._live.columns)
             raise NotFound(f"no node {node!r} in this cluster{hint}; GET /nodes lists them")
         if not column.online and not (may_be_offline and column.online is None):
             state = (

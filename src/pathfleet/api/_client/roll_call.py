@@ -14,13 +14,13 @@ from pathfleet.api._client.exchange import Agent, NoAnswerInTime
 from pathfleet.api._client.forward import trusted
 from pathfleet.cluster._fabric.maintenance import RollCall
 from pathfleet.cluster._view.live import Live
-from pathfleet.core.fabric._impact.answer import Impact
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.report.node import PublishedNodeInfo
-from pathfleet.core.typed import in_order
-from pathfleet.core.wire import REFRESH
-from pathfleet.core.words import listed
+from pathfleet.core._fabric.impact.answer import Impact
+from pathfleet.core._fabric.san import Fabric
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._report.node import PublishedNodeInfo
+from pathfleet.core._store.wire import REFRESH
+from pathfleet.core._text.typed_names import in_order
+from pathfleet.core._text.words import listed
 from pathfleet.errors import PathfleetError
 from pathfleet.settings import Endpoint
 from pathfleet.store import ONLINE_SECONDS, Store

@@ -9,12 +9,12 @@ from pathfleet.api._view.expected_luns import Accepted, accept_on
 from pathfleet.api._view.nodes import disks, forwarded
 from pathfleet.cluster._config import progress
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.core.config.drift import Effective
-from pathfleet.core.facts import Disk, NodeFacts, without_keys
-from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.storage import messages
-from pathfleet.core.storage.messages import Reply, TaskRequest
-from pathfleet.core.storage.tasks import GROWING, Task
+from pathfleet.core._config.drift import Effective
+from pathfleet.core._facts.node_facts import Disk, NodeFacts, without_keys
+from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.core._storage import messages
+from pathfleet.core._storage.messages import Reply, TaskRequest
+from pathfleet.core._storage.tasks import GROWING, Task
 from pathfleet.errors import Forbidden, Malformed
 from pathfleet.system._doctor.examine import LIMIT_SECONDS
 

@@ -26,9 +26,9 @@ from pathfleet.cluster._config.node_lists import resolved
 from pathfleet.cluster._config.plan import Plan, check
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.node_tasks import Step
-from pathfleet.core.config import configuration, renames
-from pathfleet.core.config.properties import BY_NAME, PROPERTIES, Property
-from pathfleet.core.config.syntax import Diagnostic
+from pathfleet.core._config import configuration, renames
+from pathfleet.core._config.language.syntax import Diagnostic
+from pathfleet.core._config.properties import BY_NAME, PROPERTIES, Property
 from pathfleet.system._process.deadlines import finished
 
 log = logging.getLogger(__name__)

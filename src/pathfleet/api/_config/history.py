@@ -8,7 +8,7 @@ from pathfleet.cluster._config import revert as config_revert
 from pathfleet.cluster._config.effects import Changed
 from pathfleet.cluster._config.revert import Detail
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.core.config import record
+from pathfleet.core._config import record
 
 
 class Revert(Change, frozen=True, kw_only=True, rename="kebab", forbid_unknown_fields=True):

@@ -14,10 +14,10 @@ from pathfleet.cluster._config import config_files, drift, importing
 from pathfleet.cluster._config.effects import Changed
 from pathfleet.cluster._config.plan import Plan
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.core import typed
-from pathfleet.core.config.drift import Difference
-from pathfleet.core.config.proposal import Left, NodeFiles
-from pathfleet.core.storage.tasks import ReadFiles
+from pathfleet.core._config.drift import Difference
+from pathfleet.core._config.importing.proposal import Left, NodeFiles
+from pathfleet.core._storage.tasks import ReadFiles
+from pathfleet.core._text import typed_names
 from pathfleet.errors import Conflict, Malformed, PathfleetError, Refused
 
 
@@ -58,7 +58,7 @@ async def import_files(call: Call, body: NewImport) -> ImportedFiles:
     found = ImportedFiles(**asdict(await carried_out(call, checked(), body)), left=made.left)
     if not body.dry_run:
         return found
-    names = typed.in_order({body.node, *(await store.members()).nodes, *await config_files.published(store)})
+    names = typed_names.in_order({body.node, *(await store.members()).nodes, *await config_files.published(store)})
     effective = await drift.compare(made.plan.after, names, nodes.effective)
     # other changes also warn that an import should come first
     return replace(found, effective=effective, warnings=(*made.plan.warnings, *found.review.warnings))

@@ -14,11 +14,11 @@ from pathfleet.api._view.matrix import ready
 from pathfleet.api._view.nodes import forwarded
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.node_tasks import asked
-from pathfleet.core.config._lun_settings import LunSettings, SettingsOnNodes, grouped, settings_of
-from pathfleet.core.config.names import Seen
-from pathfleet.core.paths._timers import Stall
-from pathfleet.core.storage.tasks import ReadSetup
-from pathfleet.core.typed import in_order
+from pathfleet.core._config.lun_settings import LunSettings, SettingsOnNodes, grouped, settings_of
+from pathfleet.core._config.map_names import Seen
+from pathfleet.core._maps.timers import Stall
+from pathfleet.core._storage.tasks import ReadSetup
+from pathfleet.core._text.typed_names import in_order
 from pathfleet.errors import CannotTell, NotFound, PathfleetError
 
 _MOST_NODES: Final = 64

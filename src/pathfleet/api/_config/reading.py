@@ -10,10 +10,10 @@ from pathfleet.api._server.operation import Call, operation
 from pathfleet.cluster._config import config_files, drift
 from pathfleet.cluster._config.drift import ClusterDrift
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.core import typed
-from pathfleet.core.config.drift import Effective
-from pathfleet.core.config.properties import PROPERTIES, Property
-from pathfleet.core.sections import Problem
+from pathfleet.core._config.drift import Effective
+from pathfleet.core._config.properties import PROPERTIES, Property
+from pathfleet.core._store.sections import Problem
+from pathfleet.core._text import typed_names
 from pathfleet.errors import NotFound
 
 
@@ -93,10 +93,10 @@ async def wwid(call: Call, wwid: str) -> dict[str, str]:
     """Return `wwid`, properties and the `digest` of the file."""
     current = await config_files.read(call.service.store)
     names = [(each, of.get("alias")) for each, of in current.configuration.wwids.items()]
-    wwid = typed.lun(wwid, names)
+    wwid = typed_names.lun(wwid, names)
     properties = current.configuration.wwids.get(wwid)
     if properties is None:
-        hint = typed.lun_hint(wwid, names)
+        hint = typed_names.lun_hint(wwid, names)
         raise NotFound(f"LUN {wwid!r} is not in the configuration{hint}; GET /cluster/multipath/wwid lists all LUNs")
     return _lun(wwid, properties, current.digest)
 

@@ -14,9 +14,9 @@ from pathfleet.cluster._doctor.accept import Acceptance, Acceptor, described, im
 from pathfleet.cluster._doctor.diagnosis import REASON_LIMIT
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.live import Live
-from pathfleet.core.doctor.accepting import Action
-from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.core.wire import Time
+from pathfleet.core._doctor.accepting import Action
+from pathfleet.core._storage.storagecfg import Unfit
+from pathfleet.core._store.wire import Time
 
 
 class KnownProblem(Struct, frozen=True, rename="kebab", forbid_unknown_fields=True):

@@ -18,11 +18,11 @@ from pathfleet.cluster._doctor import diagnosis
 from pathfleet.cluster._doctor.diagnosis import Diagnosis
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.live import Live
-from pathfleet.core.doctor.mutes import FORMER_CODES, Mute
-from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.facts import NodeFacts
-from pathfleet.core.problems.examined import SUBJECT_LIMIT
-from pathfleet.core.wire import Time
+from pathfleet.core._doctor.mutes import FORMER_CODES, Mute
+from pathfleet.core._doctor.rules import BY_CODE
+from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.core._problems.examined import SUBJECT_LIMIT
+from pathfleet.core._store.wire import Time
 
 Code = Annotated[
     str,

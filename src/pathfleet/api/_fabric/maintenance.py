@@ -15,8 +15,8 @@ from pathfleet.cluster._fabric import maintenance
 from pathfleet.cluster._platform import ha
 from pathfleet.cluster._storage import in_use
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.core.fabric._maintenance.window_status import STEADY_SECONDS, MaintenanceWindow
-from pathfleet.core.fabric.windows import LONGEST_DAYS, REASON_LIMIT
+from pathfleet.core._fabric.maintenance.window_status import STEADY_SECONDS, MaintenanceWindow
+from pathfleet.core._fabric.windows import LONGEST_DAYS, REASON_LIMIT
 from pathfleet.errors import Busy
 
 _PATH: Final = "/cluster/multipath/maintenance"

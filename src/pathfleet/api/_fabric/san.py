@@ -15,12 +15,12 @@ from pathfleet.api._view.matrix import ready
 from pathfleet.cluster._fabric import notes
 from pathfleet.cluster._storage import in_use
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.core.fabric._answers import edits
-from pathfleet.core.fabric._answers.components import FabricDocument
-from pathfleet.core.fabric._causes.document import CausesDocument
-from pathfleet.core.fabric._impact.answer import Impact
-from pathfleet.core.fabric._model.graph import Graph
-from pathfleet.core.fabric.notes import NAME_LIMIT, Notes
+from pathfleet.core._fabric.answers import edits
+from pathfleet.core._fabric.answers.components import FabricDocument
+from pathfleet.core._fabric.causes.document import CausesDocument
+from pathfleet.core._fabric.impact.answer import Impact
+from pathfleet.core._fabric.model.graph import Graph
+from pathfleet.core._fabric.notes import NAME_LIMIT, Notes
 from pathfleet.errors import Forbidden
 
 

@@ -21,17 +21,17 @@ from pathfleet.cluster._config import revert
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.holders import Holders
 from pathfleet.cluster._view.live import Live
-from pathfleet.core import quantities, typed
-from pathfleet.core.answers import LastOutage
-from pathfleet.core.evidence import Grounds
-from pathfleet.core.fabric._answers.lookup import by_label
-from pathfleet.core.fabric._maintenance.window_status import MaintenanceWindow
-from pathfleet.core.fabric._model.ids import CauseId, node_id
-from pathfleet.core.history import HELD_SECONDS, REBOOT, REBOOTS, Copy, Entry, History, Query, Source
-from pathfleet.core.incidents import incidents, of_window
-from pathfleet.core.outages import Outages, Wanted, last_ended, unannounced, with_deliveries
-from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.core.wire import Time
+from pathfleet.core._fabric.answers.lookup import by_label
+from pathfleet.core._fabric.maintenance.window_status import MaintenanceWindow
+from pathfleet.core._fabric.model.ids import CauseId, node_id
+from pathfleet.core._history.changes import HELD_SECONDS, REBOOT, REBOOTS, Copy, Entry, History, Query, Source
+from pathfleet.core._history.faults import Outages, Wanted, last_ended, unannounced, with_deliveries
+from pathfleet.core._history.folding import incidents, of_window
+from pathfleet.core._problems.evidence import Grounds
+from pathfleet.core._storage.storagecfg import Unfit
+from pathfleet.core._store.wire import Time
+from pathfleet.core._text import quantities, typed_names
+from pathfleet.core._view.answers import LastOutage
 from pathfleet.errors import BadRequest, Malformed, NotFound, StoreError, Unreachable
 from pathfleet.store import Store
 
@@ -359,20 +359,20 @@ class _Meant:
             return text
         known = {lun.wwid: lun.alias for lun in self._live.document().luns}
         names = [*known.items(), *self._live.notes.lun_names.items()]
-        found = typed.lun(text, names, parameter="lun")
+        found = typed_names.lun(text, names, parameter="lun")
         if found not in known and found not in self._recorded:
-            found = typed.lun(text, dict.fromkeys(self._recorded).items(), parameter="lun")
+            found = typed_names.lun(text, dict.fromkeys(self._recorded).items(), parameter="lun")
         if found not in known and found not in self._recorded:
             if labeled := by_label(text, self._live.labels) or self._live.view.matrix.formerly_labeled(text):
                 return labeled
-            self._miss("lun", f"LUN {text[:127]!r}{typed.lun_hint(text, names)}")
+            self._miss("lun", f"LUN {text[:127]!r}{typed_names.lun_hint(text, names)}")
         return found
 
     def node(self, text: str) -> str:
         known = {*self._live.columns, *self._recorded}
-        found = typed.node(text, known)
+        found = typed_names.node(text, known)
         if found not in known:
-            self._miss("node", f"node {text[:127]!r}{typed.hint(text, self._live.columns)}")
+            self._miss("node", f"node {text[:127]!r}{typed_names.hint(text, self._live.columns)}")
         return found
 
     def causes(self, text: str) -> tuple[str, ...]:
@@ -380,14 +380,14 @@ class _Meant:
         parts = self._live.fabric.parts
         ports = {part.id: part.name for part in parts.values() if part.kind.endswith("-port")}
         known = dict.fromkeys((*parts, *ports.values(), *self._recorded))
-        found = self._live.fabric.stored_notes.owners(text) or typed.parts(text, known)
+        found = self._live.fabric.stored_notes.owners(text) or typed_names.parts(text, known)
         if parts.keys().isdisjoint(found):
             with suppress(NotFound):  # a portal, or the former id of a part
                 found += [ports.get(part.id, part.id) for part in self._live.fabric.named(text)]
         # the id of a cause that never occurred is valid if its node, LUN or part exists
         subject = text.partition(":")[2]
         if not found and text != "store" and not known.keys() & {subject, subject.partition("@")[0]}:
-            self._miss("cause", f"cause or port {text[:127]!r}{typed.part_hint(text, known)}")
+            self._miss("cause", f"cause or port {text[:127]!r}{typed_names.part_hint(text, known)}")
         lost = [parts[name].through for name in found if name in parts and parts[name].kind == "connection"]
         return (*found, *(part.id for part in parts.values() for each in lost if part.through & each)) or (text,)
 

@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from pathfleet.api._incidents import reading
 from pathfleet.api._server.service import Service
+from pathfleet.core._history.faults import Outages, Wanted
 from pathfleet.core._incidents.finding import can_be_id
 from pathfleet.core._incidents.grouping import SKEW_SECONDS
 from pathfleet.core._lookup.answer import LoggedAt, NameMatches
-from pathfleet.core.outages import Outages, Wanted
 from pathfleet.errors import StoreError
 
 #: The kernel can log the return of a path this long after the end of its fault.

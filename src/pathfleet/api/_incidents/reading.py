@@ -11,12 +11,12 @@ from msgspec.structs import replace
 from pathfleet.api._server.service import Service
 from pathfleet.cluster._alerts import deliveries as alert_deliveries
 from pathfleet.cluster._view.live import Live
+from pathfleet.core._doctor.rules.failed_io import marked_failures
+from pathfleet.core._history.faults import Outage, Outages, Wanted
 from pathfleet.core._incidents.document import Incident
 from pathfleet.core._incidents.finding import LINK_SECONDS, with_id
 from pathfleet.core._incidents.grouping import TOGETHER_SECONDS, Group, grouped, key_of
 from pathfleet.core._incidents.summary import incidents_of, lacks_guests
-from pathfleet.core.doctor.rules.failed_io import marked_failures
-from pathfleet.core.outages import Outage, Outages, Wanted
 
 #: More faults, LUNs or guests than one answer has.
 ALL: Final = 10_000

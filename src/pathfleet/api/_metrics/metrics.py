@@ -31,16 +31,16 @@ from pathfleet.api._traffic.metrics import PortTotals
 from pathfleet.api._view.matrix import ready
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.live import Live
-from pathfleet.core.alerts.conditions import Condition, for_rules
-from pathfleet.core.alerts.overview import RouteEntry, entries
-from pathfleet.core.alerts.record import Alert
-from pathfleet.core.fabric._answers.components import FabricDocument
-from pathfleet.core.fabric._model.ids import PartId
-from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, State
-from pathfleet.core.paths.health import Flag, Health
-from pathfleet.core.paths.listing import Answer, MapRow, PathRow
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.view import Status
+from pathfleet.core._alerts.conditions import Condition, for_rules
+from pathfleet.core._alerts.overview import RouteEntry, entries
+from pathfleet.core._alerts.record import Alert
+from pathfleet.core._fabric.answers.components import FabricDocument
+from pathfleet.core._fabric.model.ids import PartId
+from pathfleet.core._maps.health import Flag, Health
+from pathfleet.core._maps.listing import Answer, MapRow, PathRow
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._matrix.matrix import Document, Lun, NodeRow, State
+from pathfleet.core._view.view import Status
 from pathfleet.decoding import decoded
 
 T = TypeVar("T")

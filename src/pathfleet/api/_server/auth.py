@@ -19,8 +19,8 @@ from pathfleet.api._server.node_proof import Proofs
 from pathfleet.api._server.session import CSRF_HEADER, Sessions, proven
 from pathfleet.api._server.tickets import TICKET_HEADER, Tickets
 from pathfleet.cluster._store.tokens import NODE, USER, Access, Principal, Role, digest
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.report.node import is_first_release
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._report.node import is_first_release
 from pathfleet.errors import Forbidden, StoreUnavailable, TooMany, Unauthorized, Unreachable
 
 log = logging.getLogger(__name__)

@@ -21,7 +21,7 @@ from starlette.responses import Response, StreamingResponse
 from pathfleet.api._server import envelope, parameters
 from pathfleet.api._server.service import Service
 from pathfleet.cluster._store.tokens import Principal, Role
-from pathfleet.core import typed
+from pathfleet.core._text import typed_names
 from pathfleet.errors import Unauthorized
 
 Method = Literal["GET", "POST", "PUT", "DELETE"]
@@ -105,7 +105,9 @@ class Operation:
         arguments = parameters.of_path(call.request, self.path_types)
         # another node sends the exact name, which proves that it reached the right one
         if arguments.get("node") not in (None, call.service.node) and not (call.client and call.client.is_node):
-            arguments["node"] = typed.node(str(arguments["node"]), (call.service.node, *call.service.live.columns))
+            arguments["node"] = typed_names.node(
+                str(arguments["node"]), (call.service.node, *call.service.live.columns)
+            )
         query = parameters.of_query(call.request, self.query)
         body = await parameters.of_body(call.request, self.body)
         if self.query is not None:

@@ -42,7 +42,7 @@ from pathfleet.api._traffic import history as _io_history
 from pathfleet.api._use import unused
 from pathfleet.api._view import answers, events, expected_luns, inventory, matrix, nodes
 from pathfleet.cluster._store.tokens import Role, digest, secret_for
-from pathfleet.core.report.node import NodeInfo
+from pathfleet.core._report.node import NodeInfo
 from pathfleet.errors import SettingsError
 from pathfleet.settings import Endpoint, Settings
 from pathfleet.system._process import certificates, unix_socket

@@ -17,21 +17,21 @@ from pathfleet.cluster._alerts.node_sender import OwnAlerts
 from pathfleet.cluster._alerts.sender import ClusterSender
 from pathfleet.cluster._store.tokens import Access
 from pathfleet.cluster._view.live import Live
+from pathfleet.core._config.drift import Effective
+from pathfleet.core._fabric.node_ports import NodePorts
+from pathfleet.core._fabric.report import Pair
+from pathfleet.core._facts.node_facts import Disk, NodeFacts
+from pathfleet.core._history.changes import Copy, History, Query
+from pathfleet.core._history.faults import Outages, Wanted
 from pathfleet.core._lookup.answer import NodeDevice
-from pathfleet.core._node_ports import NodePorts
-from pathfleet.core.config.drift import Effective
-from pathfleet.core.fabric.report import Pair
-from pathfleet.core.facts import Disk, NodeFacts
-from pathfleet.core.history import Copy, History, Query
-from pathfleet.core.outages import Outages, Wanted
-from pathfleet.core.paths.listing import Answer
-from pathfleet.core.report.node import PublishedNodeInfo
-from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.status import Status
-from pathfleet.core.traffic._history import NodeIoHistory, Span
-from pathfleet.core.traffic.document import LunIo, NodeIo
-from pathfleet.core.traffic.link_errors import Errors
-from pathfleet.core.traffic.rates import Stat
+from pathfleet.core._maps.listing import Answer
+from pathfleet.core._report.node import PublishedNodeInfo
+from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.core._traffic.document import LunIo, NodeIo
+from pathfleet.core._traffic.history import NodeIoHistory, Span
+from pathfleet.core._traffic.link_errors import Errors
+from pathfleet.core._traffic.rates import Stat
+from pathfleet.core._view.status import Status
 from pathfleet.settings import Settings
 from pathfleet.store import Store
 from pathfleet.store._common.pveproxy import ProxyStore

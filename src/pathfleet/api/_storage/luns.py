@@ -24,7 +24,7 @@ from pathfleet.cluster._storage.retire import Retired, retire
 from pathfleet.cluster._storage.silent_nodes import unchecked
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.node_tasks import Step, Tell
-from pathfleet.core.storage.volumes import Wwid
+from pathfleet.core._storage.volumes import Wwid
 from pathfleet.errors import Busy, PathfleetError
 
 log = logging.getLogger(__name__)

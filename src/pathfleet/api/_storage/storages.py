@@ -21,10 +21,10 @@ from pathfleet.cluster._storage.storages import Plan
 from pathfleet.cluster._storage.volumes import StorageStatus, Volume, Volumes, Wanted
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.node_tasks import Step
-from pathfleet.core.paths.listing import MapRow
-from pathfleet.core.storage import storagecfg
-from pathfleet.core.storage.storagecfg import Content, Id, NodeNames, Storage, Unfit
-from pathfleet.core.storage.volumes import GroupName, LogicalVolume, SizeText, VolumeName, size_in
+from pathfleet.core._maps.listing import MapRow
+from pathfleet.core._storage import storagecfg
+from pathfleet.core._storage.storagecfg import Content, Id, NodeNames, Storage, Unfit
+from pathfleet.core._storage.volumes import GroupName, LogicalVolume, SizeText, VolumeName, size_in
 from pathfleet.errors import CannotTell, PathfleetError
 
 Digest = Annotated[str, Meta(description="The file's digest when you read it. Fails with 409 if it has changed.")]

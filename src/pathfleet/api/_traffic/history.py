@@ -13,8 +13,8 @@ from pathfleet.api._traffic.current import with_names
 from pathfleet.api._view.matrix import ready
 from pathfleet.api._view.nodes import forwarded
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.core.traffic._history import SCALES, IoHistory, NodeIoHistory, Span, merged, port_ids
-from pathfleet.core.typed import in_order
+from pathfleet.core._text.typed_names import in_order
+from pathfleet.core._traffic.history import SCALES, IoHistory, NodeIoHistory, Span, merged, port_ids
 from pathfleet.errors import BadRequest, CannotTell, NotFound, PathfleetError
 
 #: A node returns about 25 kB for each of its ports.

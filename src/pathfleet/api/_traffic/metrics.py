@@ -10,7 +10,7 @@ from prometheus_client.metrics_core import CounterMetricFamily, Metric
 
 from pathfleet.api._metrics.families import label
 from pathfleet.api._server.service import Sampled
-from pathfleet.core.traffic.rates import Stat, added
+from pathfleet.core._traffic.rates import Stat, added
 
 
 class PortTotals(Struct, frozen=True):

@@ -14,10 +14,10 @@ from pathfleet.api._view.nodes import forwarded
 from pathfleet.cluster._config import record as config_record
 from pathfleet.cluster._doctor.accept import cover_following, not_covered
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.core import typed
-from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.storage.volumes import Wwid
-from pathfleet.core.words import listed
+from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.core._storage.volumes import Wwid
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.words import listed
 from pathfleet.errors import PathfleetError, StoreError
 
 log = logging.getLogger(__name__)
@@ -60,7 +60,7 @@ async def accept(call: Call, node: str, body: Accepted) -> tuple[ExpectedLun, ..
     """
     accepted = await accept_on(call, node, body)
     names_of = {lun.wwid: lun.name for lun in accepted}
-    if unknown := [each for each in typed.luns(body.wwids or (), names_of.items()) if each not in names_of]:
+    if unknown := [each for each in typed_names.luns(body.wwids or (), names_of.items()) if each not in names_of]:
         call.warnings.append(f"not accepted, because node {node} has no such LUN: {listed(unknown)}")
     if not call.principal.is_node:  # else the first node does it
         await record(call, node, accepted)
@@ -94,7 +94,7 @@ async def accept_on(call: Call, node: str, body: Accepted) -> tuple[ExpectedLun,
 
 def _meant(call: Call, texts: tuple[str, ...]) -> tuple[str, ...]:
     names = {lun.wwid: lun.name for lun in call.service.expected.expected()}
-    return tuple(typed.luns(texts, names.items(), parameter="wwids"))
+    return tuple(typed_names.luns(texts, names.items(), parameter="wwids"))
 
 
 OPERATIONS = (of_node, accept)

@@ -11,8 +11,8 @@ from pathfleet.api._view.matrix import ready
 from pathfleet.api._view.nodes import forwarded
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.known_node import last_ports
-from pathfleet.core._guest_table import GuestFilter, GuestTable, guest_table
-from pathfleet.core._node_ports import NodePorts, placed
+from pathfleet.core._fabric.node_ports import NodePorts, placed
+from pathfleet.core._view.guest_table import GuestFilter, GuestTable, guest_table
 from pathfleet.errors import CannotTell, NotFound, PathfleetError
 
 

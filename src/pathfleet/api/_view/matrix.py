@@ -18,13 +18,13 @@ from pathfleet.api._server.envelope import JSONResponse, envelope, takes_gzip
 from pathfleet.api._server.operation import Call, operation
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.live import Live
-from pathfleet.core import typed
-from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.guest_status import FoundGuests
-from pathfleet.core.lun_status import LunStatus
-from pathfleet.core.matrix.matrix import is_calm
-from pathfleet.core.view import Status
-from pathfleet.core.wire import STALE
+from pathfleet.core._doctor.problems import Problem
+from pathfleet.core._matrix.matrix import is_calm
+from pathfleet.core._store.wire import STALE
+from pathfleet.core._text import typed_names
+from pathfleet.core._view.guest_status import FoundGuests
+from pathfleet.core._view.lun_status import LunStatus
+from pathfleet.core._view.view import Status
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store import Member
 
@@ -99,7 +99,7 @@ async def version(call: Call) -> VersionDocument:  # noqa: ARG001 - every operat
 async def members(call: Call) -> list[ClusterEntry | MemberEntry]:
     """Return the cluster, then its nodes by name, in the format of Proxmox VE."""
     found = await call.service.store.members()
-    names = typed.in_order(found.nodes)
+    names = typed_names.in_order(found.nodes)
     return [
         ClusterEntry("cluster", found.name or "pathfleet", len(names), found.quorate),
         *(_entry(name, found.nodes[name], local=name == call.asked_node) for name in names),
@@ -167,9 +167,9 @@ def narrowed(document: StatusDocument, query: StatusQuery) -> StatusDocument:
     luns, nodes, problems = document.luns, document.nodes, document.problems
     if query.node is not None:
         known = [row.node for row in nodes]
-        node = typed.node(query.node, known)
+        node = typed_names.node(query.node, known)
         if node not in known:
-            unknown = f"the cluster has no node {node[:127]!r}{typed.hint(node, known)}"
+            unknown = f"the cluster has no node {node[:127]!r}{typed_names.hint(node, known)}"
             document = msgspec.structs.replace(document, warnings=(*document.warnings, unknown))
         problems = tuple(each for each in problems if node in each.nodes or not each.nodes)
         nodes = [row for row in nodes if row.node == node]

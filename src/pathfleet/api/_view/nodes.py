@@ -11,13 +11,13 @@ from pathfleet.api._view.matrix import ready
 from pathfleet.cluster._storage import lun_list
 from pathfleet.cluster._storage.lun_list import LunsSeen
 from pathfleet.cluster._store.tokens import NODE, Role
-from pathfleet.core import typed
-from pathfleet.core.fabric._answers.lookup import by_label
-from pathfleet.core.facts import Disk
-from pathfleet.core.matrix.matrix import NodeRow
-from pathfleet.core.path_names import named_map
-from pathfleet.core.paths.health import Flag
-from pathfleet.core.paths.listing import MapRow, with_known_commands
+from pathfleet.core._fabric.answers.lookup import by_label
+from pathfleet.core._fabric.path_names import named_map
+from pathfleet.core._facts.node_facts import Disk
+from pathfleet.core._maps.health import Flag
+from pathfleet.core._maps.listing import MapRow, with_known_commands
+from pathfleet.core._matrix.matrix import NodeRow
+from pathfleet.core._text import typed_names
 from pathfleet.errors import NotFound, PathfleetError, Unreachable
 
 T = TypeVar("T")
@@ -77,14 +77,14 @@ async def one_map(call: Call, node: str, wwid: str) -> MapRow:
         return named_map(with_known_commands(row), node, notes, labels)
     found = _readable(call, call.service.maps().maps)
     names = [(row.wwid, name) for row in found for name in (row.alias, row.device, notes.lun_name(row.wwid))]
-    meant = typed.lun(wwid, names)
+    meant = typed_names.lun(wwid, names)
     if labels and meant not in dict(names):  # a node without the view has no labels, and must not fetch it
         meant = by_label(wwid, labels) or call.service.live.view.matrix.formerly_labeled(wwid) or meant
     for row in found:
         if row.wwid == meant:
             return named_map(row, node, notes, labels)
     own_maps(call)  # namespaces are known without multipathd, but an absent map is not
-    hint = typed.lun_hint(wwid, names)
+    hint = typed_names.lun_hint(wwid, names)
     raise NotFound(f"node {node} has no map {wwid!r}{hint}; GET /nodes/{node}/disks/multipath lists all maps")
 
 

@@ -19,22 +19,22 @@ from pathfleet.capture._logs.message_groups import ExplainedLog, explained_logs
 from pathfleet.capture._maps import scsi
 from pathfleet.capture._maps.fail_counts import often_failed
 from pathfleet.capture._sysfs.lost_ports import LostPorts
-from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.rules import RULES
-from pathfleet.core.doctor.rules.captures import apart
-from pathfleet.core.fabric._answers.components import FabricDocument
-from pathfleet.core.fabric._causes.document import CauseEntry
-from pathfleet.core.fabric._impact.answer import Doubt, Impact
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.matrix import column
-from pathfleet.core.matrix.matrix import Cell, Lun, NodeRow, State
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.problems.examined import Captured
-from pathfleet.core.problems.reasons import NodeDoubt
-from pathfleet.core.report.node import Versions
-from pathfleet.core.typed import in_order
-from pathfleet.core.view import Source, Status, Values, View
-from pathfleet.core.words import listed
+from pathfleet.core._doctor.findings import Examined
+from pathfleet.core._doctor.rules import RULES
+from pathfleet.core._doctor.rules.captures import apart
+from pathfleet.core._fabric.answers.components import FabricDocument
+from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._fabric.impact.answer import Doubt, Impact
+from pathfleet.core._fabric.san import Fabric
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._matrix import column
+from pathfleet.core._matrix.matrix import Cell, Lun, NodeRow, State
+from pathfleet.core._problems.examined import Captured
+from pathfleet.core._problems.reasons import NodeDoubt
+from pathfleet.core._report.node import Versions
+from pathfleet.core._text.typed_names import in_order
+from pathfleet.core._text.words import listed
+from pathfleet.core._view.view import Source, Status, Values, View
 from pathfleet.errors import NotFound
 
 Result = Literal["healthy", "warning", "error", "unknown"]

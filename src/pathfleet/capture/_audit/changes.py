@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from pathfleet.capture._audit.replay import Peers, comparable, snapshot
 from pathfleet.capture._bundle.model import Capture, paths
-from pathfleet.core.paths.health import flags, target_of, usable
-from pathfleet.core.paths.nvme import INACCESSIBLE
-from pathfleet.core.typed import in_order
+from pathfleet.core._maps.health import flags, target_of, usable
+from pathfleet.core._maps.nvme import INACCESSIBLE
+from pathfleet.core._text.typed_names import in_order
 
 _NOT_OF_MAPS = frozenset(("time", "uses", "identity", "answers", "lvm", "files", "keys"))
 #: What the name of a file says about its time. Hosts can be called `db-old` or `db-pre`.

@@ -9,10 +9,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.capture._bundle.model import Capture
-from pathfleet.core.doctor.findings import AGENT, listed
-from pathfleet.core.doctor.problems import Problem, in_turn, title
-from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.view import Status
+from pathfleet.core._doctor.findings import AGENT, listed
+from pathfleet.core._doctor.problems import Problem, in_turn, title
+from pathfleet.core._doctor.rules import BY_CODE
+from pathfleet.core._view.view import Status
 
 #: Programs that read release 0.3 find this advice under `problems`, and these codes once for each set of nodes.
 _AS_PROBLEMS: Final = ("single-path", "settings-differ")

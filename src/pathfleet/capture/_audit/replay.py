@@ -16,24 +16,24 @@ from pathfleet.capture._bundle.model import SIZE_LIMIT, Capture, Doubt, paths
 from pathfleet.capture._logs.failed_io import failed_io_of
 from pathfleet.capture._maps import scsi, topology
 from pathfleet.capture._sysfs.lost_ports import LostPorts
-from pathfleet.core import wire
-from pathfleet.core.doctor import local
-from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.rules import captures as rules
-from pathfleet.core.doctor.rules._unknown_nodes import daemon_not_running
-from pathfleet.core.doctor.rules.disks import disk_outside_map, disks_without_map
-from pathfleet.core.fabric.observation import Session, Unmapped
-from pathfleet.core.fabric.report import UNREADABLE, Initiator
-from pathfleet.core.paths import arrays
-from pathfleet.core.paths.health import Facts, Health, Verdict, judge_all
-from pathfleet.core.paths.maps import Daemon, Map, PathGroup
-from pathfleet.core.paths.nvme import Namespace
-from pathfleet.core.paths.ports import Port
-from pathfleet.core.report import _log, detail, examination, failed_io, node, report
-from pathfleet.core.report.examination import Examination, LocalMatch
-from pathfleet.core.report.report import NO_MAP, MapReport
-from pathfleet.core.report.snapshot import Snapshot, contents
-from pathfleet.core.words import count
+from pathfleet.core._doctor import local
+from pathfleet.core._doctor.findings import Examined
+from pathfleet.core._doctor.rules import captures as rules
+from pathfleet.core._doctor.rules.current.unknown_nodes import daemon_not_running
+from pathfleet.core._doctor.rules.disks import disk_outside_map, disks_without_map
+from pathfleet.core._fabric.observation import Session, Unmapped
+from pathfleet.core._fabric.report import UNREADABLE, Initiator
+from pathfleet.core._maps import arrays
+from pathfleet.core._maps.health import Facts, Health, Verdict, judge_all
+from pathfleet.core._maps.maps import Daemon, Map, PathGroup
+from pathfleet.core._maps.nvme import Namespace
+from pathfleet.core._maps.ports import Port
+from pathfleet.core._report import detail, examination, failed_io, log, node, report
+from pathfleet.core._report.examination import Examination, LocalMatch
+from pathfleet.core._report.report import NO_MAP, MapReport
+from pathfleet.core._report.snapshot import Snapshot, contents
+from pathfleet.core._store import wire
+from pathfleet.core._text.words import count
 
 _NO_PORT: Final = Port()
 _OF_MESSAGES: Final = {"wwid": rules.listing_wwid_differs, "file": rules.listing_config_fault}
@@ -178,7 +178,7 @@ def values(capture: Capture, peers: Peers, before: Capture | None, now: int) -> 
         events = (
             replace(event, target=name(event.target)) if event.initiator else event for event in capture.log.events
         )
-        stamped[_log.KEY] = _log.encode(replace(capture.log, start=info.start, events=tuple(events)), SIZE_LIMIT)
+        stamped[log.KEY] = log.encode(replace(capture.log, start=info.start, events=tuple(events)), SIZE_LIMIT)
     return stamped | {examination.KEY: examination.encode(_examination(capture, before), SIZE_LIMIT)}
 
 

@@ -21,11 +21,11 @@ from pathfleet.capture._bundle.vocabulary import KERNEL_NAME, SECTIONS_AND_KEYWO
 from pathfleet.capture._maps import messages
 from pathfleet.capture._maps.subsystems import WHOLE
 from pathfleet.capture._sysfs.volumes import UNNAMED
-from pathfleet.core.boot.facts import PARTS, ip_of
-from pathfleet.core.facts import HIDDEN
-from pathfleet.core.paths.maps import known
-from pathfleet.core.paths.nvme import is_namespace
-from pathfleet.core.problems import older
+from pathfleet.core._boot.facts import PARTS, ip_of
+from pathfleet.core._facts.node_facts import HIDDEN
+from pathfleet.core._maps.maps import known
+from pathfleet.core._maps.nvme import is_namespace
+from pathfleet.core._problems import older
 from pathfleet.system._fabric.ports import ip_address, pci_function
 
 #: Reserved for benchmarks (RFC 2544).

@@ -23,11 +23,11 @@ from pathfleet.capture._sources.inputs import subject_of as subject_of  # noqa: 
 from pathfleet.capture._sysfs import listings, volumes
 from pathfleet.capture._sysfs.kernel import with_kernel
 from pathfleet.capture._sysfs.tree import Tree
-from pathfleet.core.config import effective
-from pathfleet.core.paths import dmstatus
-from pathfleet.core.paths.health import ends_of
-from pathfleet.core.paths.maps import Daemon, refusal, version_in
-from pathfleet.core.paths.ports import Port
+from pathfleet.core._config.language import effective
+from pathfleet.core._maps import dmstatus
+from pathfleet.core._maps.health import ends_of
+from pathfleet.core._maps.maps import Daemon, refusal, version_in
+from pathfleet.core._maps.ports import Port
 from pathfleet.errors import CannotTell, CutShort
 from pathfleet.system._fabric.ports import ip_address
 from pathfleet.system._storage.stack import Mounts, unescaped

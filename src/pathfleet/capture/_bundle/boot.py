@@ -12,10 +12,10 @@ from typing import Final
 from pathfleet.capture._bundle.model import Capture, Output
 from pathfleet.capture._sources.inputs import BOOT
 from pathfleet.capture._sysfs.tree import Tree
-from pathfleet.core.boot import units
-from pathfleet.core.boot.facts import ENTRIES, FSTAB, INITRAMFS, ISCSI, NETWORKS, RECORDS, UNITS, WIRED
-from pathfleet.core.storage import storagecfg
-from pathfleet.core.storage.storagecfg import Storage, Storages
+from pathfleet.core._boot import units
+from pathfleet.core._boot.facts import ENTRIES, FSTAB, INITRAMFS, ISCSI, NETWORKS, RECORDS, UNITS, WIRED
+from pathfleet.core._storage import storagecfg
+from pathfleet.core._storage.storagecfg import Storage, Storages
 from pathfleet.system._boot.files import CONFIG, DATABASES, DISCOVERY, BootFiles
 
 _Outputs = Mapping[str, Sequence[Output]]

@@ -18,8 +18,8 @@ from msgspec.structs import astuple, replace
 from pathfleet import saved
 from pathfleet._version import __version__
 from pathfleet.capture._bundle.model import CAPTURES_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture, paths
-from pathfleet.core.paths.maps import PathGroup
-from pathfleet.core.paths.nvme import NvmePath
+from pathfleet.core._maps.maps import PathGroup
+from pathfleet.core._maps.nvme import NvmePath
 from pathfleet.decoding import decoded
 from pathfleet.errors import CannotTell, PathfleetError
 

@@ -16,13 +16,13 @@ from pathfleet.capture._maps import subsystems
 from pathfleet.capture._sources.inputs import FILE
 from pathfleet.capture._sysfs import pools, volumes
 from pathfleet.capture._sysfs.tree import Tree
-from pathfleet.core.boot.facts import ISCSI
-from pathfleet.core.config import wwids
-from pathfleet.core.facts import HIDDEN, ConfFile, NodeFacts
-from pathfleet.core.paths.health import usable
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.paths.siblings import unscanned
-from pathfleet.core.problems.reasons import Unread
+from pathfleet.core._boot.facts import ISCSI
+from pathfleet.core._config import wwids
+from pathfleet.core._facts.node_facts import HIDDEN, ConfFile, NodeFacts
+from pathfleet.core._maps.health import usable
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._maps.siblings import unscanned
+from pathfleet.core._problems.reasons import Unread
 from pathfleet.system._boot.boot_facts import with_boot
 from pathfleet.system._doctor.examine_disks import Mounts
 from pathfleet.system._doctor.facts import Outputs, facts_of

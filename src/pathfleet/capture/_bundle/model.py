@@ -7,15 +7,15 @@ from typing import Final, Literal
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.observation import Session, Unmapped
-from pathfleet.core.fabric.report import Initiator
-from pathfleet.core.facts import NodeFacts
-from pathfleet.core.paths.health import KernelMap
-from pathfleet.core.paths.maps import Daemon, Map, Path
-from pathfleet.core.paths.nvme import Namespace
-from pathfleet.core.paths.ports import Port
-from pathfleet.core.report._log import NodeLog
-from pathfleet.core.wire import Bytes, Time
+from pathfleet.core._fabric.observation import Session, Unmapped
+from pathfleet.core._fabric.report import Initiator
+from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.core._maps.health import KernelMap
+from pathfleet.core._maps.maps import Daemon, Map, Path
+from pathfleet.core._maps.nvme import Namespace
+from pathfleet.core._maps.ports import Port
+from pathfleet.core._report.log import NodeLog
+from pathfleet.core._store.wire import Bytes, Time
 
 #: Of one text, in bytes. It is the limit of multipathd's own clients.
 SIZE_LIMIT: Final = 32 * 1024 * 1024

@@ -10,8 +10,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.capture._bundle.model import Capture, LunMount, Stop
-from pathfleet.core.paths.maps import Map
-from pathfleet.core.report.users import MOUNT, POOL, FileSystem, User, Users
+from pathfleet.core._maps.maps import Map
+from pathfleet.core._report.users import MOUNT, POOL, FileSystem, User, Users
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._storage.stack import READ_ONLY, Layer, Mounts, Stacks, stops_by_number
 from pathfleet.system._storage.zfs import Pools

@@ -6,18 +6,18 @@ import re
 from typing import Final
 
 from pathfleet.capture._bundle.model import LACKS
+from pathfleet.core._boot import facts as boot
+from pathfleet.core._boot import units
+from pathfleet.core._config import proxmox, retired
+from pathfleet.core._config.language.keywords import KEYWORDS
+from pathfleet.core._config.render import OUR_FILES
+from pathfleet.core._config.vendors import REQUIREMENTS
+from pathfleet.core._fabric import report
+from pathfleet.core._facts.failover import ARP_SETTINGS, SANLOCK, SBD
 from pathfleet.core._logs.hints import KINDS_AND_HINTS
-from pathfleet.core.boot import facts as boot
-from pathfleet.core.boot import units
-from pathfleet.core.config import proxmox, retired
-from pathfleet.core.config.keywords import KEYWORDS
-from pathfleet.core.config.render import OUR_FILES
-from pathfleet.core.config.vendors import REQUIREMENTS
-from pathfleet.core.fabric import report
-from pathfleet.core.failover import ARP_SETTINGS, SANLOCK, SBD
-from pathfleet.core.paths import nvme
-from pathfleet.core.paths.health import Flag
-from pathfleet.core.paths.maps import UNKNOWN_WORDS, Daemon
+from pathfleet.core._maps import nvme
+from pathfleet.core._maps.health import Flag
+from pathfleet.core._maps.maps import UNKNOWN_WORDS, Daemon
 from pathfleet.system._boot.files import COMMAND_LINES
 from pathfleet.system._maps.dropins import TRIAL
 

@@ -17,10 +17,10 @@ from pathfleet.core._logs.binding import Device, bound, device_number, devices_o
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import rank_with_hints
 from pathfleet.core._logs.kinds import MOUNT_CHANGED, STOPPED, kind_of
-from pathfleet.core.paths.health import Facts, judge_all
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report._log import VERSION, NodeLog
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core._maps.health import Facts, judge_all
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._report.log import VERSION, NodeLog
+from pathfleet.core._report.snapshot import Snapshot
 from pathfleet.system._maps.sysfs import Sysfs
 
 _EVENTS_LIMIT: Final = 10_000

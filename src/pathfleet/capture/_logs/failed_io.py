@@ -14,10 +14,10 @@ from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.failure import failure_of, users_of
 from pathfleet.core._logs.kinds import MOUNT_CHANGED, RESERVED, STOPPED, STOPPED_SOMEWHERE, kind_of
 from pathfleet.core._logs.lun_errors import LunError, are_near, is_unsupported, may_be_optional, possible_errors
-from pathfleet.core.paths.health import Facts, Verdict, judge_all
-from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo, Unchecked
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import User
+from pathfleet.core._maps.health import Facts, Verdict, judge_all
+from pathfleet.core._report.failed_io import SHOWN_SECONDS, FailedIo, Unchecked
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._report.users import User
 
 #: Up to the first age, failed I/O is an error. Up to the second, it is a warning.
 _RECENT_SECONDS: Final = 3600

@@ -8,12 +8,12 @@ from functools import partial
 from msgspec import Struct
 
 from pathfleet.capture._bundle.model import Capture
+from pathfleet.core._doctor.problems import Problem
 from pathfleet.core._logs.digest import MessageGroup, digest
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import kind_or_hint
 from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE
-from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.typed import in_order
+from pathfleet.core._text.typed_names import in_order
 
 
 class ExplainedLog(Struct, frozen=True):

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.tally import Tally
-from pathfleet.core.wire import Time
+from pathfleet.core._store.wire import Time
 
 #: The best comes first.
 Origin = Literal["journal", "syslog", "dmesg"]

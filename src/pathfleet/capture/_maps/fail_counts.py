@@ -9,9 +9,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.capture._bundle.model import Capture, paths
-from pathfleet.core.paths import dmstatus
-from pathfleet.core.paths.health import ends_of
-from pathfleet.core.problems.examined import OftenFailed
+from pathfleet.core._maps import dmstatus
+from pathfleet.core._maps.health import ends_of
+from pathfleet.core._problems.examined import OftenFailed
 
 #: Upgrades of arrays and switches fail each path a few times.
 _OFTEN: Final = 10

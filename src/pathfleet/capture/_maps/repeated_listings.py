@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from pathfleet.capture._bundle.model import Doubt, Output, paths
 from pathfleet.capture._maps.topology import Topology
 from pathfleet.capture._text.commands import Scope
-from pathfleet.core.paths.maps import Map
+from pathfleet.core._maps.maps import Map
 
 _DIFFER: Final = "several replies that differ; save each in a file of its own"
 _GONE: Final = "no map is listed any more: the maps are gone, or the text is cut off"

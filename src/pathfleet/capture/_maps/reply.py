@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from pathfleet.capture._bundle.model import MAPS_LIMIT, OBJECTS_LIMIT
-from pathfleet.core.paths import maps
+from pathfleet.core._maps import maps
 from pathfleet.errors import CannotTell
 
 #: multipathd prints the outer braces on lines of their own, which a mail or a wiki may indent.

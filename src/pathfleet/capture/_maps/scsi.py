@@ -13,13 +13,13 @@ from collections.abc import Collection, Iterator, Mapping
 from msgspec.structs import replace
 
 from pathfleet.capture._bundle.model import Capture, paths
-from pathfleet.core.fabric._causes.document import CHECK_POOL, PASSES_CHECK, REMOVE_DELETED, CauseEntry, Cells
-from pathfleet.core.paths.health import ends_of, initiator_of, stale_disks, usable
-from pathfleet.core.paths.maps import Map, Path, PathGroup
-from pathfleet.core.paths.siblings import way_of, wider
-from pathfleet.core.problems.examined import Captured
-from pathfleet.core.problems.remedy import step, worded
-from pathfleet.core.words import count, listed
+from pathfleet.core._fabric.causes.document import CHECK_POOL, PASSES_CHECK, REMOVE_DELETED, CauseEntry, Cells
+from pathfleet.core._maps.health import ends_of, initiator_of, stale_disks, usable
+from pathfleet.core._maps.maps import Map, Path, PathGroup
+from pathfleet.core._maps.siblings import way_of, wider
+from pathfleet.core._problems.examined import Captured
+from pathfleet.core._problems.remedy import step, worded
+from pathfleet.core._text.words import count, listed
 
 #: The priorities that multipath gives to ALUA states (libmultipath/prioritizers/alua.c).
 _OPTIMIZED, _NON_OPTIMIZED, _STANDBY = 50, 10, 1

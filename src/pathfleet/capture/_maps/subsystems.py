@@ -14,8 +14,8 @@ from msgspec.structs import replace
 from pathfleet.capture._bundle.model import OBJECTS_LIMIT, Doubt, Output, paths
 from pathfleet.capture._sysfs.tree import Tree
 from pathfleet.capture._text.wrapped_search import PAGER, Pasted, omission, run, unwrapped, word
-from pathfleet.core.paths import nvme
-from pathfleet.core.paths.maps import Map, PathGroup
+from pathfleet.core._maps import nvme
+from pathfleet.core._maps.maps import Map, PathGroup
 from pathfleet.decoding import decoded
 from pathfleet.errors import CannotTell
 

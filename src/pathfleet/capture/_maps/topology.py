@@ -17,7 +17,7 @@ from pathfleet.capture._bundle.model import MAPS_LIMIT, OBJECTS_LIMIT, Doubt, Ou
 from pathfleet.capture._maps import listing_parts
 from pathfleet.capture._maps.listing_parts import Head, Mark
 from pathfleet.capture._text.wrapped_search import PAGER, Pasted, unwrapped
-from pathfleet.core.paths.maps import Map, Path, PathGroup
+from pathfleet.core._maps.maps import Map, Path, PathGroup
 
 _UNITS: Final = "KMGTP"
 _SIZE: Final = re.compile(r"([0-9]{1,4}(?:\.[0-9])?)([KMGTP])")

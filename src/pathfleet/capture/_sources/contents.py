@@ -28,7 +28,7 @@ from pathfleet.capture._sources.inputs import shows_luns
 from pathfleet.capture._sources.streams import DEPTH_LIMIT, ERRORS, Budget, Stream
 from pathfleet.capture._sources.support_reports import HOST_DIRECTORY, KEPT_LIMIT
 from pathfleet.capture._text import recognition
-from pathfleet.core.evidence import Grounds
+from pathfleet.core._problems.evidence import Grounds
 from pathfleet.errors import CannotTell
 
 _UNSUPPORTED: Final = {b"PK\x03\x04": "zip", b"\x28\xb5\x2f\xfd": "zstd", b"7z\xbc\xaf": "7z"}

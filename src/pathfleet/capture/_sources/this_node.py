@@ -17,10 +17,10 @@ from pathfleet.capture._logs.events import with_log
 from pathfleet.capture._sources import ssh
 from pathfleet.capture._sysfs.kernel import Reader, with_kernel
 from pathfleet.capture._sysfs.tree import Unwatched
-from pathfleet.core.config import effective
-from pathfleet.core.facts import NodeFacts
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.problems.reasons import Unread
+from pathfleet.core._config.language import effective
+from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._problems.reasons import Unread
 from pathfleet.errors import CannotTell
 from pathfleet.settings import Settings
 from pathfleet.system._doctor.examine import examine, of_daemon

@@ -12,12 +12,12 @@ from pathfleet.agent._maps.kernel import KernelPaths
 from pathfleet.capture._bundle.model import Capture, Doubt, paths
 from pathfleet.capture._bundle.users import mounts_on, stops_on
 from pathfleet.capture._sysfs.tree import Unwatched
-from pathfleet.core.fabric.observation import Session
-from pathfleet.core.fabric.report import GONE, Initiator, Target
-from pathfleet.core.paths.dmstatus import unmangled
-from pathfleet.core.paths.health import KernelMap
-from pathfleet.core.paths.maps import Daemon, Map
-from pathfleet.core.paths.ports import Port
+from pathfleet.core._fabric.observation import Session
+from pathfleet.core._fabric.report import GONE, Initiator, Target
+from pathfleet.core._maps.dmstatus import unmangled
+from pathfleet.core._maps.health import KernelMap
+from pathfleet.core._maps.maps import Daemon, Map
+from pathfleet.core._maps.ports import Port
 from pathfleet.system._disks.unmapped import UnmappedDisks
 from pathfleet.system._doctor.examine_disks import Mounts
 from pathfleet.system._fabric.connections import Connections, fc_host_of

@@ -10,7 +10,7 @@ from typing import Final
 
 from pathfleet.capture._bundle.model import Output
 from pathfleet.capture._sysfs.tree import Tree
-from pathfleet.core.paths.ports import Port
+from pathfleet.core._maps.ports import Port
 from pathfleet.system._fabric.ports import endpoint, ip_address
 from pathfleet.system._process.addresses import Interface, Route
 

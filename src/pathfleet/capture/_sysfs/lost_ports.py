@@ -6,10 +6,10 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator
 
 from pathfleet.capture._bundle.model import Capture, paths
-from pathfleet.core.fabric.observation import Known, Session
-from pathfleet.core.fabric.report import DOWN, UP, Initiator, Pair
-from pathfleet.core.paths.health import ends_of
-from pathfleet.core.problems.examined import LostPort
+from pathfleet.core._fabric.observation import Known, Session
+from pathfleet.core._fabric.report import DOWN, UP, Initiator, Pair
+from pathfleet.core._maps.health import ends_of
+from pathfleet.core._problems.examined import LostPort
 
 
 class LostPorts:

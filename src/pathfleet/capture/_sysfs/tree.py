@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.paths.ports import Port
+from pathfleet.core._maps.ports import Port
 from pathfleet.errors import CannotTell
 from pathfleet.system._fabric.ports import host_of
 from pathfleet.system._maps.sysfs import Sysfs

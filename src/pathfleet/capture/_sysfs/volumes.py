@@ -12,8 +12,8 @@ from msgspec import Struct
 from pathfleet.capture._bundle.model import Capture, Output, Volume, paths
 from pathfleet.capture._sysfs.listings import by_path
 from pathfleet.capture._sysfs.tree import Tree
-from pathfleet.core.facts import Lvm, LvmDevice
-from pathfleet.core.paths.maps import Map
+from pathfleet.core._facts.node_facts import Lvm, LvmDevice
+from pathfleet.core._maps.maps import Map
 from pathfleet.system._storage.stack import Mounts
 
 #: Stands for the WWID of a LUN that a report shows only by its number and its disks.

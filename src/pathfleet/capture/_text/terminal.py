@@ -19,8 +19,8 @@ from pathfleet.capture._text import commands, headings, host_outputs, prompts
 from pathfleet.capture._text.commands import LISTINGS, Command, Scope
 from pathfleet.capture._text.host_outputs import Answer
 from pathfleet.capture._text.pieces import Budget
-from pathfleet.core.evidence import Grounds
-from pathfleet.core.paths.health import usable
+from pathfleet.core._maps.health import usable
+from pathfleet.core._problems.evidence import Grounds
 from pathfleet.errors import CannotTell
 
 #: Stands in place of a report or of the script's output, which is read by itself.

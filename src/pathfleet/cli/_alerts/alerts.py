@@ -19,12 +19,12 @@ from pathfleet.cli._terminal import confirm, render
 from pathfleet.cli._terminal.render import Line
 from pathfleet.cluster._alerts import routes
 from pathfleet.cluster._alerts.routes import Sent
-from pathfleet.core.alerts.by_proxmox import MATCHER
-from pathfleet.core.alerts.overview import AlertEntry, Overview, RouteEntry
-from pathfleet.core.alerts.routes import LOCAL_ROOT, PROXMOX, REMIND_LIMIT, Route
-from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.doctor.silent import Remarked
-from pathfleet.core.view import Status
+from pathfleet.core._alerts.by_proxmox import MATCHER
+from pathfleet.core._alerts.overview import AlertEntry, Overview, RouteEntry
+from pathfleet.core._alerts.routes import LOCAL_ROOT, PROXMOX, REMIND_LIMIT, Route
+from pathfleet.core._doctor.problems import Problem
+from pathfleet.core._doctor.silent_nodes import Remarked
+from pathfleet.core._view.view import Status
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.system._alerts.deliver import DEADLINE_SECONDS, cautions, deliver
 

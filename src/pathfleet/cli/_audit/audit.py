@@ -22,8 +22,8 @@ from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.render import Line
 from pathfleet.cli._view.grid import grid, in_shown_order, with_io_errors
 from pathfleet.cli._view.words import number, tally
-from pathfleet.core.fabric.notes import port_name
-from pathfleet.core.words import listed
+from pathfleet.core._fabric.notes import port_name
+from pathfleet.core._text.words import listed
 
 _RESULTS = {"healthy": (0, "green"), "warning": (1, "yellow"), "error": (2, "red"), "unknown": (3, "magenta")}
 #: Without --all, each list ends after so many entries.

@@ -14,8 +14,8 @@ from pathfleet.capture._bundle.model import LACKS, MAPS_LIMIT, OBJECTS_LIMIT, SI
 from pathfleet.capture._text import recognition
 from pathfleet.cli._maps.maps import exit_code, print_maps, warn_unchecked
 from pathfleet.cli._terminal import render
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report import report
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._report import report
 
 __all__ = ["MAPS_LIMIT", "OBJECTS_LIMIT", "SIZE_LIMIT", "inspect"]
 

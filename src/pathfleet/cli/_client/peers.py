@@ -15,12 +15,12 @@ import msgspec
 from pathfleet._released.client import Client
 from pathfleet.cluster._config import drift, progress
 from pathfleet.cluster._storage import lun_list
-from pathfleet.core.config.drift import Effective
-from pathfleet.core.facts import Disk, NodeFacts
-from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.storage import messages
-from pathfleet.core.storage.messages import Reply
-from pathfleet.core.storage.tasks import Examine, Task
+from pathfleet.core._config.drift import Effective
+from pathfleet.core._facts.node_facts import Disk, NodeFacts
+from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.core._storage import messages
+from pathfleet.core._storage.messages import Reply
+from pathfleet.core._storage.tasks import Examine, Task
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.system._doctor.examine import LIMIT_SECONDS, SYSFS, examine

@@ -25,10 +25,10 @@ from pathfleet.cluster._config.effects import Changed, Review
 from pathfleet.cluster._config.node_lists import resolved
 from pathfleet.cluster._config.plan import Plan
 from pathfleet.cluster._view.node_tasks import Step
-from pathfleet.core import typed
-from pathfleet.core.config import configuration, editing, properties
-from pathfleet.core.config.map_changes import some
-from pathfleet.core.config.renames import Rename
+from pathfleet.core._config import configuration, editing, properties
+from pathfleet.core._config.renames import Rename
+from pathfleet.core._config.rollout.map_changes import some
+from pathfleet.core._text import typed_names
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 
@@ -172,7 +172,7 @@ def print_review(seen: Review) -> None:
     """Print the effects on each node, and the nodes whose effects are unknown."""
     for effect in seen.effects:
         is_everywhere = effect.everywhere and len(effect.nodes) > 1 and not seen.unknown
-        where = "all nodes" if is_everywhere else ", ".join(typed.in_order(effect.nodes))
+        where = "all nodes" if is_everywhere else ", ".join(typed_names.in_order(effect.nodes))
         render.say(f"{where}: {effect.what}")
     if seen.renames:
         rows = [
@@ -225,7 +225,7 @@ def _print_outcome(outcome: Changed, how: How) -> None:
         render.say("nothing was changed" if how.dry_run else "nothing to change")
     kept = {lun for each in outcome.review.outranked if each.setting.is_sure for lun in each.setting.luns}
     if outcome.written and kept:
-        render.say(f"the change has no effect on {some(typed.in_order(kept))}; see the warnings above")
+        render.say(f"the change has no effect on {some(typed_names.in_order(kept))}; see the warnings above")
 
 
 def complete_property(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:

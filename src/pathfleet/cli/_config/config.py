@@ -24,8 +24,8 @@ from pathfleet.cli._terminal import render
 from pathfleet.cluster._config import config_files as cluster_config
 from pathfleet.cluster._config import drift
 from pathfleet.cluster._config.drift import ClusterDrift, NodeDrift, Standing
-from pathfleet.core.config import properties
-from pathfleet.core.config.map_changes import some
+from pathfleet.core._config import properties
+from pathfleet.core._config.rollout.map_changes import some
 
 
 class _Commands(click.Group):

@@ -8,7 +8,7 @@ from pathfleet.cli._client import this_node
 from pathfleet.cli._config.change import How, carry_out, change_options, print_text
 from pathfleet.cli._terminal import render
 from pathfleet.cluster._config import revert as config_revert
-from pathfleet.core.config.record import Change
+from pathfleet.core._config.record import Change
 
 
 @click.command()

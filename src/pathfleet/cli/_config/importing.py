@@ -29,12 +29,12 @@ from pathfleet.cluster._config import config_files, drift, importing
 from pathfleet.cluster._config.effects import AliasTaken, Review, review
 from pathfleet.cluster._config.plan import Plan
 from pathfleet.cluster._config.write import write
-from pathfleet.core import typed
-from pathfleet.core.config.drift import Difference
-from pathfleet.core.config.map_changes import some
-from pathfleet.core.config.proposal import Left
-from pathfleet.core.config.renames import Rename
-from pathfleet.core.pasting import argument
+from pathfleet.core._config.drift import Difference
+from pathfleet.core._config.importing.proposal import Left
+from pathfleet.core._config.renames import Rename
+from pathfleet.core._config.rollout.map_changes import some
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.pasted_commands import argument
 from pathfleet.errors import BadRequest, PathfleetError, Refused
 from pathfleet.store import Store
 
@@ -147,7 +147,7 @@ async def _planned(ctx: click.Context, store: Store, made: importing.Import) -> 
     except AliasTaken as error:
         remedy = "leave out the LUNs that would get these names, and add them later"
         raise BadRequest({"alias": f"{error.why}; {remedy}: `{_command_without(ctx, error.wwids)}`"}) from error
-    nodes = typed.in_order({current.node, *(await store.members()).nodes, *await config_files.published(store)})
+    nodes = typed_names.in_order({current.node, *(await store.members()).nodes, *await config_files.published(store)})
     compared = await drift.compare(plan.after, nodes, Peers(current).effective)
     changes = [
         NodeChange(node, None, found) if isinstance(found := compared[node], str) else NodeChange(node, found)
@@ -171,7 +171,7 @@ def _command_without(ctx: click.Context, wwids: Iterable[str]) -> str:
 def _of_one_node(plan: Plan, seen: Review) -> Iterator[str]:
     """Yield an offer to leave out the LUNs that only one node has."""
     aliases = plan.after.configuration.aliases
-    for node in typed.in_order({*seen.on_one_node.values()}):
+    for node in typed_names.in_order({*seen.on_one_node.values()}):
         wwids = [wwid for wwid, only in seen.on_one_node.items() if only == node]
         options = shlex.join(word for wwid in wwids for word in ("--without", wwid))
         yield (

@@ -10,9 +10,9 @@ import click
 from pathfleet._released.client import Client
 from pathfleet.cli._client import this_node
 from pathfleet.cli._terminal import render
-from pathfleet.core.config._lun_settings import LunSettings, SettingsOnNodes
-from pathfleet.core.paths._timers import Stall
-from pathfleet.core.words import count, listed
+from pathfleet.core._config.lun_settings import LunSettings, SettingsOnNodes
+from pathfleet.core._maps.timers import Stall
+from pathfleet.core._text.words import count, listed
 
 _DEADLINE_SECONDS: Final = 90
 

@@ -14,8 +14,8 @@ from pathfleet.cli._terminal import render
 from pathfleet.cluster._config import migration
 from pathfleet.cluster._config.effects import Review
 from pathfleet.cluster._config.migration import Planned
-from pathfleet.core.config.migration import cause
-from pathfleet.core.config.renames import Rename
+from pathfleet.core._config.importing.migration import cause
+from pathfleet.core._config.renames import Rename
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 

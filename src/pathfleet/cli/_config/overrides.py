@@ -18,8 +18,8 @@ from pathfleet.cli._config.importing import local_root
 from pathfleet.cli._terminal import render
 from pathfleet.cluster._config import config_files
 from pathfleet.cluster._config.plan import BadOverrides, check
-from pathfleet.core.config import lint as linter
-from pathfleet.core.config.syntax import Diagnostic
+from pathfleet.core._config.language import lint as linter
+from pathfleet.core._config.language.syntax import Diagnostic
 from pathfleet.errors import PathfleetError, Refused, StoreError
 from pathfleet.store import Store
 from pathfleet.system._maps.sysfs import Sysfs

@@ -14,8 +14,8 @@ from pathfleet.cli._terminal import render
 from pathfleet.cli._view.words import short
 from pathfleet.cluster._config import drift, rollout_state
 from pathfleet.cluster._config.drift import ClusterDrift, Standing
-from pathfleet.core.config.rollout import Roll
-from pathfleet.core.words import count, listed
+from pathfleet.core._config.rollout.stages import Roll
+from pathfleet.core._text.words import count, listed
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
 

@@ -14,8 +14,8 @@ from pathfleet.cli._client import this_node
 from pathfleet.cli._client.peers import Peers
 from pathfleet.cli._terminal import confirm, render
 from pathfleet.cluster._doctor.accept import Acceptance, Acceptor, described, implied_action
-from pathfleet.core import quantities
-from pathfleet.core.doctor.accepting import Action, Plan
+from pathfleet.core._doctor.accepting import Action, Plan
+from pathfleet.core._text import quantities
 from pathfleet.errors import Busy, Refused
 from pathfleet.store import Store
 

@@ -13,15 +13,15 @@ from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.render import Line
 from pathfleet.cli._view.words import number
 from pathfleet.cluster._doctor.diagnosis import Diagnosis
-from pathfleet.core import typed
-from pathfleet.core.doctor import silent
-from pathfleet.core.doctor.findings import Rule, listed
-from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.facts import Unexamined
-from pathfleet.core.problems._preconditions import with_conditions
-from pathfleet.core.problems.outputs import Finding
-from pathfleet.core.problems.reasons import Unread
+from pathfleet.core._doctor import silent_nodes
+from pathfleet.core._doctor.findings import Rule, listed
+from pathfleet.core._doctor.problems import Problem
+from pathfleet.core._doctor.rules import BY_CODE
+from pathfleet.core._facts.node_facts import Unexamined
+from pathfleet.core._problems.outputs import Finding
+from pathfleet.core._problems.preconditions import with_conditions
+from pathfleet.core._problems.reasons import Unread
+from pathfleet.core._text import typed_names
 
 _SUBJECTS = 8
 #: With more reasons than this, a check that did not run gets one line for the rest.
@@ -56,7 +56,7 @@ def _lines(found: Diagnosis) -> Iterator[Line]:
             yield [("", "")]
     offline = {gap.why for gap in found.unexamined if gap.kind == Unread.OFFLINE}
     for (what, why), nodes in _not_examined(found.unexamined):
-        where = f"on {listed(typed.in_order(nodes))}: " if nodes else ""
+        where = f"on {listed(typed_names.in_order(nodes))}: " if nodes else ""
         text = why if why in offline else f"{what}: {why}"
         yield [("not examined  ", "magenta"), (f"{where}{text}", "")]
     for each in found.muted:
@@ -79,10 +79,10 @@ def _fitted(lines: Iterable[Line]) -> Iterator[Line]:
 def _with_silent_nodes_together(rows: Iterable[_Row], problems: Collection[Problem]) -> list[_Row]:
     """Return the rows, with one for nodes that fell silent together."""
     own = {*map(id, problems)}
-    lines = {node: line for line in silent.folded(problems) if id(line) not in own for node in line.nodes}
+    lines = {node: line for line in silent_nodes.folded(problems) if id(line) not in own for node in line.nodes}
     shown: dict[int, _Row] = {}
     for finding, problem in rows:
-        if problem and silent.is_silent(problem) and (line := lines.get(finding.subject)):
+        if problem and silent_nodes.is_silent(problem) and (line := lines.get(finding.subject)):
             whole = replace(finding, kind="cluster", subject="cluster", seen=line.title, remedy=line.remedy)
             shown.setdefault(id(line), (whole, None))
         else:

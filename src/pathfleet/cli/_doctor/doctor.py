@@ -23,13 +23,13 @@ from pathfleet.cli._view.node import complete_node
 from pathfleet.cluster._doctor import diagnosis as cluster_doctor
 from pathfleet.cluster._doctor.accept import refuse_alert
 from pathfleet.cluster._doctor.diagnosis import Diagnosis
-from pathfleet.core import quantities, typed
-from pathfleet.core.cluster_size import SMALL
-from pathfleet.core.doctor.mutes import Mute, finding_of
-from pathfleet.core.doctor.problems import Problem, named
-from pathfleet.core.doctor.rules import BY_CODE, RULES
-from pathfleet.core.facts import Unexamined
-from pathfleet.core.view import Status
+from pathfleet.core._doctor.mutes import Mute, finding_of
+from pathfleet.core._doctor.problems import Problem, named
+from pathfleet.core._doctor.rules import BY_CODE, RULES
+from pathfleet.core._facts.node_facts import Unexamined
+from pathfleet.core._store.cluster_size import SMALL
+from pathfleet.core._text import quantities, typed_names
+from pathfleet.core._view.view import Status
 from pathfleet.errors import NotFound, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
@@ -79,7 +79,7 @@ def doctor(ctx: click.Context, output: str, *, node: str | None, fresh: bool = F
     """
     if ctx.invoked_subcommand is None:
         current = this_node.settings(ctx)
-        is_other = node and typed.node(node, [current.node]) != current.node
+        is_other = node and typed_names.node(node, [current.node]) != current.node
         found = asyncio.run(
             _of_named(current, node) if node and is_other else _diagnosis(current, here=node is not None, fresh=fresh)
         )
@@ -100,7 +100,7 @@ def explain_(code: str | None, output: str) -> None:
         return
     code = code and finding_of(code)
     if code is not None and code not in BY_CODE:
-        raise NotFound(f"unknown code {code!r}{typed.hint(code, BY_CODE)}; `pathfleet doctor explain` lists all")
+        raise NotFound(f"unknown code {code!r}{typed_names.hint(code, BY_CODE)}; `pathfleet doctor explain` lists all")
     rules = [BY_CODE[code]] if code else sorted(RULES, key=lambda rule: rule.code)
     explained = [{key: getattr(rule, key) for key in ("code", "severity", "meaning", "remedy")} for rule in rules]
     if code:
@@ -220,7 +220,7 @@ async def _of_named(current: Settings, name: str) -> Diagnosis:
     """Return the diagnosis of another node. Raises NotFound, StoreError."""
     async with open_store(current.store_url) as store:
         seen = await Asker(current).view(store)
-        node = typed.node(name, seen.columns)
+        node = typed_names.node(name, seen.columns)
         if node not in seen.columns:
             raise unknown_node(name, seen.columns)
         return await cluster_doctor.of_other_node(store, node, Peers(current).facts, time.time, seen)

@@ -15,13 +15,13 @@ from pathfleet.cli._doctor.problem_lines import problem_lines
 from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.render import Line
 from pathfleet.cluster._view import live
-from pathfleet.core.cluster_size import SMALL
-from pathfleet.core.doctor.harm import ProblemImpact
-from pathfleet.core.doctor.problems import Problem, in_turn
-from pathfleet.core.fabric._causes.actions import action_of
-from pathfleet.core.fabric._causes.document import CauseEntry, CausesDocument
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.words import count, listed
+from pathfleet.core._doctor.harm import ProblemImpact
+from pathfleet.core._doctor.problems import Problem, in_turn
+from pathfleet.core._fabric.causes.actions import action_of
+from pathfleet.core._fabric.causes.document import CauseEntry, CausesDocument
+from pathfleet.core._fabric.san import Fabric
+from pathfleet.core._store.cluster_size import SMALL
+from pathfleet.core._text.words import count, listed
 from pathfleet.errors import StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store

@@ -8,12 +8,12 @@ from collections.abc import Collection, Iterator
 from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.cells import port_cell
 from pathfleet.cluster._view import live
-from pathfleet.core import typed
-from pathfleet.core.cluster_size import SMALL
-from pathfleet.core.fabric._model.naming import device_of
-from pathfleet.core.fabric.notes import Notes, port_name
-from pathfleet.core.fabric.report import FabricReport, connections_of, protocol_of
-from pathfleet.core.words import listed
+from pathfleet.core._fabric.model.naming import device_of
+from pathfleet.core._fabric.notes import Notes, port_name
+from pathfleet.core._fabric.report import FabricReport, connections_of, protocol_of
+from pathfleet.core._store.cluster_size import SMALL
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.words import listed
 from pathfleet.errors import NotFound
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
@@ -42,7 +42,7 @@ async def _published(current: Settings, name: str) -> tuple[FabricReport, str, N
     async with open_store(current.store_url) as store:
         seen = await live.look(store)
     columns = seen.columns
-    name = typed.node(name, columns)
+    name = typed_names.node(name, columns)
     if name not in columns:
         raise unknown_node(name, columns)
     found = columns[name].published.fabric
@@ -54,8 +54,8 @@ async def _published(current: Settings, name: str) -> tuple[FabricReport, str, N
 
 def unknown_node(name: str, nodes: Collection[str]) -> NotFound:
     """Return the error for a name that none of the nodes has."""
-    known = (listed if len(nodes) > SMALL else ", ".join)(typed.in_order(nodes)) or "none"
-    return NotFound(f"no node {name!r} in the cluster store{typed.hint(name, nodes)}; its nodes: {known}")
+    known = (listed if len(nodes) > SMALL else ", ".join)(typed_names.in_order(nodes)) or "none"
+    return NotFound(f"no node {name!r} in the cluster store{typed_names.hint(name, nodes)}; its nodes: {known}")
 
 
 def _print(found: FabricReport, node: str, notes: Notes, *, is_current: bool) -> None:

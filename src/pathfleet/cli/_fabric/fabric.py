@@ -15,13 +15,13 @@ from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.cells import port_cell
 from pathfleet.cluster._fabric import notes
 from pathfleet.cluster._view import live
-from pathfleet.core.fabric._answers import edits
-from pathfleet.core.fabric._answers.components import FabricDocument
-from pathfleet.core.fabric._model.graph import Graph
-from pathfleet.core.fabric._model.naming import PORTS_NAMED
-from pathfleet.core.fabric.notes import Notes, labeled
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.words import listed
+from pathfleet.core._fabric.answers import edits
+from pathfleet.core._fabric.answers.components import FabricDocument
+from pathfleet.core._fabric.model.graph import Graph
+from pathfleet.core._fabric.model.naming import PORTS_NAMED
+from pathfleet.core._fabric.notes import Notes, labeled
+from pathfleet.core._fabric.san import Fabric
+from pathfleet.core._text.words import listed
 from pathfleet.errors import Malformed
 from pathfleet.store import Store
 

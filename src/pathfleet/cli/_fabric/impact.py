@@ -21,13 +21,13 @@ from pathfleet.cli._client import this_node
 from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.arguments import Duration
 from pathfleet.cli._terminal.render import Line
-from pathfleet.core.answers import Advised
+from pathfleet.core._view.answers import Advised
 from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
-    from pathfleet.core.fabric._impact.answer import Impact
-    from pathfleet.core.fabric.san import Fabric
+    from pathfleet.core._fabric.impact.answer import Impact
+    from pathfleet.core._fabric.san import Fabric
     from pathfleet.store import Store
 
 EXIT = {"yes": 0, "without-spare": 1, "no": 2, "cannot-tell": 3}
@@ -125,7 +125,7 @@ def _asked(asker: Asker, components: Sequence[str], output: str, *, waits: bool)
     """Return the answer of the agent, else the SAN of the store. Only JSON and YAML need the `impact`."""
     kind: type[Advised] = Advised
     if output != "table":
-        from pathfleet.core.fabric.impact_text import WordedImpact
+        from pathfleet.core._fabric.impact_text import WordedImpact
 
         kind = WordedImpact
     query = {"component": components, "waits": str(int(waits))}
@@ -150,7 +150,7 @@ def _worked_out(san: Fabric, components: Sequence[str], current: Settings, *, wa
     import asyncio
 
     from pathfleet.api._client.roll_call import with_refusing_agents
-    from pathfleet.core.fabric.impact_text import worded
+    from pathfleet.core._fabric.impact_text import worded
 
     found = asyncio.run(with_refusing_agents(san.impact(components), san))
     return worded(found if waits and not found.is_safe else with_use(found, san, current), san, time.time())
@@ -174,7 +174,7 @@ def warn_unknown(found: Fabric) -> None:
 
 def lines(found: Impact, san: Fabric, *, has_warnings: bool = False, details: bool = True) -> Iterator[Line]:
     """Return the lines of an answer. `has_warnings`: the caller tells ports and losses by a reboot."""
-    from pathfleet.core.fabric.impact_text import worded
+    from pathfleet.core._fabric.impact_text import worded
 
     return _lines(worded(found, san, time.time(), has_warnings=has_warnings), details=details)
 

@@ -26,11 +26,11 @@ from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._storage import in_use
 from pathfleet.cluster._view import live
 from pathfleet.cluster._view.live import Live
-from pathfleet.core.fabric._maintenance.window_status import STEADY_SECONDS, MaintenanceWindow
-from pathfleet.core.fabric._model.ids import node_id, nodes_among, without_kind
-from pathfleet.core.fabric._model.naming import PORTS_NAMED
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.words import listed
+from pathfleet.core._fabric.maintenance.window_status import STEADY_SECONDS, MaintenanceWindow
+from pathfleet.core._fabric.model.ids import node_id, nodes_among, without_kind
+from pathfleet.core._fabric.model.naming import PORTS_NAMED
+from pathfleet.core._fabric.san import Fabric
+from pathfleet.core._text.words import listed
 from pathfleet.errors import Busy, PathfleetError, Refused, StoreError
 from pathfleet.store import Store
 

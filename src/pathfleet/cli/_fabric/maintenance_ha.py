@@ -20,14 +20,14 @@ from pathfleet.cluster._platform import ha
 from pathfleet.cluster._storage import in_use
 from pathfleet.cluster._view.live import Live
 from pathfleet.cluster._view.node_tasks import Nodes
-from pathfleet.core.fabric._impact.answer import Impact
-from pathfleet.core.fabric._maintenance.window_status import MaintenanceWindow
-from pathfleet.core.fabric._model.ids import node_id, nodes_among
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.ha import command
-from pathfleet.core.ha_plan import Obstacle, Plan
-from pathfleet.core.pasting import argument
-from pathfleet.core.words import listed
+from pathfleet.core._fabric.impact.answer import Impact
+from pathfleet.core._fabric.maintenance.window_status import MaintenanceWindow
+from pathfleet.core._fabric.model.ids import node_id, nodes_among
+from pathfleet.core._fabric.san import Fabric
+from pathfleet.core._platform.ha import command
+from pathfleet.core._platform.ha_plan import Obstacle, Plan
+from pathfleet.core._text.pasted_commands import argument
+from pathfleet.core._text.words import listed
 from pathfleet.errors import Busy, PathfleetError, Refused, StoreError, Unreachable
 from pathfleet.store import Store
 

@@ -13,12 +13,12 @@ from pathfleet.cli._fabric.impact import complete_component
 from pathfleet.cli._terminal import confirm, render
 from pathfleet.cluster._fabric import notes
 from pathfleet.cluster._view import live
-from pathfleet.core.fabric._answers import edits
-from pathfleet.core.fabric._model.graph import Graph
-from pathfleet.core.fabric.notes import LUN, Notes
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.lun_status import namesakes
-from pathfleet.core.typed import LunNames, UnknownLun, in_order
+from pathfleet.core._fabric.answers import edits
+from pathfleet.core._fabric.model.graph import Graph
+from pathfleet.core._fabric.notes import LUN, Notes
+from pathfleet.core._fabric.san import Fabric
+from pathfleet.core._text.typed_names import LunNames, UnknownLun, in_order
+from pathfleet.core._view.lun_status import namesakes
 from pathfleet.errors import Malformed
 from pathfleet.store import Store
 

@@ -9,8 +9,8 @@ from typing import Final
 from pathfleet._released.client import Client
 from pathfleet.cli._terminal import render
 from pathfleet.cluster._view.known_node import NodeKnown
-from pathfleet.core._node_ports import NodePort, NodePorts, PortHardware
-from pathfleet.core.fabric.notes import labeled, port_name
+from pathfleet.core._fabric.node_ports import NodePort, NodePorts, PortHardware
+from pathfleet.core._fabric.notes import labeled, port_name
 from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
 from pathfleet.system._fabric.port_hardware import WAIT_SECONDS, read_ports

@@ -8,12 +8,12 @@ from collections.abc import Iterator, Sequence
 from pathfleet.agent._history.tables import duration
 from pathfleet.cli._doctor.problem_lines import event_text
 from pathfleet.cli._terminal.render import STYLES
+from pathfleet.core._alerts.deliveries import Delivery
+from pathfleet.core._history.changes import Entry
+from pathfleet.core._history.episodes import HARMS
+from pathfleet.core._history.faults import Outage, Outages, PastHarm
 from pathfleet.core._logs.events import LogEvent
-from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.episodes import HARMS
-from pathfleet.core.history import Entry
-from pathfleet.core.outages import Outage, Outages, PastHarm
-from pathfleet.core.words import and_more, count, listed
+from pathfleet.core._text.words import and_more, count, listed
 
 _OUTCOMES = {
     "sent": "notified",

@@ -26,11 +26,11 @@ from pathfleet.cli._incidents.rows import INDENT, timestamp
 from pathfleet.cli._maps.maps import complete_wwid
 from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.render import STYLES, Line
-from pathfleet.core import quantities
+from pathfleet.core._history.changes import Entry, History
+from pathfleet.core._history.faults import Outage, Outages
 from pathfleet.core._incidents.summary import incidents_of
-from pathfleet.core.history import Entry, History
-from pathfleet.core.outages import Outage, Outages
-from pathfleet.core.words import count, listed
+from pathfleet.core._text import quantities
+from pathfleet.core._text.words import count, listed
 from pathfleet.errors import BadValue, NotFound, PathfleetError
 
 _COLUMNS = ("time", "first", "times", "kind", "nodes", "luns", "lun-count", "before", "after", "text", "cause")

@@ -11,11 +11,11 @@ from pathfleet.api._client.ask import Asker
 from pathfleet.cli._history import faults as history_outages
 from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.render import STYLES, Line
+from pathfleet.core._doctor.rules.failed_io import IO_FAILED
+from pathfleet.core._history.faults import Outage, Outages
 from pathfleet.core._incidents.document import Incident, IncidentHarm
 from pathfleet.core._incidents.grouping import TOGETHER_SECONDS
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.outages import Outage, Outages
-from pathfleet.core.words import and_more, count, listed
+from pathfleet.core._text.words import and_more, count, listed
 
 #: A row continues beside the times.
 INDENT: Final = 21

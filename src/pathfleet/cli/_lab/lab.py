@@ -16,7 +16,7 @@ from pathfleet.agent._maps.collector import Snapshot
 from pathfleet.cli._client import this_node
 from pathfleet.cli._terminal import render
 from pathfleet.cluster._view import live
-from pathfleet.core.matrix.column import Column
+from pathfleet.core._matrix.column import Column
 from pathfleet.errors import CannotTell, PathfleetError, SettingsError, StoreError
 from pathfleet.lab import MARKER
 from pathfleet.lab._demo.control import LINE_LIMIT, Answer, GuestChange, Question, ask

@@ -9,16 +9,16 @@ import click
 
 from pathfleet.api._client.ask import Asker
 from pathfleet.cli._lookup import describe
-from pathfleet.core import typed
 from pathfleet.core._lookup.answer import NameMatches
 from pathfleet.core._lookup.names import kernel_name
+from pathfleet.core._text import typed_names
 from pathfleet.errors import BadRequest, NotFound, StoreError
 from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
     from pathfleet.cluster._view.live import Live
-    from pathfleet.core.guest_status import FoundGuests
-    from pathfleet.core.lun_status import LunStatus
+    from pathfleet.core._view.guest_status import FoundGuests
+    from pathfleet.core._view.lun_status import LunStatus
     from pathfleet.store import Store
 
 
@@ -88,7 +88,7 @@ async def _lun_or_guests(view: Live, name: str) -> LunStatus | FoundGuests:
 
 def _shows_disk(current: Settings, name: str | None, output: str, answer: NameMatches | None = None) -> bool:
     """Print why a disk of this node has a map or none. Return whether there is such a disk."""
-    if not name or not typed.is_disk(name):
+    if not name or not typed_names.is_disk(name):
         return False
     from pathfleet.cli._maps import disk_status
 

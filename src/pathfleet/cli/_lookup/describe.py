@@ -18,8 +18,8 @@ from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.cells import io_marks
 from pathfleet.core._lookup.answer import UNKNOWN_VOLUME, NameMatch, NameMatches, NodeDevice
 from pathfleet.core._lookup.names import kernel_name, read_name
-from pathfleet.core._storages.answer import StorageHealth
-from pathfleet.core.words import listed
+from pathfleet.core._storage.luns.answer import StorageHealth
+from pathfleet.core._text.words import listed
 from pathfleet.errors import NotFound, Unreachable
 from pathfleet.settings import Settings
 

@@ -21,15 +21,15 @@ from pathfleet.cli._client.peers import Peers
 from pathfleet.cli._terminal import render
 from pathfleet.cluster._config import record
 from pathfleet.cluster._doctor.accept import cover_following, not_covered
-from pathfleet.core import typed
-from pathfleet.core.doctor.accepting import FOLLOWS
-from pathfleet.core.doctor.findings import listed
-from pathfleet.core.matrix.column import UNREAD_STATE
-from pathfleet.core.matrix.matrix import NodeRow
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.words import plural
+from pathfleet.core._doctor.accepting import FOLLOWS
+from pathfleet.core._doctor.findings import listed
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._matrix.column import UNREAD_STATE
+from pathfleet.core._matrix.matrix import NodeRow
+from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.words import plural
 from pathfleet.errors import NotFound, PathfleetError
 from pathfleet.settings import Settings
 
@@ -75,7 +75,7 @@ async def _unread(current: Settings, node: str | None) -> list[str]:
         if _is_without_agent(current, node):
             return [f"{UNREAD_STATE}: {why}" for why in (await _read_here(current))[1].unread_state]
         rows = {row.node: row for row in await Client(current.api_socket_file).get(("nodes",), list[NodeRow])}
-        if row := rows.get(typed.node(node or current.node, rows)):
+        if row := rows.get(typed_names.node(node or current.node, rows)):
             return [*row.state_file_warnings]
     return []
 
@@ -151,7 +151,7 @@ def _is_without_agent(current: Settings, node: str | None) -> bool:
     with socket.socket(socket.AF_UNIX) as probe, suppress(OSError):
         probe.setblocking(False)
         if probe.connect_ex(str(current.api_socket_file)) in (errno.ENOENT, errno.ECONNREFUSED):
-            return typed.node(node or current.node, [current.node]) == current.node
+            return typed_names.node(node or current.node, [current.node]) == current.node
     return False
 
 
@@ -190,9 +190,9 @@ def _named(found: Iterable[ExpectedLun], names: Sequence[str]) -> list[ExpectedL
     """Return the LUNs with these WWIDs or names. Raises NotFound."""
     by_wwid = {lun.wwid: lun for lun in found}
     known = [(wwid, lun.name) for wwid, lun in by_wwid.items()]
-    wwids = dict.fromkeys(typed.luns(names, known))
+    wwids = dict.fromkeys(typed_names.luns(names, known))
     if unknown := [name for name in wwids if name not in by_wwid]:
-        hint = typed.lun_hint(unknown[-1], known)
+        hint = typed_names.lun_hint(unknown[-1], known)
         raise NotFound(f"not expected on this node: LUN {', '.join(unknown)}{hint}; nothing changed")
     return [by_wwid[wwid] for wwid in wwids]
 

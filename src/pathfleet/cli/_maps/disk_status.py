@@ -13,15 +13,15 @@ from pathfleet import library
 from pathfleet.api._client.ask import Asker
 from pathfleet.cli._lookup.describe import print_match
 from pathfleet.cli._terminal import render
+from pathfleet.core._doctor.rules.disks import remedy_of_disk
+from pathfleet.core._facts.disks import Account, Disks
+from pathfleet.core._facts.node_facts import NodeFacts
 from pathfleet.core._lookup.answer import NameMatch
-from pathfleet.core.disks import Account, Disks
-from pathfleet.core.doctor.rules.disks import remedy_of_disk
-from pathfleet.core.facts import NodeFacts
-from pathfleet.core.lun_status import LunStatus
-from pathfleet.core.pasting import argument
-from pathfleet.core.paths.listing import PathRow
-from pathfleet.core.storage.tasks import ExamineWithoutLvm
-from pathfleet.core.words import listed
+from pathfleet.core._maps.listing import PathRow
+from pathfleet.core._storage.tasks import ExamineWithoutLvm
+from pathfleet.core._text.pasted_commands import argument
+from pathfleet.core._text.words import listed
+from pathfleet.core._view.lun_status import LunStatus
 from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
 from pathfleet.system._doctor.examine import SYSFS, examine

@@ -19,13 +19,13 @@ from pathfleet.api._client.own_agent import OwnAgent, sources_mark
 from pathfleet.cli._client import this_node
 from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.cells import IO_ERRORS, flags_cell, io_marks, lun_cell, port_cell
-from pathfleet.core import typed
-from pathfleet.core.pasting import argument
-from pathfleet.core.paths import glossary
-from pathfleet.core.paths.health import Flag, Health, rank
-from pathfleet.core.paths.listing import Answer, MapRow, PathRow
-from pathfleet.core.typed import natural
-from pathfleet.core.words import listed
+from pathfleet.core._maps import glossary
+from pathfleet.core._maps.health import Flag, Health, rank
+from pathfleet.core._maps.listing import Answer, MapRow, PathRow
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.pasted_commands import argument
+from pathfleet.core._text.typed_names import natural
+from pathfleet.core._text.words import listed
 from pathfleet.errors import BadRequest, PathfleetError
 from pathfleet.settings import Settings
 
@@ -108,7 +108,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
 
 def _shows_disk(found: Answer, name: str, current: Settings, output: str) -> bool:
     """Print why a disk has no map or its map, unless a LUN has this name. Return whether it did."""
-    if not typed.is_disk(name):
+    if not typed_names.is_disk(name):
         return False
     with suppress(PathfleetError):
         _named(found, name, current)
@@ -158,24 +158,26 @@ def _map_of(found: Answer, name: str, current: Settings) -> MapRow:
 def _named(found: Answer, name: str, current: Settings) -> MapRow:
     names = [(row.wwid, each) for row in found.maps for each in (row.alias, row.device)]
     given = {row.wwid: row.name for row in found.maps if row.name}
-    if name not in (each for _, each in names) and typed.lun(name, names) not in dict(names):
+    if name not in (each for _, each in names) and typed_names.lun(name, names) not in dict(names):
         given = given or _given_names(current)
         names += [(row.wwid, given.get(row.wwid)) for row in found.maps]
-        if typed.lun(name, names) not in dict(names):
+        if typed_names.lun(name, names) not in dict(names):
             names += [(row.wwid, row.label) for row in found.maps]
     # a map can lack its WWID, so the name itself comes first
-    for wanted in (name, typed.lun(name, names)):
+    for wanted in (name, typed_names.lun(name, names)):
         for row in found.maps:
             if wanted in (row.wwid, row.alias, row.device):
                 return replace(row, name=given.get(row.wwid))
-    raise PathfleetError(f"no map {name!r} on this node{typed.lun_hint(name, names)}; `pathfleet maps` lists all maps")
+    raise PathfleetError(
+        f"no map {name!r} on this node{typed_names.lun_hint(name, names)}; `pathfleet maps` lists all maps"
+    )
 
 
 def _given_names(current: Settings) -> dict[str, str]:
     """Return the names that admins gave to LUNs, none if the store cannot be read."""
     import asyncio
 
-    from pathfleet.core.fabric import notes
+    from pathfleet.core._fabric import notes
     from pathfleet.store import open_store
 
     async def read() -> dict[str, str]:
@@ -211,7 +213,7 @@ def _flags(row: MapRow) -> str:
 
 
 def _other_lun() -> str:
-    from pathfleet.core.matrix.cells import OTHER_LUN
+    from pathfleet.core._matrix.cells import OTHER_LUN
 
     return OTHER_LUN
 

@@ -15,7 +15,7 @@ from pathfleet.cli._client import this_node
 from pathfleet.cli._config.apply import follower_of
 from pathfleet.cli._services import logs
 from pathfleet.cluster._platform.platform import platform_of
-from pathfleet.core.facts import NodeFacts
+from pathfleet.core._facts.node_facts import NodeFacts
 from pathfleet.errors import PathfleetError
 from pathfleet.executor._config.naming import read_setup
 from pathfleet.executor._config.planned_losses import PlannedLosses

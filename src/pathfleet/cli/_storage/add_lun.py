@@ -26,11 +26,11 @@ from pathfleet.cluster._storage import discover, lun_list, storages
 from pathfleet.cluster._storage.discover import Found
 from pathfleet.cluster._storage.storages import Plan
 from pathfleet.cluster._view.node_tasks import Step
-from pathfleet.core import typed
-from pathfleet.core.config.configuration import add_wwid
-from pathfleet.core.storage import storagecfg
-from pathfleet.core.storage.tasks import ActivateMap, MadeGroup
-from pathfleet.core.words import listed
+from pathfleet.core._config.configuration import add_wwid
+from pathfleet.core._storage import storagecfg
+from pathfleet.core._storage.tasks import ActivateMap, MadeGroup
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.words import listed
 from pathfleet.errors import BadRequest, NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 
@@ -110,7 +110,7 @@ def scan_and_choose(ctx: click.Context, name: str | None) -> str:
     if name is None:
         return _choose([lun for lun in scanned.luns if not lun.allowed])
     known = this_node.in_store(ctx, lun_list.known_names, writing=False)
-    wwid = typed.lun(name, [*known, *((lun.wwid, None) for lun in scanned.luns)])
+    wwid = typed_names.lun(name, [*known, *((lun.wwid, None) for lun in scanned.luns)])
     for lun in scanned.luns:
         if lun.wwid == wwid:
             _describe(lun)

@@ -27,7 +27,7 @@ from pathfleet.cluster._storage.lun_preview import Outlook
 from pathfleet.cluster._storage.retire import Retired
 from pathfleet.cluster._storage.silent_nodes import unchecked
 from pathfleet.cluster._view.node_tasks import Step, Tell
-from pathfleet.core import typed
+from pathfleet.core._text import typed_names
 from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 
@@ -85,7 +85,7 @@ class Follower:
 
 def _together(steps: Iterable[Step]) -> Iterator[Step]:
     for (what, failed), same in groupby(steps, lambda step: (step.what, step.failed)):
-        yield Step(", ".join(typed.in_order(step.node for step in same if step.node)) or None, what, failed)
+        yield Step(", ".join(typed_names.in_order(step.node for step in same if step.node)) or None, what, failed)
 
 
 @click.command()

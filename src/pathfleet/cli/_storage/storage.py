@@ -20,10 +20,10 @@ from pathfleet.cluster._storage import lun_list
 from pathfleet.cluster._storage import storages as cluster_storage
 from pathfleet.cluster._storage.storages import Current, Plan
 from pathfleet.cluster._view.node_tasks import Step
-from pathfleet.core import typed
-from pathfleet.core.storage import storagecfg
-from pathfleet.core.storage.storagecfg import Storage
-from pathfleet.core.storage.tasks import MadeGroup
+from pathfleet.core._storage import storagecfg
+from pathfleet.core._storage.storagecfg import Storage
+from pathfleet.core._storage.tasks import MadeGroup
+from pathfleet.core._text import typed_names
 
 
 @click.group()
@@ -74,7 +74,7 @@ def list_(ctx: click.Context, output: str) -> None:
 
 
 def _row(each: Storage) -> StorageRow:
-    nodes = None if each.nodes is None else typed.in_order(each.nodes)
+    nodes = None if each.nodes is None else typed_names.in_order(each.nodes)
     return StorageRow(each.id, each.kind, not each.disabled, nodes, each.base, each.vgname, sorted(each.content))
 
 

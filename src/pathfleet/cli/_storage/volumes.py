@@ -18,10 +18,10 @@ from pathfleet.cluster._config import namespaces
 from pathfleet.cluster._storage import storages as cluster_storage
 from pathfleet.cluster._storage.silent_nodes import unchecked
 from pathfleet.cluster._storage.volumes import Volume, Volumes, Wanted, logical
-from pathfleet.core import quantities
-from pathfleet.core.paths.listing import MapRow
-from pathfleet.core.storage import storagecfg, volumes
-from pathfleet.core.storage.storagecfg import Storage
+from pathfleet.core._maps.listing import MapRow
+from pathfleet.core._storage import storagecfg, volumes
+from pathfleet.core._storage.storagecfg import Storage
+from pathfleet.core._text import quantities
 from pathfleet.errors import CannotTell, PathfleetError
 from pathfleet.settings import Settings
 from pathfleet.store import Store

@@ -25,11 +25,11 @@ from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._store import backup, restore, store_files
 from pathfleet.cluster._store.check import check
 from pathfleet.cluster._view import forgotten
-from pathfleet.core import typed
-from pathfleet.core._storages import file as storage_luns
-from pathfleet.core.fabric import notes, windows
-from pathfleet.core.guests import last_known
-from pathfleet.core.words import listed
+from pathfleet.core._fabric import notes, windows
+from pathfleet.core._guests import last_known
+from pathfleet.core._storage.luns import file as storage_luns
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.words import listed
 from pathfleet.errors import NotFound, Refused
 from pathfleet.settings import Settings
 from pathfleet.store import Member, Store, checked_file, not_a_member, open_store, still_online
@@ -204,11 +204,11 @@ def forget_(ctx: click.Context, node: str, *, dry_run: bool, yes: bool, force: b
     async def work(opened: Store) -> str:
         members = (await opened.members()).nodes
         kept = await forgotten.kept_users(opened) if force else {}
-        name = typed.node(node, {*members, *kept})
+        name = typed_names.node(node, {*members, *kept})
         if name in kept and name not in members:
             return await _drop_users(opened, name, kept[name], dry_run=dry_run, yes=yes)
         if name not in members:
-            raise not_a_member(name, typed.hint(name, members))
+            raise not_a_member(name, typed_names.hint(name, members))
         if platform_of(opened).keeps_members:
             return await _forget_agent(
                 opened, name, members[name], this_node.settings(ctx), dry_run=dry_run, yes=yes, force=force

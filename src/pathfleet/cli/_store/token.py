@@ -13,7 +13,7 @@ from pathfleet.cli._terminal.arguments import Comment
 from pathfleet.cluster._config.record import noted
 from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._store.tokens import PROXMOX, Access, Role
-from pathfleet.core import typed
+from pathfleet.core._text import typed_names
 from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.settings import Settings
 from pathfleet.store import Store
@@ -100,7 +100,7 @@ def remove_(ctx: click.Context, name: str, *, dry_run: bool = False, yes: bool =
     if dry_run or confirm.asks(yes=yes):
         known = this_node.in_store(ctx, lambda store: Access(store).tokens(), writing=False)
         if name not in known:
-            raise NotFound(f"no token {name[:64]!r}{typed.hint(name, known)}; see `pathfleet token list`")
+            raise NotFound(f"no token {name[:64]!r}{typed_names.hint(name, known)}; see `pathfleet token list`")
         render.say(f"clients with token {name} ({known[name].role}) would lose their access")
     if not dry_run:
         confirm.ask(f"Remove token {name}?", yes=yes)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from pathfleet.core import quantities
+from pathfleet.core._text import quantities
 
 
 class Comment(click.ParamType[str]):

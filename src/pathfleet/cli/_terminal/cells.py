@@ -9,14 +9,14 @@ from pathfleet.cli._terminal import render
 
 if TYPE_CHECKING:
     from pathfleet.core._lookup.answer import MatchLun
-    from pathfleet.core.paths.listing import MapRow
+    from pathfleet.core._maps.listing import MapRow
 
 IO_ERRORS: Final = "I/O errors"
 
 
 def port_cell(port: str, given: str | None = None, device: str | None = None) -> str:
     """Return the address of a port with the name that an admin gave to it, or on a terminal with its device."""
-    from pathfleet.core.fabric.notes import labeled, port_name  # noqa: PLC0415 - a list of maps needs neither
+    from pathfleet.core._fabric.notes import labeled, port_name  # noqa: PLC0415 - a list of maps needs neither
 
     if render.terminal_width() is None:
         return labeled(port, given)

@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 
 from pathfleet.cli._terminal.render import say
 from pathfleet.cluster._config.progress import Progress, collected
-from pathfleet.core.typed import in_order
+from pathfleet.core._text.typed_names import in_order
 
 _T = TypeVar("_T")
 _LABELS: Final = {"done": "done", "unknown": "may be done"}

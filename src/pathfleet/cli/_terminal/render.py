@@ -18,7 +18,7 @@ import click
 import msgspec
 from click.shell_completion import CompletionItem
 
-from pathfleet.core import quantities
+from pathfleet.core._text import quantities
 
 F = TypeVar("F", bound=Callable[..., object])
 

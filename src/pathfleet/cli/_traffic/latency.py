@@ -10,8 +10,8 @@ from typing import Final
 from pathfleet._released.client import Client
 from pathfleet.cli._lookup.describe import print_fact
 from pathfleet.core._lookup.answer import MatchPort
-from pathfleet.core.traffic._history import SCALES, IoHistory, last_latency
-from pathfleet.core.words import listed
+from pathfleet.core._text.words import listed
+from pathfleet.core._traffic.history import SCALES, IoHistory, last_latency
 from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
 

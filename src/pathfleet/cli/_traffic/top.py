@@ -16,10 +16,10 @@ from pathfleet.cli._fabric.impact import complete_component, component_id
 from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.cells import cluster_lun_cell, port_cell
 from pathfleet.cli._terminal.render import Line
-from pathfleet.core.traffic.document import INTERVAL, ClusterIo, LunIo, Pace, PortIo, Series
-from pathfleet.core.traffic.rates import Rates
-from pathfleet.core.typed import in_order
-from pathfleet.core.words import listed
+from pathfleet.core._text.typed_names import in_order
+from pathfleet.core._text.words import listed
+from pathfleet.core._traffic.document import INTERVAL, ClusterIo, LunIo, Pace, PortIo, Series
+from pathfleet.core._traffic.rates import Rates
 from pathfleet.errors import PathfleetError
 
 _RATES = ("IOPS", "READ MB/S", "WRITE MB/S", "MS")

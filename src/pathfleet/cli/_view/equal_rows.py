@@ -9,7 +9,7 @@ from itertools import groupby
 
 from msgspec import Struct
 
-from pathfleet.core.matrix.matrix import WORST_FIRST, Lun, NodeRow, State
+from pathfleet.core._matrix.matrix import WORST_FIRST, Lun, NodeRow, State
 
 #: Longer ranges of names become a number of nodes.
 _TITLE_COLUMNS = 16

@@ -16,10 +16,10 @@ from pathfleet.cli._terminal.cells import cluster_lun_cell
 from pathfleet.cli._terminal.render import STYLES, Line
 from pathfleet.cli._view.following import following, until_interrupted
 from pathfleet.cli._view.words import ONLINE, short
-from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, NodeChange, WarningsChange
-from pathfleet.core.matrix.matrix import Cell, Document, LunHead, NodeHead, State
-from pathfleet.core.view import Change, ProblemsChange, status_of
+from pathfleet.core._doctor.problems import Problem
+from pathfleet.core._matrix.change import CausesChange, CellChange, LunChange, NodeChange, WarningsChange
+from pathfleet.core._matrix.matrix import Cell, Document, LunHead, NodeHead, State
+from pathfleet.core._view.view import Change, ProblemsChange, status_of
 from pathfleet.store import Store, open_store
 
 _LOOK_SECONDS = 1.0

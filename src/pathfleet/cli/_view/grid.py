@@ -12,10 +12,10 @@ from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.render import STYLES, Line
 from pathfleet.cli._view.equal_rows import Nodes, lun_groups, node_groups
 from pathfleet.cli._view.words import counted, number
-from pathfleet.core.matrix.matrix import WORST_FIRST, Cell, Document, Lun, NodeRow, State
-from pathfleet.core.paths.health import Flag, rank
-from pathfleet.core.paths.nvme import is_namespace
-from pathfleet.core.typed import natural
+from pathfleet.core._maps.health import Flag, rank
+from pathfleet.core._maps.nvme import is_namespace
+from pathfleet.core._matrix.matrix import WORST_FIRST, Cell, Document, Lun, NodeRow, State
+from pathfleet.core._text.typed_names import natural
 
 #: On a terminal, a LUN's name is cut to this width, which a WWID fits.
 _NAME_COLUMNS = 34

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathfleet.api._client.ask import Asker
 from pathfleet.cli._terminal import render
-from pathfleet.core.answers import LastOutage
-from pathfleet.core.pasting import argument
-from pathfleet.core.words import listed
+from pathfleet.core._text.pasted_commands import argument
+from pathfleet.core._text.words import listed
+from pathfleet.core._view.answers import LastOutage
 
 
 def print_last_outage(asker: Asker, guest: str | None = None) -> None:

@@ -14,17 +14,17 @@ from pathfleet.cli._terminal.cells import port_cell
 from pathfleet.cli._terminal.render import STYLES, Line
 from pathfleet.cli._view.last_outage import print_last_outage
 from pathfleet.cli._view.words import number
-from pathfleet.core.fabric.report import portal_of
-from pathfleet.core.lun_status import LunOnNode, LunStatus
-from pathfleet.core.matrix.matrix import State
-from pathfleet.core.pasting import argument
-from pathfleet.core.paths.health import Flag, rank
-from pathfleet.core.problems.outputs import Problem
-from pathfleet.core.words import listed
+from pathfleet.core._fabric.report import portal_of
+from pathfleet.core._maps.health import Flag, rank
+from pathfleet.core._matrix.matrix import State
+from pathfleet.core._problems.outputs import Problem
+from pathfleet.core._text.pasted_commands import argument
+from pathfleet.core._text.words import listed
+from pathfleet.core._view.lun_status import LunOnNode, LunStatus
 from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
-    from pathfleet.core.guest_status import FoundGuests
+    from pathfleet.core._view.guest_status import FoundGuests
 
 #: Without `--all`, the page lists this number of nodes, the paths of fewer, and this number of users for each.
 _NODES, _NODES_WITH_PATHS, _USERS = 16, 4, 8
@@ -68,7 +68,7 @@ def show(
 
 
 def _guests(asker: Asker, name: str) -> FoundGuests | None:
-    from pathfleet.core.guest_status import FoundGuests  # noqa: PLC0415
+    from pathfleet.core._view.guest_status import FoundGuests  # noqa: PLC0415
 
     found = asker.of_agent("guests", FoundGuests, {"name": name})
     return found if found and found.guests else None

@@ -25,18 +25,18 @@ from pathfleet.cli._terminal.cells import IO_ERRORS, flags_cell, lun_cell, port_
 from pathfleet.cli._view.grid import other_flags
 from pathfleet.cli._view.words import daemon_of, number, short
 from pathfleet.cluster._view.known_node import NodeKnown, ReportedMap, known_of
-from pathfleet.core import typed
-from pathfleet.core._node_ports import NodePorts
-from pathfleet.core.fabric._causes.document import CauseEntry
-from pathfleet.core.fabric._model.ids import Mode
-from pathfleet.core.fabric._model.naming import device_of
-from pathfleet.core.fabric.notes import Notes
-from pathfleet.core.fabric.report import ReportedConnection
-from pathfleet.core.matrix.matrix import NodeRow, State
-from pathfleet.core.path_names import named_map
-from pathfleet.core.paths.health import Health, rank
-from pathfleet.core.paths.listing import Answer, MapRow
-from pathfleet.core.problems.outputs import Problem
+from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._fabric.model.ids import Mode
+from pathfleet.core._fabric.model.naming import device_of
+from pathfleet.core._fabric.node_ports import NodePorts
+from pathfleet.core._fabric.notes import Notes
+from pathfleet.core._fabric.path_names import named_map
+from pathfleet.core._fabric.report import ReportedConnection
+from pathfleet.core._maps.health import Health, rank
+from pathfleet.core._maps.listing import Answer, MapRow
+from pathfleet.core._matrix.matrix import NodeRow, State
+from pathfleet.core._problems.outputs import Problem
+from pathfleet.core._text import typed_names
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
@@ -73,7 +73,7 @@ def complete_node(ctx: click.Context, _: click.Parameter, incomplete: str) -> li
 
     async def known(current: Settings) -> list[str]:
         async with asyncio.timeout(_COMPLETION_SECONDS), open_store(current.store_url) as store:
-            return typed.in_order((await store.members()).nodes)
+            return typed_names.in_order((await store.members()).nodes)
 
     try:
         names = asyncio.run(known(this_node.settings(ctx)))
@@ -116,7 +116,7 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
 
 
 async def _found(current: Settings, name: str, known: NodeKnown, trouble: str | None) -> NodeAnswer:
-    name = typed.node(name, (current.node, *known.nodes))
+    name = typed_names.node(name, (current.node, *known.nodes))
     if name == current.node:
         answer = known.marked(await library.maps_of(current, known.paths_expected))
         labels = {row.wwid: row.label for row in known.reported if row.label}

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from pathfleet.cli._terminal.render import clean, moment
-from pathfleet.core.answers import TEXT_LIMIT, Mention, Summary
+from pathfleet.core._view.answers import TEXT_LIMIT, Mention, Summary
 
 if TYPE_CHECKING:
-    from pathfleet.core.matrix.matrix import Document
+    from pathfleet.core._matrix.matrix import Document
 
 OK, WARNING, CRITICAL, UNKNOWN = range(4)
 _WORDS = ("OK", "WARNING", "CRITICAL", "UNKNOWN")
@@ -25,7 +25,7 @@ class Verdict(Struct, frozen=True):
 
 def verdict(document: Document, *, skip_known: bool = False) -> Verdict:
     """Return the state of the cluster. Muted problems and a rollout count unless `skip_known`, accepted ones never."""
-    from pathfleet.core.summary import summary_of  # noqa: PLC0415 - an agent's answer needs no rules
+    from pathfleet.core._view.summary import summary_of  # noqa: PLC0415 - an agent's answer needs no rules
 
     return worded(summary_of(document, skip_known=skip_known))
 

@@ -18,8 +18,8 @@ from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.render import STYLES, Line
 from pathfleet.cli._view.grid import grid, in_shown_order, with_io_errors, with_other_sizes
 from pathfleet.cli._view.words import ONLINE, daemon_of, needs_attention, number, short, tally
-from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, is_calm
-from pathfleet.core.status import Status
+from pathfleet.core._matrix.matrix import Document, Lun, NodeRow, is_calm
+from pathfleet.core._view.status import Status
 
 #: With more LUNs or nodes than this, only those with problems are shown, in at most this many rows.
 _ROWS = 30
@@ -50,7 +50,7 @@ def overview(document: Document, choice: Choice, width: int | None) -> Iterator[
         yield _plain("no node has reported yet; start the service pathfleet-agent on each node")
         return
     if not isinstance(document, Status):
-        from pathfleet.core.view import status_of  # noqa: PLC0415 - the answer of an agent needs no view
+        from pathfleet.core._view.view import status_of  # noqa: PLC0415 - the answer of an agent needs no view
 
         document = status_of(document)
     yield _headline(document)

@@ -15,20 +15,20 @@ from pathfleet.api._client.ask import Asker
 from pathfleet.cli._client import this_node
 from pathfleet.cli._terminal import render
 from pathfleet.cli._view import one_line
-from pathfleet.core.answers import Mention, Summary
+from pathfleet.core._view.answers import Mention, Summary
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
     from pathfleet.cli._view.overview import Choice
-    from pathfleet.core.status import Status
+    from pathfleet.core._view.status import Status
 
 #: The last outage and the prompt follow the page.
 _LINES_BELOW = 3
 
 
 def _complete_lun(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
-    from pathfleet.core.status import Status
+    from pathfleet.core._view.status import Status
 
     try:
         found = Asker(this_node.settings(ctx)).of_agent("status", Status)
@@ -112,7 +112,7 @@ def status(
 def _show_cluster(current: Settings, choice: Choice, output: str, *, watching: bool) -> None:
     """Print the status. Raises StoreError, after printing the lost LUNs of this node."""
     from pathfleet.cli._view.overview import for_screen, overview
-    from pathfleet.core.status import Status
+    from pathfleet.core._view.status import Status
 
     asker = Asker(current)
 

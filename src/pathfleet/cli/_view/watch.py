@@ -13,8 +13,8 @@ from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.render import Line
 from pathfleet.cli._view.following import Followed, following
 from pathfleet.cli._view.overview import Choice, fitted, overview
-from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.view import Status
+from pathfleet.core._doctor.problems import Problem
+from pathfleet.core._view.view import Status
 from pathfleet.store import Store
 
 #: A terminal is redrawn at least this often, for the ages, and at most every _SPACING_SECONDS.

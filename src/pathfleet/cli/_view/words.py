@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from pathfleet.core.matrix.matrix import WORST_FIRST, Lun, NodeRow
-from pathfleet.core.words import SHORT_DIGEST, plural
+from pathfleet.core._matrix.matrix import WORST_FIRST, Lun, NodeRow
+from pathfleet.core._text.words import SHORT_DIGEST, plural
 
 _NAMES = 3
 ONLINE = {True: "online", False: "offline", None: "unknown"}

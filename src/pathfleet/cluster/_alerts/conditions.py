@@ -9,17 +9,17 @@ from msgspec.structs import replace
 
 from pathfleet.cluster._view.live import Live
 from pathfleet.core._alerts.aftermath import Aftermath, aftermath_of
+from pathfleet.core._alerts.clock_outliers import report_lag
+from pathfleet.core._alerts.conditions import Condition, expected_of, harm_of, of_problems, problems_of
+from pathfleet.core._alerts.deadline import ImpactClock
+from pathfleet.core._alerts.impact import LastMaps
+from pathfleet.core._alerts.record import Expected, Interruption, Item, Record
+from pathfleet.core._alerts.text.subjects import subjects
 from pathfleet.core._alerts.until_0_6 import mixed
 from pathfleet.core._alerts.until_0_6.former import PREVIOUS, RELEASES, Former
-from pathfleet.core.alerts._deadline import ImpactClock
-from pathfleet.core.alerts._impact import LastMaps
-from pathfleet.core.alerts._outliers import report_lag
-from pathfleet.core.alerts.conditions import Condition, expected_of, harm_of, of_problems, problems_of
-from pathfleet.core.alerts.record import Expected, Interruption, Item, Record
-from pathfleet.core.alerts.subjects import subjects
-from pathfleet.core.doctor._impacts import queue_of
-from pathfleet.core.doctor.harm import Harm, ProblemImpact
-from pathfleet.core.wire import REFRESH
+from pathfleet.core._doctor.harm import Harm, ProblemImpact
+from pathfleet.core._doctor.impacts import queue_of
+from pathfleet.core._store.wire import REFRESH
 from pathfleet.store import Store
 
 

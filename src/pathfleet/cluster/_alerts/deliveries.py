@@ -8,9 +8,9 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 
-from pathfleet.core.alerts import deliveries, record, routes
-from pathfleet.core.alerts.deliveries import Deliveries, Delivery
-from pathfleet.core.alerts.record import Record
+from pathfleet.core._alerts import deliveries, record, routes
+from pathfleet.core._alerts.deliveries import Deliveries, Delivery
+from pathfleet.core._alerts.record import Record
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store, change_file
 

@@ -25,16 +25,15 @@ from pathfleet.cluster._alerts.node_view import OwnView, overdue_among
 from pathfleet.cluster._alerts.routes import change_record
 from pathfleet.cluster._alerts.sender import ClusterSender
 from pathfleet.cluster._view.live import Live
-from pathfleet.core._alerts import outbox
+from pathfleet.core._alerts import deliveries, node_impact, outbox, record, routes
 from pathfleet.core._alerts.aftermath import aftermath_of
-from pathfleet.core.alerts import _own_impact, deliveries, record, routes
-from pathfleet.core.alerts._permits import Permit, Permits
-from pathfleet.core.alerts.conditions import Condition, expected_of
-from pathfleet.core.alerts.follow import Now, follow
-from pathfleet.core.alerts.record import Message, Record
-from pathfleet.core.alerts.routes import Route
-from pathfleet.core.fabric.notes import CLUSTER
-from pathfleet.core.view import Status
+from pathfleet.core._alerts.conditions import Condition, expected_of
+from pathfleet.core._alerts.decision import Now, follow
+from pathfleet.core._alerts.permits import Permit, Permits
+from pathfleet.core._alerts.record import Message, Record
+from pathfleet.core._alerts.routes import Route
+from pathfleet.core._fabric.notes import CLUSTER
+from pathfleet.core._view.view import Status
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
 from pathfleet.system._alerts.deliver import PartlyDelivered
@@ -248,7 +247,7 @@ class OwnAlerts:
         if not self._live.ready:
             return False
         on_node = (condition for condition in self._alerts.conditions.current() if self._node in condition.nodes)
-        same = [condition for condition in on_node if _own_impact.own_id(condition, self._node) == own.id]
+        same = [condition for condition in on_node if node_impact.own_id(condition, self._node) == own.id]
         return bool(same) and all(condition.muted for condition in same)
 
     async def _permitted(self, new: list[Condition]) -> list[Condition]:
@@ -257,7 +256,7 @@ class OwnAlerts:
             return new
         if time.monotonic() < self._next_permit_at:
             return []
-        is_unused = not any(map(_own_impact.users_of, new))
+        is_unused = not any(map(node_impact.users_of, new))
         permit = await self._ask_permit(self.permits, is_unused)
         if not permit.granted:
             self._next_permit_at = time.monotonic() + _LARGE_SECONDS
@@ -368,7 +367,7 @@ class OwnAlerts:
         """Return whether all waiting messages begin alerts that the cluster has too."""
         impacts = self._own.impacts if self._own else {}
         known = {
-            name for name, impact in impacts.items() if _own_impact.announcements(impact.shared, impact.condition)
+            name for name, impact in impacts.items() if node_impact.announcements(impact.shared, impact.condition)
         }
         messages = self._state.record.messages
         return all(message.event == "begin" and item.id in known for message in messages for item in message.alerts)
@@ -383,7 +382,7 @@ class OwnAlerts:
         if self._sending and not given.deliveries:  # no route has the alert yet, and the cluster may be stuck
             return
         own = Record() if not given.deliveries and self._only_repeats_cluster() else given.record
-        before, after = await change_record(self._store, partial(_own_impact.handed_over, own=own))
+        before, after = await change_record(self._store, partial(node_impact.handed_over, own=own))
         if self._state.record.alerts != given.record.alerts:  # the next step hands over the news
             return
         finished = self._state.deliveries

@@ -10,9 +10,9 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.alerts.record import Record
-from pathfleet.core.alerts.routes import Route
+from pathfleet.core._alerts.deliveries import Delivery
+from pathfleet.core._alerts.record import Record
+from pathfleet.core._alerts.routes import Route
 from pathfleet.errors import PathfleetError
 from pathfleet.system._process.state_file import StateFile, written
 

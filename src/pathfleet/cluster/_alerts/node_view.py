@@ -9,15 +9,15 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.cluster._alerts.node_state import Unsent
-from pathfleet.core.alerts import _own_impact
-from pathfleet.core.alerts._impact import LastMaps
-from pathfleet.core.alerts.conditions import Condition, harm_of, of_problems, problems_of
-from pathfleet.core.alerts.record import Record
-from pathfleet.core.alerts.routes import Route
-from pathfleet.core.doctor._impacts import queue_of
-from pathfleet.core.doctor.harm import Harm, ProblemImpact
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.view import Source, Status, View
+from pathfleet.core._alerts import node_impact
+from pathfleet.core._alerts.conditions import Condition, harm_of, of_problems, problems_of
+from pathfleet.core._alerts.impact import LastMaps
+from pathfleet.core._alerts.record import Record
+from pathfleet.core._alerts.routes import Route
+from pathfleet.core._doctor.harm import Harm, ProblemImpact
+from pathfleet.core._doctor.impacts import queue_of
+from pathfleet.core._doctor.rules.failed_io import IO_FAILED
+from pathfleet.core._view.view import Source, Status, View
 
 #: A shorter loss of paths sends no alert, as with the store.
 _BRIEF_SECONDS: Final = 10
@@ -63,29 +63,29 @@ class Sighting:
     def is_overdue(self, clock: float) -> bool:
         """Return whether users are affected, and the cluster should have announced that by now."""
         is_old = self.is_present and clock - self.grown_at >= _OVERDUE_SECONDS
-        return is_old and bool(_own_impact.users_of(self.condition)) and not self.is_handed_over
+        return is_old and bool(node_impact.users_of(self.condition)) and not self.is_handed_over
 
     def informed(self, routes: Mapping[str, Route]) -> set[str]:
         """Return those routes that the cluster is known to have served."""
         if self.is_decided:
-            return routes.keys() - _own_impact.waiting_routes(self.shared, self.condition)
-        return _own_impact.informed_routes(self.shared, self.condition, routes)
+            return routes.keys() - node_impact.waiting_routes(self.shared, self.condition)
+        return node_impact.informed_routes(self.shared, self.condition, routes)
 
     def is_announced(self, routes: Mapping[str, Route]) -> bool:
         """Return whether the cluster has sent it, or holds this node's own alert until a cause has settled."""
-        return _own_impact.is_in_cluster_record(self.shared, self.condition) or bool(self.informed(routes))
+        return node_impact.is_in_cluster_record(self.shared, self.condition) or bool(self.informed(routes))
 
     def uninformed(self, routes: Mapping[str, Route]) -> set[str]:
         """Return the routes that need a message. One that fails is no reason to repeat it to the others."""
         informed = self.informed(routes)
         if not informed:
             return {*routes}
-        return routes.keys() - informed - _own_impact.failing_routes(self.shared)
+        return routes.keys() - informed - node_impact.failing_routes(self.shared)
 
     def grow(self, clock: float) -> None:
         """Note that further LUNs or users are affected. They share a deadline that is still running."""
-        had_no_deadline = not _own_impact.users_of(self.condition)
-        if had_no_deadline or self.is_decided or _own_impact.announcements(self.shared, self.condition):
+        had_no_deadline = not node_impact.users_of(self.condition)
+        if had_no_deadline or self.is_decided or node_impact.announcements(self.shared, self.condition):
             self.grown_at = clock
         self.shared_since = clock
         self.is_decided = self.is_handed_over = False
@@ -101,7 +101,7 @@ def overdue_among(unsent: Mapping[str, Unsent], clock: float) -> set[str]:
 
 
 def _extent(condition: Condition) -> set[str]:
-    return {*condition.luns, *condition.marks, *_own_impact.users_of(condition)}
+    return {*condition.luns, *condition.marks, *node_impact.users_of(condition)}
 
 
 class OwnView:
@@ -130,7 +130,7 @@ class OwnView:
         earlier = self._last_maps.follow(examined.columns)
         conditions = of_problems(self.view.problems(now), examined, self.view.for_alerts(now), earlier)
         counting = (condition for condition in conditions if not condition.is_postponed)
-        self.conditions = tuple(condition for condition in counting if _own_impact.own_id(condition, self._node))
+        self.conditions = tuple(condition for condition in counting if node_impact.own_id(condition, self._node))
         self._began = {condition.id: self._began.get(condition.id, now) for condition in self.conditions}
 
     def follow(self, now: float, clock: float, *, has_store: bool, overdue: Collection[str] = ()) -> None:
@@ -165,14 +165,14 @@ class OwnView:
         examined = replace(self.view.examined(now), noticed=self.view.noticed)
         groups: dict[str | None, list[Condition]] = {}
         for condition in self.conditions:
-            name = _own_impact.own_id(condition, self._node)
+            name = node_impact.own_id(condition, self._node)
             lasted = now - (condition.since or self._began[condition.id])
             is_known = name in self.impacts or name in overdue
-            counts = is_known or lasted + _BRIEF_SECONDS >= _own_impact.waiting_seconds(condition)
-            if counts and not _own_impact.is_silenced(condition, self._node, examined.mutes):
+            counts = is_known or lasted + _BRIEF_SECONDS >= node_impact.waiting_seconds(condition)
+            if counts and not node_impact.is_silenced(condition, self._node, examined.mutes):
                 groups.setdefault(name, []).append(condition)
         return [
-            _own_impact.joined(group, self._node, self.view.problems(now), examined, has_store=has_store)
+            node_impact.joined(group, self._node, self.view.problems(now), examined, has_store=has_store)
             for group in groups.values()
         ]
 
@@ -187,13 +187,13 @@ class OwnView:
 
     def _behind(self, impacts: Collection[Condition]) -> list[Condition]:
         names = {impact.id for impact in impacts}
-        return [condition for condition in self.conditions if _own_impact.own_id(condition, self._node) in names]
+        return [condition for condition in self.conditions if node_impact.own_id(condition, self._node) in names]
 
     def unannounced(self, routes: Mapping[str, Route], now: float) -> set[str]:
         """Return the ids of the current impacts that the cluster is not known to have sent, even if none is due."""
         mutes = self.view.examined(now).mutes
-        unmuted = (found for found in self.conditions if not _own_impact.is_silenced(found, self._node, mutes))
-        current = {name for condition in unmuted if (name := _own_impact.own_id(condition, self._node))}
+        unmuted = (found for found in self.conditions if not node_impact.is_silenced(found, self._node, mutes))
+        current = {name for condition in unmuted if (name := node_impact.own_id(condition, self._node))}
         return current - {name for name, impact in self.impacts.items() if impact.is_announced(routes)}
 
     def status(self, trouble: str, now: float) -> Status:

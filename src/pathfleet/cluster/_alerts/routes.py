@@ -16,13 +16,12 @@ from pathfleet.cluster._alerts import deliveries as alert_deliveries
 from pathfleet.cluster._config.old_releases import why_unread
 from pathfleet.cluster._config.record import noted
 from pathfleet.cluster._platform.platform import platform_of
-from pathfleet.core import typed
-from pathfleet.core._alerts import outbox
-from pathfleet.core.alerts import deliveries, record, routes
-from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.alerts.follow import message_id
-from pathfleet.core.alerts.record import Message, Record, RouteState
-from pathfleet.core.alerts.routes import Route
+from pathfleet.core._alerts import deliveries, outbox, record, routes
+from pathfleet.core._alerts.decision import message_id
+from pathfleet.core._alerts.deliveries import Delivery
+from pathfleet.core._alerts.record import Message, Record, RouteState
+from pathfleet.core._alerts.routes import Route
+from pathfleet.core._text import typed_names
 from pathfleet.errors import BadRequest, Busy, NotFound, PathfleetError, Refused, StoreError
 from pathfleet.store import Store, change_file
 from pathfleet.stored import LaterRelease
@@ -170,6 +169,6 @@ async def named(store: Store, name: str) -> Route:
 
 def _of(known: dict[str, Route], name: str) -> Route:
     if name not in known:
-        hint = typed.hint(name, known)
+        hint = typed_names.hint(name, known)
         raise NotFound(f"there is no notification target {name!r}{hint}; `pathfleet alerts routes list` lists them")
     return known[name]

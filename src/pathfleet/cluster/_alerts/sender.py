@@ -23,21 +23,20 @@ from pathfleet.cluster._alerts.routes import Deliver
 from pathfleet.cluster._alerts.store_failure import Outage
 from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._view.live import Live
-from pathfleet.core._alerts import outbox, rows
+from pathfleet.core._alerts import deliveries, node_impact, outbox, record, routes, rows
+from pathfleet.core._alerts.clock_outliers import is_outlier
+from pathfleet.core._alerts.conditions import Condition, heir
+from pathfleet.core._alerts.deadline import undelivered_outages
+from pathfleet.core._alerts.decision import Now, follow
 from pathfleet.core._alerts.later_release import has_running_agent, later_senders
+from pathfleet.core._alerts.overview import UNREAD, Overview, overview
+from pathfleet.core._alerts.record import Alert, Message, Record
+from pathfleet.core._alerts.routes import Route
 from pathfleet.core._alerts.until_0_6 import mixed
 from pathfleet.core._alerts.until_0_6.beside_previous import without_holds
 from pathfleet.core._alerts.until_0_6.upgrade import next_record
-from pathfleet.core.alerts import _own_impact, deliveries, record, routes
-from pathfleet.core.alerts._deadline import undelivered_outages
-from pathfleet.core.alerts._outliers import is_outlier
-from pathfleet.core.alerts.conditions import Condition, heir
-from pathfleet.core.alerts.follow import Now, follow
-from pathfleet.core.alerts.overview import UNREAD, Overview, overview
-from pathfleet.core.alerts.record import Alert, Message, Record
-from pathfleet.core.alerts.routes import Route
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.paths.maps import Daemon
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._matrix.column import Column
 from pathfleet.errors import Conflict, LockBusy, Malformed, PathfleetError, StoreError
 from pathfleet.store import Store, keep_aside
 from pathfleet.system._alerts.deliver import PartlyDelivered
@@ -317,11 +316,11 @@ class ClusterSender:
         """Return the record with all messages that are due now."""
         agreed = self.conditions.agreed(self.record)
         now = self._present(agreed.conditions)
-        known = _own_impact.handed_over(self.outage.into(self.record), self.sent_alone())
+        known = node_impact.handed_over(self.outage.into(self.record), self.sent_alone())
         known = outbox.of_routes(known, self.routes)
         for (route, message), result in self._accepted.items():
             known = result(known) if _waits(known, route, message) else known
-        known = _own_impact.adopted(known, now.conditions)
+        known = node_impact.adopted(known, now.conditions)
         return next_record(known, self.record, now, agreed, self._live.view.matrix.columns.values())
 
     def _is_mixed(self) -> bool:

@@ -19,11 +19,11 @@ from msgspec.structs import replace
 
 from pathfleet.cluster._alerts.routes import failing
 from pathfleet.core._alerts import outbox
-from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.follow import Now, follow, message_id
-from pathfleet.core.alerts.record import Message, Record, RouteState
-from pathfleet.core.alerts.routes import Route
-from pathfleet.core.fabric._causes.document import STORE_TITLE
+from pathfleet.core._alerts.conditions import Condition
+from pathfleet.core._alerts.decision import Now, follow, message_id
+from pathfleet.core._alerts.record import Message, Record, RouteState
+from pathfleet.core._alerts.routes import Route
+from pathfleet.core._fabric.causes.document import STORE_TITLE
 from pathfleet.errors import PathfleetError
 from pathfleet.system._process.state_file import StateFile, written
 

@@ -11,9 +11,9 @@ from pathfleet.cluster._config.plan import Plan
 from pathfleet.cluster._storage import lun_list
 from pathfleet.cluster._storage.lun_list import Ask, LunsSeen
 from pathfleet.cluster._view import live
-from pathfleet.core import typed
-from pathfleet.core.config import configuration
-from pathfleet.core.fabric._answers.lookup import refuse_label
+from pathfleet.core._config import configuration
+from pathfleet.core._fabric.answers.lookup import refuse_label
+from pathfleet.core._text import typed_names
 from pathfleet.errors import BadRequest
 from pathfleet.store import Store
 
@@ -58,7 +58,7 @@ async def _wwid(store: Store, seen: LunsSeen, name: str) -> str:
         names += (
             pair for values in (await store.all_values()).values() for pair in lun_list.map_names(values).items()
         )
-    return typed.lun(name, names)
+    return typed_names.lun(name, names)
 
 
 def _having(seen: LunsSeen, wwid: str) -> list[str]:
@@ -70,7 +70,7 @@ def _having(seen: LunsSeen, wwid: str) -> list[str]:
 
 def _unseen(seen: LunsSeen, name: str) -> str:
     silent = f"; {', '.join(seen.silent)} did not respond" if seen.silent else ""
-    hint = typed.lun_hint(name, ((lun.wwid, lun.alias) for lun in seen.luns if not lun.allowed))
+    hint = typed_names.lun_hint(name, ((lun.wwid, lun.alias) for lun in seen.luns if not lun.allowed))
     return (
         f"no node sees a LUN {name[:127]!r}{hint}{silent}. `pathfleet config lun list` lists the LUNs that nodes see,"
         " and `pathfleet storage rescan` finds more; to add it anyway, use --force with `pathfleet config lun add`"

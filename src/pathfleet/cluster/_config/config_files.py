@@ -17,23 +17,23 @@ from pathfleet.cluster._config.plan import Current, Plan, Published, examined
 from pathfleet.cluster._config.record import recorded
 from pathfleet.cluster._platform import proxmox
 from pathfleet.cluster._view import live
-from pathfleet.core.config import configuration, renames
-from pathfleet.core.config import proxmox as proxmox_files
-from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
-from pathfleet.core.config.record import Files
-from pathfleet.core.config.renames import Rename
-from pathfleet.core.fabric._answers.lookup import refuse_label
-from pathfleet.core.report import node
-from pathfleet.core.report import proxmox as proxmox_report
-from pathfleet.core.storage import storagecfg
-from pathfleet.core.storage.storagecfg import Storage
-from pathfleet.core.typed import UnknownLun
-from pathfleet.core.words import SHORT_DIGEST
+from pathfleet.core._config import configuration, renames
+from pathfleet.core._config import proxmox as proxmox_files
+from pathfleet.core._config.configuration import FILE, OVERRIDES_FILE
+from pathfleet.core._config.record import Files
+from pathfleet.core._config.renames import Rename
+from pathfleet.core._fabric.answers.lookup import refuse_label
+from pathfleet.core._report import node
+from pathfleet.core._report import proxmox as proxmox_report
+from pathfleet.core._storage import storagecfg
+from pathfleet.core._storage.storagecfg import Storage
+from pathfleet.core._text.typed_names import UnknownLun
+from pathfleet.core._text.words import SHORT_DIGEST
 from pathfleet.errors import BadRequest, Busy, Conflict, Malformed
 from pathfleet.store import File, Store
 from pathfleet.store._common.extras import extras, values_with
 
-#: Returns the changed text of multipath.cfg, like the functions of `core.config.configuration`.
+#: Returns the changed text of multipath.cfg, like the functions of `core._config.configuration`.
 Edit = Callable[[str], str]
 
 

@@ -15,19 +15,20 @@ from pathfleet.cluster._config import config_files, record, rollout_state
 from pathfleet.cluster._config.plan import Current
 from pathfleet.cluster._view import forgotten
 from pathfleet.cluster._view.node_tasks import asked
-from pathfleet.core import typed
-from pathfleet.core.config import applied, drift
-from pathfleet.core.config._leftover_texts import remark
-from pathfleet.core.config.applied import Applied
-from pathfleet.core.config.drift import Difference, Effective
-from pathfleet.core.config.effective import model_of
-from pathfleet.core.config.names import Kept
-from pathfleet.core.config.outranking import MappedLun, Outranked
-from pathfleet.core.config.rollout import Roll
-from pathfleet.core.matrix import column
-from pathfleet.core.problems.reasons import NodeDoubt
-from pathfleet.core.report import proxmox
-from pathfleet.core.wire import STALE
+from pathfleet.core._config import drift
+from pathfleet.core._config.drift import Difference, Effective
+from pathfleet.core._config.language.effective import model_of
+from pathfleet.core._config.map_names import Kept
+from pathfleet.core._config.outranking import MappedLun, Outranked
+from pathfleet.core._config.rollout import applied
+from pathfleet.core._config.rollout.applied import Applied
+from pathfleet.core._config.rollout.leftover_texts import remark
+from pathfleet.core._config.rollout.stages import Roll
+from pathfleet.core._matrix import column
+from pathfleet.core._problems.reasons import NodeDoubt
+from pathfleet.core._report import proxmox
+from pathfleet.core._store.wire import STALE
+from pathfleet.core._text import typed_names
 from pathfleet.errors import Malformed
 from pathfleet.store import Member, Store
 from pathfleet.store._common.extras import extras
@@ -108,7 +109,7 @@ async def look(store: Store, ask: Ask | None = None, *, briefly: bool = False) -
             return _row_by_proxmox(name, member, of_node, now, changed)
         return _row(name, member, of_node, digest, now)
 
-    rows = {name: row(name) for name in typed.in_order({*members, *values})}
+    rows = {name: row(name) for name in typed_names.in_order({*members, *values})}
     rows = rows if current.by_proxmox else _with_waits(rows, known, digest)
     if ask is not None and not (briefly and (len(rows) > _BRIEFLY or not (digest or current.by_proxmox))):
         which = [name for name, row in rows.items() if row.state is Standing.APPLIED or not briefly]

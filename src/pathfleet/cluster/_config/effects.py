@@ -16,18 +16,18 @@ from pathfleet.cluster._platform import proxmox
 from pathfleet.cluster._storage import lun_list
 from pathfleet.cluster._storage.bad_time import cautions
 from pathfleet.cluster._view.node_tasks import Nodes, ask
-from pathfleet.core import typed
-from pathfleet.core.config import effects, renames
-from pathfleet.core.config.effects import Configured, Effect, Effects, Setup
-from pathfleet.core.config.hiding import Hiding
-from pathfleet.core.config.map_changes import some
-from pathfleet.core.config.names import Kept, Seen
-from pathfleet.core.config.outranking import Outranked
-from pathfleet.core.config.renames import Rename
-from pathfleet.core.config.retired import is_allowed
-from pathfleet.core.matrix import column
-from pathfleet.core.storage import tasks
-from pathfleet.core.words import first_few
+from pathfleet.core._config import effects, renames
+from pathfleet.core._config.effects import Configured, Effect, Effects, Setup
+from pathfleet.core._config.hiding import Hiding
+from pathfleet.core._config.map_names import Kept, Seen
+from pathfleet.core._config.outranking import Outranked
+from pathfleet.core._config.renames import Rename
+from pathfleet.core._config.retired import is_allowed
+from pathfleet.core._config.rollout.map_changes import some
+from pathfleet.core._matrix import column
+from pathfleet.core._storage import tasks
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.words import first_few
 from pathfleet.errors import BadRequest, Malformed, PathfleetError
 from pathfleet.store import Store
 
@@ -99,7 +99,7 @@ class AliasTaken(BadRequest):
 
 
 def _named(names: Collection[str]) -> str:
-    return first_few(typed.in_order(names), _NAMED)
+    return first_few(typed_names.in_order(names), _NAMED)
 
 
 class Review(Struct, frozen=True, rename="kebab"):
@@ -178,7 +178,9 @@ async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None =
     file = await store.read(renames.FILE)
     confirmed = renames.decode(file.content if file else None)
     older = await proxmox.older_nodes(store) if plan.after.by_proxmox else []
-    answers, errors = await ask(nodes, typed.in_order({*(await store.members()).nodes} - {*older}), tasks.ReadSetup())
+    answers, errors = await ask(
+        nodes, typed_names.in_order({*(await store.members()).nodes} - {*older}), tasks.ReadSetup()
+    )
     found = await asyncio.to_thread(_effects, plan, answers, confirmed, naming)
     nodes_of, clashes = _nodes_of(answers), dict[str, str]()
     for node, each in found.items():
@@ -246,7 +248,7 @@ async def _with_initramfs(store: Store, plan: Plan, answers: Mapping[str, Setup]
         if plan.after.luns(node).wwids.keys() - plan.before.luns(node).wwids.keys() - {*setup.listed}
     ]
     values = await store.all_values() if growing else {}
-    told = ((node, column.read(values.get(node, {})).examination) for node in typed.in_order(growing))
+    told = ((node, column.read(values.get(node, {})).examination) for node in typed_names.in_order(growing))
     return tuple(node for node, found in told if found and found.boot and found.boot.initramfs)
 
 
@@ -328,7 +330,7 @@ def _outranked(found: Mapping[str, Effects]) -> tuple[OutrankedOn, ...]:
             on.setdefault(replace(setting, luns=(), is_total=False), {})[node] = setting
 
     def joined(cause: Outranked, settings: Collection[Outranked]) -> Outranked:
-        luns = tuple(typed.in_order({lun for each in settings for lun in each.luns}))
+        luns = tuple(typed_names.in_order({lun for each in settings for lun in each.luns}))
         return replace(cause, luns=luns, is_total=all(each.is_total for each in settings))
 
     return tuple(OutrankedOn([*nodes], joined(cause, nodes.values())) for cause, nodes in on.items())

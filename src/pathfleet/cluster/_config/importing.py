@@ -13,12 +13,14 @@ from pathfleet.cluster._config.plan import Current, Plan
 from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._view import live
 from pathfleet.cluster._view.node_tasks import Nodes, ask
-from pathfleet.core import typed
-from pathfleet.core._storages.entries import fit
-from pathfleet.core.config import configuration, effective, merge, properties, proposal
-from pathfleet.core.config.proposal import Left, NodeFiles, Source
-from pathfleet.core.config.releases import Release, releases
-from pathfleet.core.storage.tasks import ReadSetup
+from pathfleet.core._config import configuration, properties
+from pathfleet.core._config.importing import merge, proposal
+from pathfleet.core._config.importing.proposal import Left, NodeFiles, Source
+from pathfleet.core._config.language import effective
+from pathfleet.core._config.releases import Release, releases
+from pathfleet.core._storage.luns.entries import fit
+from pathfleet.core._storage.tasks import ReadSetup
+from pathfleet.core._text import typed_names
 from pathfleet.store import Store
 from pathfleet.system._doctor.node_files import FILE_LIMIT as FILE_LIMIT  # noqa: PLC0414 - exported
 from pathfleet.system._doctor.node_files import node_files as node_files  # noqa: PLC0414 - exported
@@ -63,7 +65,7 @@ async def _fitted(store: Store, nodes: Nodes | None, merged: proposal.Proposal, 
     """Return a proposal whose new entries Proxmox VE 9.3 expects only where their LUNs are."""
     new = {wwid: values for wwid, values in merged.wwids.items() if wwid not in current.configuration.wwids}
     examined = (await live.look(store)).view.examined(time.time())
-    setups = (await ask(nodes, typed.in_order(examined.columns), ReadSetup()))[0] if nodes and new else {}
+    setups = (await ask(nodes, typed_names.in_order(examined.columns), ReadSetup()))[0] if nodes and new else {}
     changes = fit(new, examined, setups, is_final=False, guests=await platform_of(store).guests())
     wwids = {wwid: values for wwid, values in merged.wwids.items() if wwid not in changes.left_out}
     warnings = [*merged.warnings, *changes.warnings]
@@ -89,9 +91,9 @@ def _proposal(files: NodeFiles, without: Collection[str], oldest: Release | None
     if not (without or gone):
         return whole
     known = [(wwid, values.get("alias")) for wwid, values in whole.wwids.items()]
-    wwids = typed.luns([*without], known, parameter="without")
+    wwids = typed_names.luns([*without], known, parameter="without")
     unknown = [
-        f"--without: there is no LUN {wwid!r} to import{typed.lun_hint(wwid, known)}"
+        f"--without: there is no LUN {wwid!r} to import{typed_names.lun_hint(wwid, known)}"
         for wwid in wwids
         if wwid not in whole.wwids
     ]

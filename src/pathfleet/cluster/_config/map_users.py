@@ -8,12 +8,12 @@ from typing import Final, TypeVar, cast
 
 from pathfleet.cluster._storage import guard
 from pathfleet.cluster._view.node_tasks import Nodes
-from pathfleet.core import typed
-from pathfleet.core.config.map_changes import some
-from pathfleet.core.config.names import Kept
-from pathfleet.core.config.renames import Rename
-from pathfleet.core.guests.usage import Target, Usage
-from pathfleet.core.storage.tasks import LunTask, Task
+from pathfleet.core._config.map_names import Kept
+from pathfleet.core._config.renames import Rename
+from pathfleet.core._config.rollout.map_changes import some
+from pathfleet.core._guests.usage import Target, Usage
+from pathfleet.core._storage.tasks import LunTask, Task
+from pathfleet.core._text import typed_names
 from pathfleet.errors import CannotTell
 from pathfleet.store import Store
 
@@ -58,7 +58,8 @@ async def of_hidden(store: Store, nodes: Nodes, hidden: Mapping[str, Mapping[str
         if usage.doubts:
             doubts.setdefault(usage.doubts[0], set()).add(name)
     warnings += [
-        f"{some(typed.in_order(names))} may have unknown guests or mounts: {why}" for why, names in doubts.items()
+        f"{some(typed_names.in_order(names))} may have unknown guests or mounts: {why}"
+        for why, names in doubts.items()
     ]
     return tuple(warnings)
 

@@ -21,15 +21,15 @@ from pathfleet.cluster._storage.bad_time import cautions
 from pathfleet.cluster._storage.unfinished_work import tracked
 from pathfleet.cluster._view import live
 from pathfleet.cluster._view.node_tasks import Nodes, Step, Tell, ask, asked, stop
-from pathfleet.core import typed
-from pathfleet.core._storages.entries import fit
-from pathfleet.core.config.migration import Migration, migration
-from pathfleet.core.config.proxmox import out_of_reach
-from pathfleet.core.config.renames import Rename
-from pathfleet.core.config.render import DropIns
-from pathfleet.core.storage.proxmox_tasks import HandOver
-from pathfleet.core.storage.tasks import ReadSetup
-from pathfleet.core.unfinished import Work
+from pathfleet.core._config.importing.migration import Migration, migration
+from pathfleet.core._config.proxmox import out_of_reach
+from pathfleet.core._config.renames import Rename
+from pathfleet.core._config.render import DropIns
+from pathfleet.core._storage.luns.entries import fit
+from pathfleet.core._storage.proxmox_tasks import HandOver
+from pathfleet.core._storage.tasks import ReadSetup
+from pathfleet.core._storage.unfinished_work import Work
+from pathfleet.core._text import typed_names
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 
@@ -72,7 +72,7 @@ async def plan(store: Store, nodes: Nodes) -> Planned:
         raise Refused(
             f"custom configuration, line {line}: {why}; correct that first: `pathfleet config overrides edit`"
         ) from error
-    setups, errors = await ask(nodes, typed.in_order((await store.members()).nodes), ReadSetup())
+    setups, errors = await ask(nodes, typed_names.in_order((await store.members()).nodes), ReadSetup())
     older = await proxmox.older_nodes(store)
     examined = (await live.look(store)).view.examined(time.time())
     fitting = partial(fit, examined=examined, setups=setups, is_final=True, guests=await platform_of(store).guests())

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from pathfleet.core.config.configuration import Configuration
-from pathfleet.core.matrix import column
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.paths.nvme import is_namespace
-from pathfleet.core.typed import in_order
+from pathfleet.core._config.configuration import Configuration
+from pathfleet.core._maps.nvme import is_namespace
+from pathfleet.core._matrix import column
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._text.typed_names import in_order
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 

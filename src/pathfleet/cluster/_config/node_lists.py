@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from pathfleet.core import typed
+from pathfleet.core._text import typed_names
 from pathfleet.store import Store
 
 
@@ -18,8 +18,8 @@ async def resolved(
     if not values.get("nodes"):
         return {**values}
     known = (await store.members()).nodes
-    names = dict.fromkeys(typed.node(each.strip(), known) for each in values["nodes"].split(","))
+    names = dict.fromkeys(typed_names.node(each.strip(), known) for each in values["nodes"].split(","))
     for name in names:
         if known and name not in known:
-            warn(f"the cluster has no node {name[:63]!r}{typed.hint(name, known)}")
+            warn(f"the cluster has no node {name[:63]!r}{typed_names.hint(name, known)}")
     return {**values, "nodes": ",".join(names)}

@@ -9,11 +9,11 @@ from collections.abc import Collection, Mapping
 from typing import Final
 
 from pathfleet.cluster._view import forgotten
-from pathfleet.core.config import applied
-from pathfleet.core.config.configuration import Configuration
-from pathfleet.core.config.properties import POLICY
-from pathfleet.core.config.releases import release, releases
-from pathfleet.core.report import node
+from pathfleet.core._config.configuration import Configuration
+from pathfleet.core._config.properties import POLICY
+from pathfleet.core._config.releases import release, releases
+from pathfleet.core._config.rollout import applied
+from pathfleet.core._report import node
 from pathfleet.errors import Malformed, Refused
 from pathfleet.store import Member, Store
 

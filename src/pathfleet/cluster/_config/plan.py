@@ -8,19 +8,19 @@ from collections.abc import Collection, Iterator
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core import proxmox_rules
-from pathfleet.core.config import configuration, properties, proxmox, render, reservations
-from pathfleet.core.config.advice import QUEUEING, queues_indefinitely
-from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE, Configuration
-from pathfleet.core.config.keywords import WITHOUT_EFFECT
-from pathfleet.core.config.lint import lint
-from pathfleet.core.config.map_changes import some
-from pathfleet.core.config.record import Files
-from pathfleet.core.config.render import DropIns
-from pathfleet.core.config.syntax import Diagnostic
-from pathfleet.core.paths import arrays
-from pathfleet.core.report.node import NodeInfo
-from pathfleet.core.storage.proxmox_tasks import TEXT_LIMIT, writable
+from pathfleet.core._config import configuration, properties, proxmox, render, reservations
+from pathfleet.core._config.advice import QUEUEING, queues_indefinitely
+from pathfleet.core._config.configuration import FILE, OVERRIDES_FILE, Configuration
+from pathfleet.core._config.language.keywords import WITHOUT_EFFECT
+from pathfleet.core._config.language.lint import lint
+from pathfleet.core._config.language.syntax import Diagnostic
+from pathfleet.core._config.record import Files
+from pathfleet.core._config.render import DropIns
+from pathfleet.core._config.rollout.map_changes import some
+from pathfleet.core._maps import arrays
+from pathfleet.core._platform import proxmox_rules
+from pathfleet.core._report.node import NodeInfo
+from pathfleet.core._storage.proxmox_tasks import TEXT_LIMIT, writable
 from pathfleet.errors import BadRequest
 from pathfleet.store import checked_content
 

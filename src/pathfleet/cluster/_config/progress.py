@@ -9,8 +9,8 @@ from typing import Final, Literal, TypeVar
 
 from msgspec import Struct
 
-from pathfleet.core.storage import proxmox_tasks, tasks
-from pathfleet.core.unfinished import Work
+from pathfleet.core._storage import proxmox_tasks, tasks
+from pathfleet.core._storage.unfinished_work import Work
 from pathfleet.errors import Refused
 
 _R = TypeVar("_R")

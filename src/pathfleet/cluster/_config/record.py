@@ -18,10 +18,10 @@ from pathfleet.cluster._config import progress
 from pathfleet.cluster._config.author import COMMENT_LIMIT, author
 from pathfleet.cluster._storage import unfinished_work
 from pathfleet.cluster._store.retry import patiently
-from pathfleet.core.config import record
-from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
-from pathfleet.core.config.record import Change, Files, Record
-from pathfleet.core.unfinished import Work
+from pathfleet.core._config import record
+from pathfleet.core._config.configuration import FILE, OVERRIDES_FILE
+from pathfleet.core._config.record import Change, Files, Record
+from pathfleet.core._storage.unfinished_work import Work
 from pathfleet.errors import BadRequest, Busy, Conflict, LockBusy, Malformed, NotFound, Refused, StoreError
 from pathfleet.store import File, Store, keep_aside
 from pathfleet.stored import Damaged

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from pathfleet.cluster._config import config_files
 from pathfleet.cluster._config import record as config_record
 from pathfleet.cluster._config.plan import Current, Plan
-from pathfleet.core.config import record
-from pathfleet.core.config.record import Change
+from pathfleet.core._config import record
+from pathfleet.core._config.record import Change
 from pathfleet.errors import NotFound, Refused
 from pathfleet.store import Store
 

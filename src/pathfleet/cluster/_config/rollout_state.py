@@ -8,11 +8,12 @@ from collections.abc import Callable, Collection, Mapping
 import msgspec
 from msgspec import Struct
 
-from pathfleet.core.config import applied, configuration, renames, rollout
-from pathfleet.core.config.applied import Applied
-from pathfleet.core.config.renames import Confirmed, Rename
-from pathfleet.core.config.rollout import Repair, Roll
-from pathfleet.core.wire import STALE
+from pathfleet.core._config import configuration, renames
+from pathfleet.core._config.renames import Confirmed, Rename
+from pathfleet.core._config.rollout import applied, stages
+from pathfleet.core._config.rollout.applied import Applied
+from pathfleet.core._config.rollout.stages import Repair, Roll
+from pathfleet.core._store.wire import STALE
 from pathfleet.errors import Malformed
 from pathfleet.store import Member, Members, Store, change_file, checked_content
 from pathfleet.store._common.extras import extras
@@ -53,11 +54,11 @@ async def look(store: Store, *, all_nodes: bool = True) -> Cluster:
 
     Without `all_nodes`, a node of a large cluster reads only its own report and that of the canary node.
     """
-    names = (configuration.FILE, configuration.OVERRIDES_FILE, renames.FILE, rollout.FILE)
+    names = (configuration.FILE, configuration.OVERRIDES_FILE, renames.FILE, stages.FILE)
     found = await extras(store).read_each(names)
     files = [*map(found.get, names)]
     content, overrides, confirmed, roll = [file.content if file else b"" for file in files]
-    known = rollout.decode(roll or None)
+    known = stages.decode(roll or None)
     if is_large := bool(await extras(store).seats()):
         few = filter(None, (store.node, known.first if known else None))
         if all_nodes:
@@ -83,8 +84,8 @@ async def confirm(store: Store, fresh: Collection[Rename], aliases: Mapping[str,
 
 async def read(store: Store) -> Roll | None:
     """Return the rollout, None without a valid file. Raises StoreError."""
-    file = await store.read(rollout.FILE)
-    return rollout.decode(file.content if file else None)
+    file = await store.read(stages.FILE)
+    return stages.decode(file.content if file else None)
 
 
 async def begin(store: Store, digest: str | None, *, no_canary: bool = False) -> None:
@@ -102,22 +103,22 @@ async def begin(store: Store, digest: str | None, *, no_canary: bool = False) ->
 
 async def note_first(store: Store, digest: str | None, node: str) -> None:
     """Save the canary node, before it changes anything. Raises StoreError."""
-    await _change(store, lambda known: rollout.begun(known, digest, node))
+    await _change(store, lambda known: stages.begun(known, digest, node))
 
 
 async def give_back(store: Store, digest: str | None, node: str) -> None:
     """Give up the role of the canary node, so that another node can take it. Raises StoreError."""
-    await _change(store, lambda known: rollout.given_back(known, digest, node))
+    await _change(store, lambda known: stages.given_back(known, digest, node))
 
 
 async def note_failure(store: Store, digest: str | None, node: str, error: str, repair: Repair | None = None) -> None:
     """Save the failure of a node, which stops the rollout, or pauses it until a `repair`. Raises StoreError."""
-    await _change(store, lambda known: rollout.failed(known, digest, node, error, repair))
+    await _change(store, lambda known: stages.failed(known, digest, node, error, repair))
 
 
 async def resume(store: Store, digest: str | None, node: str) -> None:
     """Clear the failure of a node whose awaited repair is done. Raises StoreError."""
-    await _change(store, lambda known: rollout.resumed(known, digest, node))
+    await _change(store, lambda known: stages.resumed(known, digest, node))
 
 
 async def retry(store: Store, digest: str | None, *, no_canary: bool = False) -> None:
@@ -127,5 +128,5 @@ async def retry(store: Store, digest: str | None, *, no_canary: bool = False) ->
 
 async def _change(store: Store, change: Callable[[Roll | None], Roll]) -> None:
     await change_file(
-        store, rollout.FILE, lambda content: rollout.encode(change(rollout.decode(content))), form=rollout.FORM
+        store, stages.FILE, lambda content: stages.encode(change(stages.decode(content))), form=stages.FORM
     )

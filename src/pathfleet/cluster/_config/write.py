@@ -12,9 +12,9 @@ from pathfleet.cluster._config.plan import Plan
 from pathfleet.cluster._platform import proxmox_change
 from pathfleet.cluster._storage.unfinished_work import tracked
 from pathfleet.cluster._view.node_tasks import Nodes, Tell
-from pathfleet.core.config.map_changes import some
-from pathfleet.core.config.renames import Rename
-from pathfleet.core.unfinished import Work
+from pathfleet.core._config.renames import Rename
+from pathfleet.core._config.rollout.map_changes import some
+from pathfleet.core._storage.unfinished_work import Work
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 

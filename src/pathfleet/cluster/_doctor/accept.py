@@ -19,22 +19,22 @@ from pathfleet.cluster._fabric import notes
 from pathfleet.cluster._storage import unfinished_work
 from pathfleet.cluster._view.live import Live
 from pathfleet.cluster._view.node_tasks import asked
-from pathfleet.core import typed
+from pathfleet.core._alerts import record
+from pathfleet.core._alerts.overview import without_problem
 from pathfleet.core._alerts.until_0_6.mixed import own_part
-from pathfleet.core._failed_io.acknowledging import unacknowledged
-from pathfleet.core._unchecked import ALL_FAILED_IO, IO_FAILED
-from pathfleet.core.alerts import record
-from pathfleet.core.alerts.overview import without_problem
-from pathfleet.core.doctor import accepting, mutes
-from pathfleet.core.doctor.accepting import Action, How, Plan
-from pathfleet.core.doctor.mutes import FOREVER, Mute, Places
-from pathfleet.core.doctor.problems import Problem, failed_io_named, named, stands_for
-from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.fabric._answers import edits
-from pathfleet.core.fabric._model.ids import CauseId, Mode
-from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.core.words import listed
+from pathfleet.core._doctor import accepting, mutes
+from pathfleet.core._doctor.accepting import Action, How, Plan
+from pathfleet.core._doctor.mutes import FOREVER, Mute, Places
+from pathfleet.core._doctor.problems import Problem, failed_io_named, named, stands_for
+from pathfleet.core._doctor.rules import BY_CODE
+from pathfleet.core._fabric.answers import edits
+from pathfleet.core._fabric.model.ids import CauseId, Mode
+from pathfleet.core._io_errors.acknowledging import unacknowledged
+from pathfleet.core._io_errors.unchecked_users import ALL_FAILED_IO, IO_FAILED
+from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.core._storage.storagecfg import Unfit
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.words import listed
 from pathfleet.errors import BadRequest, Malformed, NotFound, PathfleetError, StoreError
 from pathfleet.store import Store
 from pathfleet.store._common.extras import extras
@@ -307,7 +307,7 @@ def _named(name: str, problems: Collection[Problem], *, is_accepted: bool) -> Pr
 
 
 def _reason(text: str | None) -> str:
-    return typed.line(text, "reason", diagnosis.REASON_LIMIT) if text and text.strip() else _NO_REASON
+    return typed_names.line(text, "reason", diagnosis.REASON_LIMIT) if text and text.strip() else _NO_REASON
 
 
 async def cover_following(store: Store, node: str, accepted: Iterable[ExpectedLun]) -> None:

@@ -22,23 +22,23 @@ from pathfleet.cluster._store import store_files
 from pathfleet.cluster._view import live
 from pathfleet.cluster._view.live import Live
 from pathfleet.cluster._view.node_tasks import asked
-from pathfleet.core import typed
-from pathfleet.core.doctor import asking, mutes, subjects
-from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match, Rule
-from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems import Problem, in_turn, run, unread_messages
-from pathfleet.core.doctor.rules import BY_CODE, NOW, RULES
-from pathfleet.core.facts import NodeFacts, Unexamined, sharing
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.reason import shortened
-from pathfleet.core.problems import older_diagnosis
-from pathfleet.core.problems._same_fact import one_row_per_fact
-from pathfleet.core.problems.examined import SUBJECT_LIMIT
-from pathfleet.core.problems.outputs import Finding
-from pathfleet.core.problems.reasons import Unread
-from pathfleet.core.problems.record import ProblemRecord, records_of
-from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.core.wire import REFRESH
+from pathfleet.core._doctor import mute_subjects, mutes, nodes_to_ask
+from pathfleet.core._doctor.findings import SEVERITIES, Examined, Match, Rule
+from pathfleet.core._doctor.mutes import Mute
+from pathfleet.core._doctor.problems import Problem, in_turn, run, unread_messages
+from pathfleet.core._doctor.rules import BY_CODE, NOW, RULES
+from pathfleet.core._facts.node_facts import NodeFacts, Unexamined, sharing
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._matrix.reason import shortened
+from pathfleet.core._problems import older_diagnosis
+from pathfleet.core._problems.examined import SUBJECT_LIMIT
+from pathfleet.core._problems.outputs import Finding
+from pathfleet.core._problems.reasons import Unread
+from pathfleet.core._problems.record import ProblemRecord, records_of
+from pathfleet.core._problems.same_fact import one_row_per_fact
+from pathfleet.core._storage.storagecfg import Unfit
+from pathfleet.core._store.wire import REFRESH
+from pathfleet.core._text import typed_names
 from pathfleet.errors import BadRequest, NotFound, StoreError
 from pathfleet.store import Store, change_file
 from pathfleet.store._common.extras import extras
@@ -94,7 +94,7 @@ async def of_cluster(
     """
     columns = dict(seen.columns)
     there = [node for node, each in columns.items() if each.online is not False]
-    chosen = there if asker is None else asking.chosen(columns, asker, int(now()))
+    chosen = there if asker is None else nodes_to_ask.chosen(columns, asker, int(now()))
     began, arrived, pool = now(), dict[str, int](), dict[object, object]()
 
     async def timed(node: str) -> NodeFacts:
@@ -108,7 +108,7 @@ async def of_cluster(
     examined, unread = await _stored(store, seen, now, is_quick=asker is not None)
     # the clock of a node went on while the others were asked
     facts = {node: replace(each, time=each.time + examined.now - arrived[node]) for node, each in facts.items()}
-    others = asking.Relied() if asker is None else asking.relied(examined.columns, chosen, examined.now)
+    others = nodes_to_ask.Relied() if asker is None else nodes_to_ask.relied(examined.columns, chosen, examined.now)
     unexamined += [*unread, *others.unexamined]
     found = await asyncio.to_thread(_diagnosis, replace(examined, facts=facts), unexamined)
     return replace(found, examined=sorted((*found.examined, *others.nodes)), age=others.age)
@@ -175,7 +175,7 @@ async def _ask(
             unexamined.append(Unexamined("the node", why, node, kind=kind))
     found, errors = await asked(chosen, ask)
     for node, error in errors.items():
-        unexamined.append(_unread(asking.FACTS, shortened(str(error), 400), node))
+        unexamined.append(_unread(nodes_to_ask.FACTS, shortened(str(error), 400), node))
     return {node: replace(facts, node=node) for node, facts in found.items()}, unexamined
 
 
@@ -271,7 +271,7 @@ async def mute(store: Store, new: Mute, now: int, warn: Callable[[str], None] = 
     new = replace(new, code=mutes.mute_code(new.code), author=author().name)
     examined = (await live.look(store, wall_clock=lambda: now)).view.examined(now)
     if new.subject is not None:
-        subject, doubt = subjects.meant(new.subject, new.code, examined)
+        subject, doubt = mute_subjects.meant(new.subject, new.code, examined)
         new = replace(new, subject=subject)
         if doubt:
             warn(doubt)
@@ -297,7 +297,7 @@ async def change_mutes(store: Store, now: int, edit: Callable[[tuple[Mute, ...]]
 
 def _check(new: Mute, now: int) -> None:
     if mutes.finding_of(new.code) not in BY_CODE:
-        hint = typed.hint(new.code, BY_CODE)
+        hint = typed_names.hint(new.code, BY_CODE)
         raise BadRequest({"code": f"unknown code {new.code!r}{hint}; `pathfleet doctor explain` lists all"})
     if new.until <= now:
         raise Unfit({"until": "this time has passed"})
@@ -323,12 +323,12 @@ async def unmute(store: Store, code: str, subject: str | None) -> None:
         seen = await live.look(store)
         parts = seen.fabric.stored_notes.owners(subject)  # its cause may have ended
         named = (each for each in stored if each and (each in parts or each.partition(":")[2] in parts))
-        subject = next(named, None) or subjects.meant(subject, code, seen.view.examined(int(time.time())))[0]
+        subject = next(named, None) or mute_subjects.meant(subject, code, seen.view.examined(int(time.time())))[0]
 
     def change(known: tuple[Mute, ...]) -> tuple[Mute, ...]:
         changed = tuple(each for each in known if (each.code, each.subject) != (mutes.mute_code(code), subject))
         if changed == known:
-            about = f" for {subject!r}{typed.hint(subject, stored)}" if subject else ""
+            about = f" for {subject!r}{typed_names.hint(subject, stored)}" if subject else ""
             raise NotFound(f"{code!r} is not muted{about}; `pathfleet doctor mutes` lists all mutes")
         return changed
 

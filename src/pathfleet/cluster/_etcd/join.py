@@ -25,8 +25,8 @@ from msgspec.structs import replace
 from pathfleet.cluster._etcd.join_token import CLIENT, Token
 from pathfleet.cluster._etcd.member_files import Machine, Record, file_errors
 from pathfleet.cluster._etcd.members import Cluster, Member, at, check_ports
-from pathfleet.core.cluster_size import MOST_VOTERS
-from pathfleet.core.typed import natural
+from pathfleet.core._store.cluster_size import MOST_VOTERS
+from pathfleet.core._text.typed_names import natural
 from pathfleet.errors import SettingsError, StoreError, StoreUnavailable
 from pathfleet.store._etcd.errors import EtcdRefused
 from pathfleet.store._etcd.url import Address

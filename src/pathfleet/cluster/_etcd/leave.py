@@ -11,7 +11,7 @@ from pathfleet.cluster._etcd.join import Progress
 from pathfleet.cluster._etcd.join_token import CLIENT
 from pathfleet.cluster._etcd.member_files import Machine, Record, file_errors
 from pathfleet.cluster._etcd.members import Cluster, Condition, Member, at
-from pathfleet.core import typed
+from pathfleet.core._text import typed_names
 from pathfleet.errors import StoreError, StoreUnavailable
 from pathfleet.system._services.etcd_service import endpoint, set_aside
 
@@ -111,7 +111,7 @@ async def _expelled(machine: Machine, name: str, *, force: bool) -> Member:
     record = machine.member()
     cluster = machine.cluster(record)
     members = await cluster.members()
-    name = typed.node(name, (member.name for member in members if member.name))
+    name = typed_names.node(name, (member.name for member in members if member.name))
     found = next((member for member in members if name in (member.name, member.ident, *member.peers)), None)
     if found is None:
         raise StoreError(

@@ -16,10 +16,10 @@ from contextlib import suppress
 
 from pathfleet.cluster._etcd.member_files import Machine, Record
 from pathfleet.cluster._view.node_values import NodeValues
-from pathfleet.core import etcd_upkeep as upkeep
-from pathfleet.core.etcd_upkeep import Server
-from pathfleet.core.report import etcd
-from pathfleet.core.wire import STALE, Content
+from pathfleet.core._etcd import upkeep
+from pathfleet.core._etcd.upkeep import Server
+from pathfleet.core._report import etcd
+from pathfleet.core._store.wire import STALE, Content
 from pathfleet.errors import StoreError
 from pathfleet.store._etcd.admin import Admin
 from pathfleet.store._etcd.engine import EtcdStore

@@ -15,17 +15,17 @@ from msgspec.structs import replace
 from pathfleet.cluster._config.author import author
 from pathfleet.cluster._fabric import notes
 from pathfleet.cluster._view.live import Live
-from pathfleet.core import quantities, typed
-from pathfleet.core.fabric import windows
-from pathfleet.core.fabric._impact.answer import Impact
-from pathfleet.core.fabric._maintenance import records
-from pathfleet.core.fabric._maintenance.window_status import STEADY_SECONDS, MaintenanceWindow
-from pathfleet.core.fabric._model.ids import PartId, nodes_among
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.fabric.windows import Window
-from pathfleet.core.matrix.column import judge
-from pathfleet.core.wire import STALE
-from pathfleet.core.words import listed
+from pathfleet.core._fabric import windows
+from pathfleet.core._fabric.impact.answer import Impact
+from pathfleet.core._fabric.maintenance import records
+from pathfleet.core._fabric.maintenance.window_status import STEADY_SECONDS, MaintenanceWindow
+from pathfleet.core._fabric.model.ids import PartId, nodes_among
+from pathfleet.core._fabric.san import Fabric
+from pathfleet.core._fabric.windows import Window
+from pathfleet.core._matrix.column import judge
+from pathfleet.core._store.wire import STALE
+from pathfleet.core._text import quantities, typed_names
+from pathfleet.core._text.words import listed
 from pathfleet.errors import BadRequest, BadValue, Busy, NotFound, PathfleetError
 from pathfleet.store import Store, change_file
 
@@ -75,7 +75,7 @@ class RollCall(Struct, frozen=True):
         """What to know about the unchecked agents."""
         if not self.unchecked:
             return ()
-        nodes = listed(typed.in_order(self.unchecked))
+        nodes = listed(typed_names.in_order(self.unchecked))
         return (f"could not check that the agent on {nodes} still runs; the answer relies on the last reports",)
 
 
@@ -104,7 +104,7 @@ def seconds_of(text: str) -> int:
 
 def reason_of(text: str) -> str:
     """Return the reason of a window as one line. Raises BadValue."""
-    return typed.line(text, "reason", windows.REASON_LIMIT)
+    return typed_names.line(text, "reason", windows.REASON_LIMIT)
 
 
 def preview(san: Fabric, components: Sequence[str], seconds: int) -> Started:

@@ -9,15 +9,15 @@ from collections.abc import Callable
 from typing import Final
 
 from pathfleet.cluster._view.live import Live
-from pathfleet.core.fabric import notes
-from pathfleet.core.fabric._answers.lookup import refuse_label
-from pathfleet.core.fabric._model.graph import Graph, members
-from pathfleet.core.fabric._model.ids import PartId
-from pathfleet.core.fabric.notes import Notes
-from pathfleet.core.fabric.report import portal_of
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.fabric.windows import Window
-from pathfleet.core.typed import UnknownLun
+from pathfleet.core._fabric import notes
+from pathfleet.core._fabric.answers.lookup import refuse_label
+from pathfleet.core._fabric.model.graph import Graph, members
+from pathfleet.core._fabric.model.ids import PartId
+from pathfleet.core._fabric.notes import Notes
+from pathfleet.core._fabric.report import portal_of
+from pathfleet.core._fabric.san import Fabric
+from pathfleet.core._fabric.windows import Window
+from pathfleet.core._text.typed_names import UnknownLun
 from pathfleet.errors import Busy, Malformed, PathfleetError
 from pathfleet.store import Store, change_file
 

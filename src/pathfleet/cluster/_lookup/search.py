@@ -17,8 +17,8 @@ from pathfleet.core._lookup.details import describe
 from pathfleet.core._lookup.names import read_name
 from pathfleet.core._lookup.subjects import Subject, Subjects, of_storage, unknown_volume
 from pathfleet.core._lookup.times import time_of_line
-from pathfleet.core._storages.health import storage_health
-from pathfleet.core.typed import in_order
+from pathfleet.core._storage.luns.health import storage_health
+from pathfleet.core._text.typed_names import in_order
 from pathfleet.errors import BadRequest, PathfleetError
 
 #: Returns the devices of a node that have a name.

@@ -8,15 +8,10 @@ from typing import Final
 
 from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._view.node_tasks import Step
-from pathfleet.core.guests.configs import Guests
-from pathfleet.core.guests.references import (
-    VOLUME,
-    Reference,
-    references,
-    stranded,
-)
-from pathfleet.core.storage.storagecfg import Storage
-from pathfleet.core.words import listed
+from pathfleet.core._guests.configs import Guests
+from pathfleet.core._guests.references import VOLUME, Reference, references, stranded
+from pathfleet.core._storage.storagecfg import Storage
+from pathfleet.core._text.words import listed
 from pathfleet.store import Store
 
 _RESIZE: Final = {"VM": "qm disk resize", "CT": "pct resize"}

@@ -21,11 +21,11 @@ from msgspec.structs import replace
 
 from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._view.live import Live, look
-from pathfleet.core.fabric._maintenance.window_status import MaintenanceWindow
-from pathfleet.core.fabric._model.ids import node_id, nodes_among
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.ha import FILES, Manager, command
-from pathfleet.core.ha_plan import Plan
+from pathfleet.core._fabric.maintenance.window_status import MaintenanceWindow
+from pathfleet.core._fabric.model.ids import node_id, nodes_among
+from pathfleet.core._fabric.san import Fabric
+from pathfleet.core._platform.ha import FILES, Manager, command
+from pathfleet.core._platform.ha_plan import Plan
 from pathfleet.decoding import decoded
 from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.store import File, Store, change_file

@@ -11,13 +11,13 @@ import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from pathfleet.core.storage import storagecfg
+from pathfleet.core._storage import storagecfg
 from pathfleet.store import Store
 from pathfleet.store._common.guest_files import GuestStore
 
 if TYPE_CHECKING:
-    from pathfleet.core.guests.configs import Guests
-    from pathfleet.core.storage.storagecfg import Storage
+    from pathfleet.core._guests.configs import Guests
+    from pathfleet.core._storage.storagecfg import Storage
 
 
 class Platform:
@@ -46,7 +46,7 @@ class Platform:
 
     async def guests(self) -> Guests | None:
         """Return all guests, running or not, None without their configurations."""
-        from pathfleet.core.guests import configs  # noqa: PLC0415 - not needed while all LUNs work
+        from pathfleet.core._guests import configs  # noqa: PLC0415 - not needed while all LUNs work
 
         return configs.parse(await self._guests.guest_files()) if self._guests else None
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from pathfleet.core.report import proxmox
+from pathfleet.core._report import proxmox
 from pathfleet.errors import Refused, Unreachable
 from pathfleet.store import Store
 from pathfleet.store._common.extras import extras

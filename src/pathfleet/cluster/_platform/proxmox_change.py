@@ -23,19 +23,19 @@ from pathfleet.cluster._store.retry import RESTART_SECONDS, patiently
 from pathfleet.cluster._view import live
 from pathfleet.cluster._view.live import Live
 from pathfleet.cluster._view.node_tasks import Nodes, Step, Stopped, Tell, ask
-from pathfleet.core.config import proxmox as files
-from pathfleet.core.config import record
-from pathfleet.core.config.configuration import Configuration
-from pathfleet.core.config.effective import merged
-from pathfleet.core.config.map_changes import some
-from pathfleet.core.config.renames import Rename
-from pathfleet.core.evidence import Grounds
-from pathfleet.core.fabric.planned_loss import planned_losses
-from pathfleet.core.matrix.worse import worse
-from pathfleet.core.storage import proxmox_tasks
-from pathfleet.core.storage.proxmox_tasks import TEXT_LIMIT, ChangeProxmox, EndTrial, TrySettings
-from pathfleet.core.storage.tasks import ReadSetup
-from pathfleet.core.typed import in_order
+from pathfleet.core._config import proxmox as files
+from pathfleet.core._config import record
+from pathfleet.core._config.configuration import Configuration
+from pathfleet.core._config.language.effective import merged
+from pathfleet.core._config.renames import Rename
+from pathfleet.core._config.rollout.map_changes import some
+from pathfleet.core._fabric.planned_loss import planned_losses
+from pathfleet.core._matrix.worse import worse
+from pathfleet.core._problems.evidence import Grounds
+from pathfleet.core._storage import proxmox_tasks
+from pathfleet.core._storage.proxmox_tasks import TEXT_LIMIT, ChangeProxmox, EndTrial, TrySettings
+from pathfleet.core._storage.tasks import ReadSetup
+from pathfleet.core._text.typed_names import in_order
 from pathfleet.errors import BadRequest, CannotTell, Conflict, PathfleetError, Refused, StoreError
 from pathfleet.store import Store, no_quorum
 from pathfleet.system._process.deadlines import finished

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pathfleet.cluster._view import live
-from pathfleet.core.config.map_changes import some
-from pathfleet.core.matrix.matrix import Cell, State
-from pathfleet.core.typed import in_order
-from pathfleet.core.view import View
+from pathfleet.core._config.rollout.map_changes import some
+from pathfleet.core._matrix.matrix import Cell, State
+from pathfleet.core._text.typed_names import in_order
+from pathfleet.core._view.view import View
 from pathfleet.store import Store
 
 

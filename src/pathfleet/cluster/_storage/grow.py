@@ -14,11 +14,11 @@ from pathfleet.cluster._config import record
 from pathfleet.cluster._storage import lun_list, unfinished_work
 from pathfleet.cluster._store import locks
 from pathfleet.cluster._view.node_tasks import Nodes, Step, Stopped, Tell, ask, names, stop
-from pathfleet.core.quantities import size_text
-from pathfleet.core.storage import tasks
-from pathfleet.core.storage.tasks import MapUse, Paths, Sizes
-from pathfleet.core.unfinished import Work
-from pathfleet.core.words import count
+from pathfleet.core._storage import tasks
+from pathfleet.core._storage.tasks import MapUse, Paths, Sizes
+from pathfleet.core._storage.unfinished_work import Work
+from pathfleet.core._text.quantities import size_text
+from pathfleet.core._text.words import count
 from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 

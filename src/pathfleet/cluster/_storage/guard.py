@@ -19,16 +19,11 @@ from pathfleet.cluster._platform import guest_changes
 from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._view import forgotten, live
 from pathfleet.cluster._view.node_tasks import InUse, Nodes, ask, by_node, names, users_by_node
-from pathfleet.core import typed
-from pathfleet.core._storages.file import Learned
-from pathfleet.core._storages.sources import shared_directory
-from pathfleet.core._use.reports import current_users
-from pathfleet.core._use.states import Evidence, Need, use_of
-from pathfleet.core.fabric._model.graph import members
-from pathfleet.core.guests import last_known
-from pathfleet.core.guests.configs import Guests
-from pathfleet.core.guests.last_known import LastKnown
-from pathfleet.core.guests.references import (
+from pathfleet.core._fabric.model.graph import members
+from pathfleet.core._guests import last_known
+from pathfleet.core._guests.configs import Guests
+from pathfleet.core._guests.last_known import LastKnown
+from pathfleet.core._guests.references import (
     ADDRESS,
     DEVICE,
     NAME,
@@ -40,13 +35,18 @@ from pathfleet.core.guests.references import (
     serving_images,
     unplaced,
 )
-from pathfleet.core.guests.usage import LastSeen, Target, Usage
-from pathfleet.core.matrix.column import reported_luns
-from pathfleet.core.report.users import GROUP, User
-from pathfleet.core.storage.storagecfg import Storage
-from pathfleet.core.storage.tasks import Holder, Holders, MapUse, Openers
-from pathfleet.core.storage.volumes import DOOMED, owner_in
-from pathfleet.core.words import first_few, listed
+from pathfleet.core._guests.usage import LastSeen, Target, Usage
+from pathfleet.core._matrix.column import reported_luns
+from pathfleet.core._report.users import GROUP, User
+from pathfleet.core._storage.luns.file import Learned
+from pathfleet.core._storage.luns.sources import shared_directory
+from pathfleet.core._storage.storagecfg import Storage
+from pathfleet.core._storage.tasks import Holder, Holders, MapUse, Openers
+from pathfleet.core._storage.volumes import DOOMED, owner_in
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.words import first_few, listed
+from pathfleet.core._use.reports import current_users
+from pathfleet.core._use.states import Evidence, Need, use_of
 from pathfleet.errors import CannotTell, Malformed, PathfleetError, Unreachable
 from pathfleet.store import Store
 
@@ -154,7 +154,7 @@ class _Records(Struct, frozen=True, dict=True):
         if target.volume or target.map_name:
             return
         evidence = Evidence(self.view.columns)  # without the notes: an array on demand can have static LUNs too
-        for node in typed.in_order(filter(target.includes, self.view.columns)):
+        for node in typed_names.in_order(filter(target.includes, self.view.columns)):
             use = use_of(target.luns[0], node, evidence)
             if needs := tuple(need for need in use.needs if _is_warning(need, target)):
                 yield node, needs
@@ -179,7 +179,9 @@ class _Records(Struct, frozen=True, dict=True):
     def _with_last_seen(self, usage: Usage) -> Usage:
         target, columns = usage.target, self.view.columns
         unheard = filter(target.includes, {*columns, *self.kept} - (usage.uses.keys() - usage.silent.keys()))
-        known = {node: last_known.of_node(columns.get(node), self.kept.get(node)) for node in typed.in_order(unheard)}
+        known = {
+            node: last_known.of_node(columns.get(node), self.kept.get(node)) for node in typed_names.in_order(unheard)
+        }
         if not known:
             return usage
         others = (column for node, column in columns.items() if node not in known)
@@ -282,7 +284,7 @@ def refuse_users(usage: Usage, what: str, *, force: bool, advice: str = "Stop th
             f" {guest.number}` on {guest.node})"
         )
     if usage.holders and usage.target.volume:
-        where = ", ".join(typed.in_order(usage.holders))
+        where = ", ".join(typed_names.in_order(usage.holders))
         raise InUse(f"{what} is active on node {where}, nothing was changed; deactivate it there")
     if usage.holders:
         raise InUse(f"{what} is in use, nothing was changed: {users_by_node(usage.holders)}. {advice}")

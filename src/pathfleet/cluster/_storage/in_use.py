@@ -10,10 +10,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.cluster._view.node_tasks import Nodes
-from pathfleet.core.fabric._impact.answer import Impact
-from pathfleet.core.fabric._model.naming import Names
-from pathfleet.core.storage.tasks import Holder, Holders, Openers
-from pathfleet.core.words import listed
+from pathfleet.core._fabric.impact.answer import Impact
+from pathfleet.core._fabric.model.naming import Names
+from pathfleet.core._storage.tasks import Holder, Holders, Openers
+from pathfleet.core._text.words import listed
 from pathfleet.errors import Malformed, PathfleetError
 
 #: The answer does not depend on the list, so it waits no longer than this.

@@ -8,8 +8,8 @@ import random
 from typing import Final
 
 from pathfleet.cluster._view.live import Live
-from pathfleet.core._storages import file
-from pathfleet.core._storages.file import Learned
+from pathfleet.core._storage.luns import file
+from pathfleet.core._storage.luns.file import Learned
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store, change_file
 

@@ -16,17 +16,17 @@ from msgspec import Struct
 from pathfleet.cluster._config import config_files
 from pathfleet.cluster._view import live
 from pathfleet.cluster._view.node_tasks import asked
-from pathfleet.core import typed
-from pathfleet.core.config.properties import check_wwid
-from pathfleet.core.fabric import notes
-from pathfleet.core.fabric._answers.lookup import find_lun, label_hint
-from pathfleet.core.facts import Disk
-from pathfleet.core.matrix import column
-from pathfleet.core.matrix.reason import shortened
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report import detail, report
-from pathfleet.core.wire import Bytes
-from pathfleet.core.words import listed
+from pathfleet.core._config.properties import check_wwid
+from pathfleet.core._fabric import notes
+from pathfleet.core._fabric.answers.lookup import find_lun, label_hint
+from pathfleet.core._facts.node_facts import Disk
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._matrix import column
+from pathfleet.core._matrix.reason import shortened
+from pathfleet.core._report import detail, report
+from pathfleet.core._store.wire import Bytes
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.words import listed
 from pathfleet.errors import BadValue, CannotTell, Malformed, Refused
 from pathfleet.store import Store
 from pathfleet.system._doctor import examine_disks
@@ -123,7 +123,7 @@ async def seen(store: Store, ask: Ask) -> LunsSeen:
         name: _reported(column.judge(name, online.get(name, False), column.read(values), now))
         for name, values in stored.items()
     }
-    nodes = typed.in_order({*members, *maps})
+    nodes = typed_names.in_order({*members, *maps})
 
     async def disks(node: str) -> dict[str, _Disks]:
         # summarized at once: all disks of 64 nodes with 4,000 paths each would need hundreds of megabytes
@@ -241,13 +241,13 @@ async def wwid_of(store: Store, name: str) -> str:
 
     Raises BadRequest if several LUNs have the name, StoreError.
     """
-    return typed.lun(name, await known_names(store))
+    return typed_names.lun(name, await known_names(store))
 
 
 async def spelled(store: Store, wwid: str) -> str:
     """Return a WWID as the cluster spells it. Raises Refused for the name of a LUN, which is too easy to confuse."""
     known = await wwid_of(store, wwid)
-    if typed.lun(wwid, [(known, None)]) != known:
+    if typed_names.lun(wwid, [(known, None)]) != known:
         raise Refused(f"{wwid} is the name of LUN {known}; to remove it from all nodes, enter its WWID")
     return known
 
@@ -259,9 +259,9 @@ async def hint(store: Store, name: str) -> str:
         return ""
     view = (await live.look(store)).view
     given = view.fabric.stored_notes.lun_names
-    if (wwid := typed.lun(name, given.items())) in given:
+    if (wwid := typed_names.lun(name, given.items())) in given:
         return f" (a given name does not work for changes; did you mean {wwid}?)"
-    return label_hint(name, view.matrix.labels) or typed.lun_hint(name, known)
+    return label_hint(name, view.matrix.labels) or typed_names.lun_hint(name, known)
 
 
 async def known_names(store: Store) -> list[tuple[str, str | None]]:

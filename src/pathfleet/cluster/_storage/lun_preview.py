@@ -23,10 +23,10 @@ from pathfleet.cluster._storage.retire import (
 from pathfleet.cluster._storage.silent_nodes import unchecked
 from pathfleet.cluster._view import live
 from pathfleet.cluster._view.node_tasks import Nodes, Step, ask, named, names
-from pathfleet.core.quantities import size_text
-from pathfleet.core.storage import tasks
-from pathfleet.core.storage.tasks import MapUse
-from pathfleet.core.words import count
+from pathfleet.core._storage import tasks
+from pathfleet.core._storage.tasks import MapUse
+from pathfleet.core._text.quantities import size_text
+from pathfleet.core._text.words import count
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
 

@@ -23,16 +23,16 @@ from pathfleet.cluster._storage import guard, lun_list
 from pathfleet.cluster._store import locks
 from pathfleet.cluster._view import forgotten, live
 from pathfleet.cluster._view.node_tasks import InUse, Nodes, Step, Tell, ask, asked, by_node, names, stop
-from pathfleet.core import typed, unfinished
-from pathfleet.core.config.configuration import set_wwid
-from pathfleet.core.guests.usage import Target, Usage
-from pathfleet.core.matrix.column import reported_luns
-from pathfleet.core.paths.nvme import is_namespace
-from pathfleet.core.storage import tasks
-from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, Unlist
-from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.core.storage.tasks import REJECTS, MapUse, Paths
-from pathfleet.core.unfinished import Work
+from pathfleet.core._config.configuration import set_wwid
+from pathfleet.core._guests.usage import Target, Usage
+from pathfleet.core._maps.nvme import is_namespace
+from pathfleet.core._matrix.column import reported_luns
+from pathfleet.core._storage import tasks, unfinished_work
+from pathfleet.core._storage.proxmox_tasks import ChangeProxmox, Unlist
+from pathfleet.core._storage.storagecfg import Unfit
+from pathfleet.core._storage.tasks import REJECTS, MapUse, Paths
+from pathfleet.core._storage.unfinished_work import Work
+from pathfleet.core._text import typed_names
 from pathfleet.errors import Malformed, NotFound, Refused
 from pathfleet.store import Store
 
@@ -91,9 +91,9 @@ async def scope_of(store: Store, wwid: str, *, without: Collection[str] = (), on
     unsure = mapless if wwid not in examined.expectations else set()
     members = (await store.members()).nodes
     if not only:
-        left_out = tuple(typed.in_order({typed.node(name, members) for name in without}))
+        left_out = tuple(typed_names.in_order({typed_names.node(name, members) for name in without}))
         return Scope(tuple(everyone), left_out, on_demand=on_demand | unsure)
-    chosen = {typed.node(name, everyone) for name in only}
+    chosen = {typed_names.node(name, everyone) for name in only}
     if strangers := sorted(chosen.difference(everyone)):
         raise Unfit({"nodes": f"node {strangers[0]!r} does not exist or is left out; nodes: {', '.join(everyone)}"})
     entry = view.files.configuration.wwids.get(wwid, {})
@@ -103,8 +103,8 @@ async def scope_of(store: Store, wwid: str, *, without: Collection[str] = (), on
     keeping |= {node for node, last in kept if node not in members and any(wwid in user.luns for user in last.users)}
     if "nodes" in entry:
         keeping = ({*entry["nodes"].split(",")} - chosen) or keeping
-    where, on_demand = tuple(typed.in_order(chosen)), on_demand | unsure
-    return Scope(where, (), tuple(typed.in_order(keeping)), on_demand, leaves_entry=chosen <= on_demand)
+    where, on_demand = tuple(typed_names.in_order(chosen)), on_demand | unsure
+    return Scope(where, (), tuple(typed_names.in_order(keeping)), on_demand, leaves_entry=chosen <= on_demand)
 
 
 async def retire(
@@ -135,8 +135,8 @@ async def retire(
 
 async def interrupted(store: Store, wwid: str) -> list[Work]:
     """Return the retirements of a LUN that are not finished. Raises StoreError."""
-    file = await store.read(unfinished.FILE)
-    runs = unfinished.salvage(file.content if file else None)
+    file = await store.read(unfinished_work.FILE)
+    runs = unfinished_work.salvage(file.content if file else None)
     return [run.work for run in runs if (run.work.kind, run.work.names.get("WWID")) == ("retire", wwid)]
 
 
@@ -189,7 +189,7 @@ async def _remove(store: Store, nodes: Nodes, usage: Usage, tell: Tell, *, scope
         for_good = [node for node in where if node not in scope.on_demand]
         remarks += _managed(view, wwid) or await _keep_retired(store, nodes, wwid, for_good, tell)
     left = *retired.remarks, *remarks, *warnings_of(usage)
-    unchecked = tuple(typed.in_order({*scope.without, *(seen.node for seen in usage.last_seen)}))
+    unchecked = tuple(typed_names.in_order({*scope.without, *(seen.node for seen in usage.last_seen)}))
     return replace(retired, remarks=left, keeping=scope.keeping, unchecked=unchecked)
 
 

@@ -18,16 +18,16 @@ from pathfleet.cluster._storage.unfinished_work import tracked
 from pathfleet.cluster._store import locks
 from pathfleet.cluster._view import live
 from pathfleet.cluster._view.node_tasks import Nodes, Step, Stopped, ask, names, refuse_silent
-from pathfleet.core import typed
-from pathfleet.core.config import configuration, properties
-from pathfleet.core.config.record import changed_values
-from pathfleet.core.guests.usage import Target, Usage
-from pathfleet.core.quantities import size_text
-from pathfleet.core.storage import proxmox_tasks, storagecfg, tasks, volumes
-from pathfleet.core.storage.storagecfg import Storage, Storages, Unfit
-from pathfleet.core.storage.tasks import MadeGroup
-from pathfleet.core.unfinished import Work
-from pathfleet.core.words import listed
+from pathfleet.core._config import configuration, properties
+from pathfleet.core._config.record import changed_values
+from pathfleet.core._guests.usage import Target, Usage
+from pathfleet.core._storage import proxmox_tasks, storagecfg, tasks, volumes
+from pathfleet.core._storage.storagecfg import Storage, Storages, Unfit
+from pathfleet.core._storage.tasks import MadeGroup
+from pathfleet.core._storage.unfinished_work import Work
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.quantities import size_text
+from pathfleet.core._text.words import listed
 from pathfleet.errors import BadRequest, Conflict, NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 
@@ -165,7 +165,7 @@ async def removal(store: Store, nodes: Nodes, name: str, *, digest: str | None =
     members = (await store.members()).nodes
     online = [node for node, member in members.items() if member.online]
     answers, errors = await ask(nodes, online, tasks.Volumes(group_of(storage)))
-    for node in typed.in_order(members):
+    for node in typed_names.in_order(members):
         if node in answers:
             if active := [each.name for each in answers[node].volumes if each.active]:
                 steps.append(Step(node, f"{listed(active, 10)} {'is' if len(active) == 1 else 'are'} active"))
@@ -263,7 +263,7 @@ async def make(
     unseen = (
         f"node {node} may not see group {plan.vgname} yet: {errors[node]}; run `pvscan --cache` there"
         " while no I/O is queued or stalled"
-        for node in typed.in_order(errors)
+        for node in typed_names.in_order(errors)
     )
     lacking = _lacking(plan, wwid, usage.uses)
     return replace(made, warnings=(*unchecked(without), *usage.warnings, *lacking, *unseen))
@@ -276,7 +276,7 @@ def _lacking(plan: Plan, wwid: str, uses: Mapping[str, tasks.MapUse]) -> list[st
         f"node {node} has no map of LUN {wwid}, so the storage does not work there; check that the array maps the"
         " LUN to it and run `pathfleet storage rescan`, or leave the node out of the added storage with"
         f" `pathfleet storage set {quote(plan.name)} nodes=NAMES`"
-        for node in typed.in_order(uses)
+        for node in typed_names.in_order(uses)
         if node in offering and not uses[node].device
     ]
 
@@ -358,7 +358,7 @@ async def on_node(store: Store, name: str, node: str) -> Storage:
 def _refuse_elsewhere(name: str, nodes: frozenset[str] | None, node: str) -> None:
     if nodes is not None and node not in nodes:
         raise BadRequest(
-            {"storage": f"{name} is not available on node {node}, only on {', '.join(typed.in_order(nodes))}"}
+            {"storage": f"{name} is not available on node {node}, only on {', '.join(typed_names.in_order(nodes))}"}
         )
 
 

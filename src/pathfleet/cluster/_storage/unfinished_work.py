@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from pathfleet.cluster._config import progress
 from pathfleet.cluster._config.author import author
 from pathfleet.cluster._store.retry import patiently
-from pathfleet.core import unfinished
-from pathfleet.core.unfinished import Run, Work
+from pathfleet.core._storage import unfinished_work
+from pathfleet.core._storage.unfinished_work import Run, Work
 from pathfleet.errors import StoreError
 from pathfleet.store import Store, change_file
 from pathfleet.system._process.deadlines import finished
@@ -98,8 +98,8 @@ async def _change(store: Store, leaves: Callable[[Run], bool], *added: Run) -> N
     """Remove some runs, and add others with the current time."""
 
     def change(content: bytes | None) -> bytes | None:
-        before = unfinished.salvage(content)
+        before = unfinished_work.salvage(content)
         after = (*(run for run in before if not leaves(run)), *(replace(run, time=int(time.time())) for run in added))
-        return content if after == before else unfinished.encode(after)
+        return content if after == before else unfinished_work.encode(after)
 
-    await change_file(store, unfinished.FILE, change, form=unfinished.FORM)
+    await change_file(store, unfinished_work.FILE, change, form=unfinished_work.FORM)

@@ -23,15 +23,15 @@ from pathfleet.cluster._storage.unfinished_work import tracked
 from pathfleet.cluster._store import locks
 from pathfleet.cluster._view import live
 from pathfleet.cluster._view.node_tasks import InUse, Nodes, Step, Stopped, Tell, ask, names, refuse_silent
-from pathfleet.core import typed
-from pathfleet.core.guests.usage import Target
-from pathfleet.core.paths.listing import MapRow
-from pathfleet.core.quantities import size_text
-from pathfleet.core.storage import tasks, volumes
-from pathfleet.core.storage.storagecfg import Storage, Unfit
-from pathfleet.core.storage.tasks import Zeroed
-from pathfleet.core.storage.volumes import DOOMED, Group, LogicalVolume
-from pathfleet.core.unfinished import Work
+from pathfleet.core._guests.usage import Target
+from pathfleet.core._maps.listing import MapRow
+from pathfleet.core._storage import tasks, volumes
+from pathfleet.core._storage.storagecfg import Storage, Unfit
+from pathfleet.core._storage.tasks import Zeroed
+from pathfleet.core._storage.unfinished_work import Work
+from pathfleet.core._storage.volumes import DOOMED, Group, LogicalVolume
+from pathfleet.core._text import typed_names
+from pathfleet.core._text.quantities import size_text
 from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 
@@ -326,7 +326,7 @@ class Volumes:
         """Return a volume that pathfleet can resize and free. Raises NotFound, Refused."""
         listed = await self._listed(group)
         if name not in listed:
-            raise NotFound(f"group {group} has no volume {name[:100]!r}{typed.hint(name, listed)}")
+            raise NotFound(f"group {group} has no volume {name[:100]!r}{typed_names.hint(name, listed)}")
         volumes.refuse_unhandled(listed[name])
         return listed[name]
 
@@ -352,7 +352,7 @@ class Volumes:
             for node, use in answers.items():
                 if any((holder.kind, holder.name) == ("volume", f"{group}/{name}") for holder in use.holders):
                     active.add(node)
-        return typed.in_order(active)
+        return typed_names.in_order(active)
 
 
 def _all_luns(group: Group, node: str) -> list[str]:

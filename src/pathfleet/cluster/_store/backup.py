@@ -13,9 +13,9 @@ from msgspec.structs import replace
 from pathfleet._version import __version__
 from pathfleet.cluster._platform import proxmox
 from pathfleet.cluster._store import store_files
-from pathfleet.core.config import configuration, record
-from pathfleet.core.fabric import notes
-from pathfleet.core.wire import Time
+from pathfleet.core._config import configuration, record
+from pathfleet.core._fabric import notes
+from pathfleet.core._store.wire import Time
 from pathfleet.decoding import decoded
 from pathfleet.errors import Busy, Malformed
 from pathfleet.store import Store

@@ -14,9 +14,9 @@ from pathfleet.cluster._etcd.member_files import Record
 from pathfleet.cluster._etcd.upkeep import check_disk, own_record
 from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._store import store_files
-from pathfleet.core import typed
-from pathfleet.core.config import configuration
-from pathfleet.core.etcd_upkeep import (
+from pathfleet.core._config import configuration
+from pathfleet.core._etcd.expiry import RENEW, expiry
+from pathfleet.core._etcd.upkeep import (
     CORRUPT,
     DEFAULT_QUOTA,
     MAKE_ROOM,
@@ -31,8 +31,8 @@ from pathfleet.core.etcd_upkeep import (
     spare,
     to_defragment,
 )
-from pathfleet.core.expiry import RENEW, expiry
-from pathfleet.core.report import node
+from pathfleet.core._report import node
+from pathfleet.core._text import typed_names
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
 from pathfleet.store._common.extras import extras
@@ -170,7 +170,7 @@ async def _members(store: Store) -> str:
     if members.refusal:
         raise StoreError("the cluster store accepts no reports, so the state of the nodes is unknown")
     by_state = {
-        state: typed.in_order(name for name, member in members.nodes.items() if member.online is state)
+        state: typed_names.in_order(name for name, member in members.nodes.items() if member.online is state)
         for state in (True, False, None)
     }
     if by_state[None] and not by_state[True]:

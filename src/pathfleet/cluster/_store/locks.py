@@ -13,8 +13,8 @@ from contextlib import AsyncExitStack, asynccontextmanager, nullcontext
 from typing import Final
 
 from pathfleet.cluster._platform.platform import platform_of
-from pathfleet.core.storage import storagecfg
-from pathfleet.core.storage.tasks import TASK_SECONDS
+from pathfleet.core._storage import storagecfg
+from pathfleet.core._storage.tasks import TASK_SECONDS
 from pathfleet.errors import Conflict, LockBusy
 from pathfleet.store import LEASE_SECONDS, Store
 

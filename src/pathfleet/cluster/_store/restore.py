@@ -26,12 +26,12 @@ from pathfleet.cluster._store import store_files, tokens
 from pathfleet.cluster._store.backup import Backup
 from pathfleet.cluster._view import live
 from pathfleet.cluster._view.node_tasks import Nodes, Tell
-from pathfleet.core.alerts import routes
-from pathfleet.core.config import configuration, proxmox, record
-from pathfleet.core.doctor import mutes
-from pathfleet.core.fabric import notes
-from pathfleet.core.storage import storagecfg
-from pathfleet.core.unfinished import Work
+from pathfleet.core._alerts import routes
+from pathfleet.core._config import configuration, proxmox, record
+from pathfleet.core._doctor import mutes
+from pathfleet.core._fabric import notes
+from pathfleet.core._storage import storagecfg
+from pathfleet.core._storage.unfinished_work import Work
 from pathfleet.errors import Busy, Conflict, Refused
 from pathfleet.store import File, Store, aside_name, checked_content, keep_aside
 

@@ -8,15 +8,16 @@ from typing import Any, Final
 
 from pathfleet.cluster._config import record as config_record
 from pathfleet.cluster._store import tokens
-from pathfleet.core import forgotten, unfinished
-from pathfleet.core._storages import file as storage_luns
-from pathfleet.core.alerts import deliveries, routes
-from pathfleet.core.alerts import record as alerts
-from pathfleet.core.config import configuration, record, renames, rollout
-from pathfleet.core.doctor import mutes
-from pathfleet.core.fabric import notes, windows
-from pathfleet.core.guests import last_known
-from pathfleet.core.storage import storagecfg
+from pathfleet.core._alerts import deliveries, routes
+from pathfleet.core._alerts import record as alerts
+from pathfleet.core._config import configuration, record, renames
+from pathfleet.core._config.rollout import stages
+from pathfleet.core._doctor import mutes
+from pathfleet.core._fabric import notes, windows
+from pathfleet.core._guests import last_known
+from pathfleet.core._storage import storagecfg, unfinished_work
+from pathfleet.core._storage.luns import file as storage_luns
+from pathfleet.core._view import forgotten
 from pathfleet.store import File, Store, keep_aside
 from pathfleet.store._common.extras import extras
 from pathfleet.stored import Form
@@ -35,12 +36,12 @@ LASTING: Final = (*SUBJECTS, record.FILE, notes.FILE)
 #: The others describe work in progress. Restored later, they would skip a canary, rename maps or repeat messages.
 ALL: Final = (
     *LASTING,
-    rollout.FILE,
+    stages.FILE,
     renames.FILE,
     alerts.FILE,
     windows.FILE,
     forgotten.FILE,
-    unfinished.FILE,
+    unfinished_work.FILE,
     last_known.FILE,
     storage_luns.FILE,
     deliveries.FILE,
@@ -57,12 +58,12 @@ FORMS: Final[Mapping[str, Form[Any]]] = {
         mutes,
         record,
         notes,
-        rollout,
+        stages,
         renames,
         alerts,
         windows,
         forgotten,
-        unfinished,
+        unfinished_work,
         last_known,
         storage_luns,
         deliveries,

@@ -18,8 +18,8 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from pathfleet.core import typed
-from pathfleet.core.wire import Time
+from pathfleet.core._store.wire import Time
+from pathfleet.core._text import typed_names
 from pathfleet.errors import BadRequest, Busy, NotFound, StoreError, StoreUnavailable
 from pathfleet.store import Store, change_file
 from pathfleet.stored import Damaged, Form
@@ -200,7 +200,7 @@ class Access:
 
         def change(tokens: dict[str, Token]) -> None:
             if tokens.pop(name, None) is None:
-                hint = typed.hint(name, tokens)
+                hint = typed_names.hint(name, tokens)
                 raise NotFound(f"token {name!r} does not exist{hint}; `pathfleet token list` shows all tokens")
 
         await self._change(change)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pathfleet.core.cluster_files import FILES
+from pathfleet.core._view.cluster_files import FILES
 from pathfleet.store import Store
 from pathfleet.store._common.extras import extras
 

@@ -13,12 +13,12 @@ from typing import Final
 
 from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._view.live import Live, look
-from pathfleet.core import forgotten
-from pathfleet.core.guests import last_known
-from pathfleet.core.guests.last_known import LastKnown
-from pathfleet.core.report import proxmox, report
-from pathfleet.core.report.users import GROUP
-from pathfleet.core.wire import STALE
+from pathfleet.core._guests import last_known
+from pathfleet.core._guests.last_known import LastKnown
+from pathfleet.core._report import proxmox, report
+from pathfleet.core._report.users import GROUP
+from pathfleet.core._store.wire import STALE
+from pathfleet.core._view import forgotten
 from pathfleet.errors import Busy, PathfleetError
 from pathfleet.store import Member, Store, change_file
 

@@ -11,9 +11,9 @@ from contextlib import suppress
 from typing import Final
 
 from pathfleet.cluster._view.scaled_live import Pace, ScaledLive
-from pathfleet.core.cluster_size import HOLDERS, SMALL
-from pathfleet.core.report import node
-from pathfleet.core.report.node import PublishedNodeInfo
+from pathfleet.core._report import node
+from pathfleet.core._report.node import PublishedNodeInfo
+from pathfleet.core._store.cluster_size import HOLDERS, SMALL
 from pathfleet.errors import Malformed, StoreError
 from pathfleet.store._common.extras import LargeStore, Seat
 from pathfleet.system._process.mode_switch import Mode

@@ -8,20 +8,20 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster._view.live import Live
-from pathfleet.core import typed
-from pathfleet.core._node_ports import NodePort, placed, reported_ports
-from pathfleet.core.doctor.harm import ProblemImpact
-from pathfleet.core.doctor.rules.failed_io import luns_with_errors
-from pathfleet.core.fabric._causes.document import CauseEntry
-from pathfleet.core.fabric.notes import Notes
-from pathfleet.core.fabric.report import ReportedConnection, connections_of
-from pathfleet.core.matrix.cells import SIZE_ZERO, STALLED, own_reason
-from pathfleet.core.matrix.expectation import paths_expected
-from pathfleet.core.matrix.matrix import Cell, NodeRow, State
-from pathfleet.core.paths.listing import Answer, with_io_errors, with_other_luns, with_size_zero, with_stalls
-from pathfleet.core.problems import older
-from pathfleet.core.problems.outputs import Problem
-from pathfleet.core.report.examination import mark
+from pathfleet.core._doctor.harm import ProblemImpact
+from pathfleet.core._doctor.rules.failed_io import luns_with_errors
+from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._fabric.node_ports import NodePort, placed, reported_ports
+from pathfleet.core._fabric.notes import Notes
+from pathfleet.core._fabric.report import ReportedConnection, connections_of
+from pathfleet.core._maps.listing import Answer, with_io_errors, with_other_luns, with_size_zero, with_stalls
+from pathfleet.core._matrix.cells import SIZE_ZERO, STALLED, own_reason
+from pathfleet.core._matrix.expectation import paths_expected
+from pathfleet.core._matrix.matrix import Cell, NodeRow, State
+from pathfleet.core._problems import older
+from pathfleet.core._problems.outputs import Problem
+from pathfleet.core._report.examination import mark
+from pathfleet.core._text import typed_names
 
 
 class ReportedMap(Cell, frozen=True, kw_only=True, rename="kebab"):
@@ -93,7 +93,7 @@ def known_of(found: Live, name: str, own: str) -> NodeKnown:
     """Return what is known of the node whose name a user typed on the node `own`."""
     document = found.document()
     rows = {row.node: row for row in document.nodes}
-    name = typed.node(name, (own, *rows))
+    name = typed_names.node(name, (own, *rows))
     if name not in rows:
         return NodeKnown(nodes=[*rows])
     io_errors = luns_with_errors(name, found.columns[name].published.failed_io, found.files.mutes, time.time())

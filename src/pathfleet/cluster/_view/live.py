@@ -15,22 +15,22 @@ from pathfleet.cluster._store import store_files
 from pathfleet.cluster._view.cluster_files import read_files
 from pathfleet.cluster._view.presence import Presence
 from pathfleet.cluster._view.recent_changes import Journal
-from pathfleet.core.alerts import record, routes
-from pathfleet.core.cluster_files import FILES, ClusterFiles
-from pathfleet.core.fabric.notes import CLUSTER, Notes
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.lun_status import LunStatus, lun_status
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.expectation import Expectations
-from pathfleet.core.matrix.matrix import Lun
-from pathfleet.core.view import Change as ViewChange
-from pathfleet.core.view import Source, Status, Values, View
+from pathfleet.core._alerts import record, routes
+from pathfleet.core._fabric.notes import CLUSTER, Notes
+from pathfleet.core._fabric.san import Fabric
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._matrix.expectation import Expectations
+from pathfleet.core._matrix.matrix import Lun
+from pathfleet.core._view.cluster_files import FILES, ClusterFiles
+from pathfleet.core._view.lun_status import LunStatus, lun_status
+from pathfleet.core._view.view import Change as ViewChange
+from pathfleet.core._view.view import Source, Status, Values, View
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.store import Change, Members, Store
 from pathfleet.store._common.extras import extras
 
 if TYPE_CHECKING:
-    from pathfleet.core.guest_status import FoundGuests
+    from pathfleet.core._view.guest_status import FoundGuests
 
 #: The delay until a node counts as offline grows by up to this time. A query costs 3 ms with etcd.
 _MEMBERS_SECONDS = 5.0
@@ -189,7 +189,7 @@ class Live:
 
     async def find_guests(self, name: str, *, partly: bool = False) -> FoundGuests:
         """Return all that is known of the guests with a typed name or ID."""
-        from pathfleet.core.guest_status import find_guests  # noqa: PLC0415
+        from pathfleet.core._view.guest_status import find_guests  # noqa: PLC0415
 
         await self.read_guests()
         self.review()
@@ -217,7 +217,7 @@ class Live:
         """Read the configurations of guests if they changed, so that answers name the stopped ones. Never raises."""
         if not self._platform.has_guests:
             return
-        from pathfleet.core.guests import configs, stopped  # noqa: PLC0415 - not needed while all LUNs work
+        from pathfleet.core._guests import configs, stopped  # noqa: PLC0415 - not needed while all LUNs work
 
         before = self.fabric.stopped
         # the revision does not cover the files that tell which guests a boot starts, so each boot reads them again

@@ -8,12 +8,12 @@ from typing import Final, Protocol, TypeVar
 
 from msgspec import Struct
 
-from pathfleet.core import typed
-from pathfleet.core.config.drift import Effective
-from pathfleet.core.facts import Disk, NodeFacts
-from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.core.storage.tasks import Holder, Task
+from pathfleet.core._config.drift import Effective
+from pathfleet.core._facts.node_facts import Disk, NodeFacts
+from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.core._storage.storagecfg import Unfit
+from pathfleet.core._storage.tasks import Holder, Task
+from pathfleet.core._text import typed_names
 from pathfleet.errors import Busy, PathfleetError, Unreachable
 from pathfleet.store import Store
 
@@ -86,10 +86,10 @@ async def names(store: Store, without: Collection[str] = ()) -> list[str]:
     Raises Unfit for an unknown node, for one that is online, and if no node is left. Raises StoreError.
     """
     known = (await store.members()).nodes
-    without = [typed.node(name, known) for name in without]
+    without = [typed_names.node(name, known) for name in without]
     for name in without:
         if name not in known:
-            hint, listed = typed.hint(name, known), ", ".join(typed.in_order(known)) or "none"
+            hint, listed = typed_names.hint(name, known), ", ".join(typed_names.in_order(known)) or "none"
             raise Unfit({"without": f"node {name!r} does not exist{hint}; nodes: {listed}"})
         # its executor may be down while a guest on it writes to the LUN
         if known[name].online:
@@ -99,7 +99,7 @@ async def names(store: Store, without: Collection[str] = ()) -> list[str]:
                     " `systemctl status pathfleet-agent pathfleet-executor multipathd`), or wait until it is offline"
                 }
             )
-    if not (left := typed.in_order({*known} - {*without})):
+    if not (left := typed_names.in_order({*known} - {*without})):
         raise Unfit({"without": "no node is left to check whether the LUN is in use"})
     return left
 

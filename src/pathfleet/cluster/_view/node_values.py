@@ -9,9 +9,10 @@ from collections.abc import Callable, Mapping
 from msgspec import Struct
 
 from pathfleet.cluster._platform.platform import platform_of
-from pathfleet.core import forgotten, wire
-from pathfleet.core.report.node import KEY
-from pathfleet.core.wire import REFRESH, Content
+from pathfleet.core._report.node import KEY
+from pathfleet.core._store import wire
+from pathfleet.core._store.wire import REFRESH, Content
+from pathfleet.core._view import forgotten
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
 

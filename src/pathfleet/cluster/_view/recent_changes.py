@@ -13,7 +13,7 @@ from functools import cached_property
 import msgspec
 from msgspec import Struct
 
-from pathfleet.core.view import Change
+from pathfleet.core._view.view import Change
 
 #: A client that misses more events reads the whole matrix again.
 LIMIT = 20_000

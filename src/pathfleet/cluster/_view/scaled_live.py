@@ -11,12 +11,12 @@ from typing import Final
 from pathfleet.cluster._view.cluster_files import read_files
 from pathfleet.cluster._view.live import Live
 from pathfleet.cluster._view.live import NoView as NoView  # noqa: PLC0414 - also a name of this module
-from pathfleet.core import wire
-from pathfleet.core.cluster_files import FILES
-from pathfleet.core.cluster_size import SMALL
-from pathfleet.core.report import _log
-from pathfleet.core.view import Change as ViewChange
-from pathfleet.core.view import Values, View
+from pathfleet.core._report import log
+from pathfleet.core._store import wire
+from pathfleet.core._store.cluster_size import SMALL
+from pathfleet.core._view.cluster_files import FILES
+from pathfleet.core._view.view import Change as ViewChange
+from pathfleet.core._view.view import Values, View
 from pathfleet.errors import StoreError
 from pathfleet.store import Change, Members
 from pathfleet.store._common.extras import LargeStore
@@ -211,4 +211,4 @@ class ScaledLive(Live):
 
 def _state(values: Mapping[str, bytes]) -> dict[str, bytes]:
     """Return the values of a node without its messages. They only explain, so no update waits for more of them."""
-    return {key: value for key, value in values.items() if key != _log.KEY}
+    return {key: value for key, value in values.items() if key != log.KEY}

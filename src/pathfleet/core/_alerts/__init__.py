@@ -1,1 +1,1 @@
-"""Which alerts are due, and what their messages say."""
+"""Which alerts are due, for whom, and what was sent."""

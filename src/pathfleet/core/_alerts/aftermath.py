@@ -7,9 +7,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.alerts.record import Interruption
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.report.failed_io import FailedIo
+from pathfleet.core._alerts.record import Interruption
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._report.failed_io import FailedIo
 
 #: A node can notice failed I/O this long before the cluster has its cause.
 _EARLY_SECONDS: Final = 15

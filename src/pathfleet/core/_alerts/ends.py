@@ -9,15 +9,15 @@ from collections.abc import Collection, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import grouping, outcome
+from pathfleet.core._alerts import deadline, grouping
+from pathfleet.core._alerts.conditions import Condition
+from pathfleet.core._alerts.record import Alert, Message
 from pathfleet.core._alerts.rows import Rows, item_of, titled
-from pathfleet.core.alerts import _deadline, wording
-from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.now import Ending, Now, ending_of
-from pathfleet.core.alerts.record import Alert, Message
-from pathfleet.core.alerts.state import CLOSING, OVER_SECONDS, State, entered, in_state, state_of
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.report.examination import split
+from pathfleet.core._alerts.situation import Ending, Now, ending_of
+from pathfleet.core._alerts.state import CLOSING, OVER_SECONDS, State, entered, in_state, state_of
+from pathfleet.core._alerts.text import outcome, wording
+from pathfleet.core._doctor.rules.failed_io import IO_FAILED
+from pathfleet.core._report.examination import split
 
 
 def ended(rows: Rows, now: Now) -> tuple[Rows, list[Message]]:
@@ -63,7 +63,7 @@ def _outage_marks(row: Alert) -> set[str]:
     """Return the marks of the nodes, LUNs and users for which a row has paged."""
     if row.severity != "error" and state_of(row) is not State.EASING:
         return set()
-    return set(split(row.impact)) - {_deadline.NO_IMPACT}
+    return set(split(row.impact)) - {deadline.NO_IMPACT}
 
 
 def _lowered(rows: Rows, due: set[str], now: Now) -> Rows:
@@ -156,5 +156,5 @@ def _released(name: str, row: Alert, now: Now) -> Alert:
         return row
     is_present = any(condition.id == name for condition in now.conditions)
     # an error that is out of sight must not cover a later outage
-    impact = row.impact if is_present else _deadline.NO_IMPACT
+    impact = row.impact if is_present else deadline.NO_IMPACT
     return replace(row, outlasted=now.time, impact=impact)

@@ -7,14 +7,8 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.core._failed_io.incidents import Incident
-from pathfleet.core._failed_io.reasons import LOST_PATHS
-from pathfleet.core._failed_io.together import as_one
-from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.kinds import kind_of
-from pathfleet.core._unchecked import IO_FAILED, may_alert
-from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
-from pathfleet.core.doctor.rules.failed_io import (
+from pathfleet.core._doctor.findings import SEVERITIES, Examined, Severity
+from pathfleet.core._doctor.rules.failed_io import (
     failures,
     io_failed,
     marks_of,
@@ -22,8 +16,14 @@ from pathfleet.core.doctor.rules.failed_io import (
     to_check,
     unaccepted,
 )
-from pathfleet.core.problems.outputs import Problem
-from pathfleet.core.words import listed
+from pathfleet.core._io_errors.incidents import Incident
+from pathfleet.core._io_errors.reasons import LOST_PATHS
+from pathfleet.core._io_errors.together import as_one
+from pathfleet.core._io_errors.unchecked_users import IO_FAILED, may_alert
+from pathfleet.core._logs.events import Event
+from pathfleet.core._logs.kinds import kind_of
+from pathfleet.core._problems.outputs import Problem
+from pathfleet.core._text.words import listed
 
 _LOST_PATHS: Final = "all paths were gone for longer than I/O was queued"
 _INCIDENTS_NAMED: Final = 3

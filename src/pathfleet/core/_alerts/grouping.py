@@ -6,13 +6,13 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final, NamedTuple
 
-from pathfleet.core.alerts import by_proxmox
-from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.record import Alert
-from pathfleet.core.alerts.routes import Route
-from pathfleet.core.doctor.findings import SEVERITIES, TOGETHER
-from pathfleet.core.doctor.rules import RULES
-from pathfleet.core.typed import natural
+from pathfleet.core._alerts import by_proxmox
+from pathfleet.core._alerts.conditions import Condition
+from pathfleet.core._alerts.record import Alert
+from pathfleet.core._alerts.routes import Route
+from pathfleet.core._doctor.findings import SEVERITIES, TOGETHER
+from pathfleet.core._doctor.rules import RULES
+from pathfleet.core._text.typed_names import natural
 
 #: Problems of these kinds often begin on many nodes at the same time. They share a message.
 _TOGETHER: Final = ("report", "daemon", *(rule.code for rule in RULES if TOGETHER in rule.groups))

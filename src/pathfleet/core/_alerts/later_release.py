@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from pathfleet.core.alerts._outliers import is_outlier
-from pathfleet.core.config.releases import Release, releases
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.wire import STALE
+from pathfleet.core._alerts.clock_outliers import is_outlier
+from pathfleet.core._config.releases import Release, releases
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._store.wire import STALE
 
 
 def later_senders(own_version: str, senders: Collection[Column], offsets: Mapping[str, int], now: float) -> set[str]:

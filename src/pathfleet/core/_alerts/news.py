@@ -7,15 +7,15 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import grouping, outcome
+from pathfleet.core._alerts import deadline, failed_io_timing, grouping, provisional
+from pathfleet.core._alerts.conditions import Condition
+from pathfleet.core._alerts.record import LUNS_KEPT, Alert, Item, Message
 from pathfleet.core._alerts.rows import Rows, heirs, item_of, titled, visible
-from pathfleet.core.alerts import _deadline, _provisional, failed_io, wording
-from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.now import LOCAL, Now
-from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message
-from pathfleet.core.alerts.state import State, state_of
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.fabric._model.ids import CauseId, Mode
+from pathfleet.core._alerts.situation import LOCAL, Now
+from pathfleet.core._alerts.state import State, state_of
+from pathfleet.core._alerts.text import outcome, wording
+from pathfleet.core._doctor.rules.failed_io import IO_FAILED
+from pathfleet.core._fabric.model.ids import CauseId, Mode
 
 #: Nodes find local problems one after the other. Further ones are announced at most this often.
 _SPREAD_SECONDS: Final = 60
@@ -23,16 +23,16 @@ _SPREAD_SECONDS: Final = 60
 _UNSHOWN_SECONDS: Final = 25
 
 
-def with_better_causes(rows: Rows, paged: _deadline.Paged, now: Now) -> tuple[Rows, list[Message]]:
+def with_better_causes(rows: Rows, paged: deadline.Paged, now: Now) -> tuple[Rows, list[Message]]:
     """Give young outages their better causes. Unless these have further users, that is an update and no page."""
-    outdated = _provisional.outdated(rows, {condition.id: condition for condition in now.conditions}, now.time)
+    outdated = provisional.outdated(rows, {condition.id: condition for condition in now.conditions}, now.time)
     if not outdated:
         return rows, []
     after = dict(rows)
     readers = [route for route in now.routes if route not in grouping.pagers(now.routes)]
     updated = {}
     for name, condition in _sendable(now).items():
-        formers = _provisional.explained_by(condition, outdated, is_covered=paged.covers(condition))
+        formers = provisional.explained_by(condition, outdated, is_covered=paged.covers(condition))
         if rows[name].message or not formers:
             continue
         after = _taken_over(after, name, formers, now)
@@ -58,7 +58,7 @@ def _taken_over(rows: Rows, name: str, formers: list[str], now: Now) -> Rows:
         return rows
     first, *others = remaining
     after = dict(rows)
-    after[name] = _provisional.continued(rows[name], [after.pop(first)], now.time)
+    after[name] = provisional.continued(rows[name], [after.pop(first)], now.time)
     after[name] = replace(after[name], part_of=None)
     for other, row in after.items():
         if other in others or row.part_of == first:
@@ -66,7 +66,7 @@ def _taken_over(rows: Rows, name: str, formers: list[str], now: Now) -> Rows:
     return after
 
 
-def _needs_page(condition: Condition, paged: _deadline.Paged) -> bool:
+def _needs_page(condition: Condition, paged: deadline.Paged) -> bool:
     users = condition.impact.users if condition.impact else frozenset()
     return condition.is_overdue or not users.isdisjoint(paged.lacks(condition))
 
@@ -151,7 +151,7 @@ def _due_at(condition: Condition, row: Alert, now: int) -> int:
         return now
     if row.since > now and condition.since:  # it was written by a clock that is ahead
         row = replace(row, since=condition.since)
-    return max(failed_io.due_at(condition, row), condition.not_before)
+    return max(failed_io_timing.due_at(condition, row), condition.not_before)
 
 
 def _as_sent(row: Alert, condition: Condition, rows: Rows, now: Now) -> Alert:
@@ -164,7 +164,7 @@ def _as_sent(row: Alert, condition: Condition, rows: Rows, now: Now) -> Alert:
         nodes=condition.nodes,
         items=(item,),
         expected=now.expected(item),
-        impact=_deadline.announced_impact(row, condition),
+        impact=deadline.announced_impact(row, condition),
         interruption=outcome.interruption_of(condition, row, now),
         is_left=condition.by_proxmox and any(route.is_proxmox for route in now.routes.values()),
         spread=now.time if is_repeated or _has_spread(condition, row) else row.spread,
@@ -179,7 +179,7 @@ def _next_item(row: Alert, condition: Condition, rows: Rows, now: Now) -> Item:
     """Return a problem as a message has it. It keeps the key of its first message."""
     before = item_of(condition.id, row, now)
     return Item(
-        key=before.key if row.items else _provisional.unused_key(before, rows),
+        key=before.key if row.items else provisional.unused_key(before, rows),
         id=condition.id,
         kind=condition.kind,
         severity=condition.severity,

@@ -8,9 +8,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.length import shortened_to
-from pathfleet.core.alerts.record import FAILING_TRIES, Item, Message, Record, Refusal, RouteState, still_waiting
-from pathfleet.core.wire import STALE
+from pathfleet.core._alerts.record import FAILING_TRIES, Item, Message, Record, Refusal, RouteState, still_waiting
+from pathfleet.core._alerts.text.length import shortened_to
+from pathfleet.core._store.wire import STALE
 
 #: A route that fails is tried again for this time.
 RETRY_SECONDS: Final = 86_400

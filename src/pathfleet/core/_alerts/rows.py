@@ -11,16 +11,16 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import grouping, outcome
-from pathfleet.core.alerts import _deadline, failed_io
-from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming, makes_luns_unusable
-from pathfleet.core.alerts.now import Now, given_up, items_of, unknown_for
-from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item
-from pathfleet.core.alerts.state import CLOSING, Sighting, State, entered, in_state, moved, state_of
-from pathfleet.core.doctor._silent_guests import LAST_REPORT_FAILED
-from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
-from pathfleet.core.fabric._model.ids import Mode, mode_of
+from pathfleet.core._alerts import deadline, failed_io_timing, grouping
+from pathfleet.core._alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming, makes_luns_unusable
+from pathfleet.core._alerts.record import LUNS_KEPT, Alert, Item
+from pathfleet.core._alerts.situation import Now, given_up, items_of, unknown_for
+from pathfleet.core._alerts.state import CLOSING, Sighting, State, entered, in_state, moved, state_of
+from pathfleet.core._alerts.text import outcome
+from pathfleet.core._doctor.rules import BY_CODE
+from pathfleet.core._doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
+from pathfleet.core._doctor.silent_guests import LAST_REPORT_FAILED
+from pathfleet.core._fabric.model.ids import Mode, mode_of
 
 #: Rows by name, which is the id of their problem.
 Rows = dict[str, Alert]
@@ -82,7 +82,7 @@ def _row_of_absorbed(item: Item, wider_name: str, wider: Alert, now: Now) -> Ale
         expected=now.expected(item),
         down="",
         is_slow=mode_of(item.id) is Mode.SLOW,
-        impact=_deadline.NO_IMPACT,
+        impact=deadline.NO_IMPACT,
         part_of=wider_name,
     )
 
@@ -93,7 +93,7 @@ def observed(rows: Mapping[str, Alert], now: Now) -> Rows:
     for condition in now.conditions:
         row = rows.get(condition.id)
         if row:
-            row = _deadline.relapsed(row, condition, rows.get(f"{IO_FAILED}:cluster"))
+            row = deadline.relapsed(row, condition, rows.get(f"{IO_FAILED}:cluster"))
         if row or condition.settled:
             after[condition.id] = _while_present(row, condition, now)
     for name, row in rows.items():
@@ -112,8 +112,8 @@ def _while_present(row: Alert | None, condition: Condition, now: Now) -> Alert |
     if row.message:
         row = replace(row, is_narrowed=False)
         row = _with_unshown_since(row, condition, now)
-        row = failed_io.waiting(condition, row, now.time)  # further guests or failures need a message
-        row = _deadline.with_places(row, condition)  # further nodes and LUNs need none
+        row = failed_io_timing.waiting(condition, row, now.time)  # further guests or failures need a message
+        row = deadline.with_places(row, condition)  # further nodes and LUNs need none
     else:
         row = replace(titled(row, condition), kind=condition.kind, nodes=condition.nodes)
     return moved(row, Sighting.MILDER if _is_milder(row, condition, now) else Sighting.PRESENT, now.time)
@@ -125,7 +125,7 @@ def _is_of_replaced_part(row: Alert, condition: Condition) -> bool:
 
 
 def _while_muted(row: Alert, condition: Condition, now: Now) -> Alert | None:
-    row = failed_io.acknowledged(row, now.time)
+    row = failed_io_timing.acknowledged(row, now.time)
     # an acknowledged warning that was an outage for a while must end for the pager
     was_outage = bool(row.message) and row.kind != IO_FAILED and _is_milder(row, condition, now)
     return moved(row, Sighting.MILDER if was_outage else Sighting.MUTED, now.time)

@@ -6,14 +6,14 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from pathfleet.core._alerts.deliveries import Delivery
+from pathfleet.core._alerts.node_impact import failed_io_id, paths_id
+from pathfleet.core._doctor.problems import stands_for
+from pathfleet.core._doctor.rules import BY_CODE
+from pathfleet.core._doctor.rules.failed_io import IO_FAILED
+from pathfleet.core._history.episodes import STORE
+from pathfleet.core._history.faults import Outage
 from pathfleet.core._incidents.grouping import TOGETHER_SECONDS, end_of, interruptions, is_failed_io, nodes_of
-from pathfleet.core.alerts._own_impact import failed_io_id, paths_id
-from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.doctor.problems import stands_for
-from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.episodes import STORE
-from pathfleet.core.outages import Outage
 
 #: The time in the link of an alert is at most this far from its fault.
 LINK_SECONDS: Final = 900

@@ -10,8 +10,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric._model.ids import CauseId, Mode, mode_of
-from pathfleet.core.outages import Outage, PastHarm
+from pathfleet.core._fabric.model.ids import CauseId, Mode, mode_of
+from pathfleet.core._history.faults import Outage, PastHarm
 
 #: Faults that begin or recur within this time can be one incident.
 TOGETHER_SECONDS: Final = 120

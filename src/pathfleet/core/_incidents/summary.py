@@ -8,6 +8,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from operator import attrgetter
 from typing import Final
 
+from pathfleet.core._doctor.problems import short_id_of
+from pathfleet.core._history.episodes import HARMS
+from pathfleet.core._history.faults import Outage, PastHarm
 from pathfleet.core._incidents.document import Incident, IncidentHarm
 from pathfleet.core._incidents.grouping import (
     SKEW_SECONDS,
@@ -19,10 +22,7 @@ from pathfleet.core._incidents.grouping import (
     is_failed_io,
     key_of,
 )
-from pathfleet.core.doctor.problems import short_id_of
-from pathfleet.core.episodes import HARMS
-from pathfleet.core.outages import Outage, PastHarm
-from pathfleet.core.typed import in_order
+from pathfleet.core._text.typed_names import in_order
 
 _SEVERITIES: Final = ("error", "warning", None, "info")
 _START: Final = attrgetter("start")

@@ -10,8 +10,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core._logs.events import Event
-from pathfleet.core.paths.maps import Map
-from pathfleet.core.paths.ports import Port
+from pathfleet.core._maps.maps import Map
+from pathfleet.core._maps.ports import Port
 
 #: The kernel's `sd_major`. Each has 16 disks, and then they repeat with higher minor numbers.
 _SCSI_MAJORS: Final = (8, *range(65, 72), *range(128, 136))

@@ -19,8 +19,8 @@ from pathfleet.core._logs.hints import kind_or_hint, rank_with_hints
 from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE
 from pathfleet.core._logs.lun_errors import KIND_OF_STATUS, is_unsupported, looks_like_medium_error
 from pathfleet.core._logs.reasons import LOGIN_REASONS, loops
-from pathfleet.core.typed import in_order
-from pathfleet.core.words import first_few
+from pathfleet.core._text.typed_names import in_order
+from pathfleet.core._text.words import first_few
 
 #: Messages that are further apart are not about one failure. By default, iSCSI waits 120 s for a session.
 _NEAR_SECONDS: Final = 150

@@ -6,7 +6,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta, Struct
 
-from pathfleet.core.wire import Count, Time
+from pathfleet.core._store.wire import Count, Time
 
 #: Smaller times are seconds since a boot whose date is unknown, as `dmesg` prints them.
 FIRST_DATE: Final = 900_000_000

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 
 from pathfleet.core._logs.kinds import ABOVE_LUN, is_answer
 from pathfleet.core._logs.lun_errors import LunError
-from pathfleet.core.report.failed_io import STAND_INS, UNKNOWN_USER, FailedIo, joined_events, joined_users
-from pathfleet.core.report.users import User, Users
+from pathfleet.core._report.failed_io import STAND_INS, UNKNOWN_USER, FailedIo, joined_events, joined_users
+from pathfleet.core._report.users import User, Users
 
 
 def users_of(error: LunError, known: Users) -> list[User]:

@@ -9,7 +9,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from pathfleet.core._logs.reader import Message, Source
-from pathfleet.core.wire import Bytes
+from pathfleet.core._store.wire import Bytes
 
 #: At boot, iscsiadm runs in one of the last two.
 UNITS: Final = ("multipathd.service", "iscsid.service", "open-iscsi.service", "iscsi.service")

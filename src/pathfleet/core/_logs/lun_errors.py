@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.kinds import RESERVED, STOPPED, UNMAPPED, is_answer, kind_of, rank
-from pathfleet.core.report.users import MOUNT, POOL, User
+from pathfleet.core._report.users import MOUNT, POOL, User
 
 _POOL_FULL: Final = "pool-full"
 _TARGET_STATUS: Final = "critical target"

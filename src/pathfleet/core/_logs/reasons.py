@@ -9,12 +9,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.core._boot.facts import ip_of
+from pathfleet.core._fabric.report import portal_of
+from pathfleet.core._facts.failover import StorageNetwork
 from pathfleet.core._logs.events import LOOP_COUNT, Event
 from pathfleet.core._logs.kinds import UNMAPPED, kind_of, rank
-from pathfleet.core.boot.facts import ip_of
-from pathfleet.core.fabric.report import portal_of
-from pathfleet.core.failover import StorageNetwork
-from pathfleet.core.problems.remedy import is_plain
+from pathfleet.core._problems.remedy import is_plain
 
 #: A fault that repeats itself is over after this time without a message.
 RECENT_SECONDS: Final = 180

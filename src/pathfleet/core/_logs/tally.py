@@ -8,10 +8,10 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from pathfleet.core._fabric.report import portal_of
 from pathfleet.core._logs.events import QUIET_SECONDS, Event
 from pathfleet.core._logs.kinds import Kind, kind_of
 from pathfleet.core._logs.reader import Message, event_of
-from pathfleet.core.fabric.report import portal_of
 
 #: Beyond these, the oldest events give way. Each kind has its own room, so that a storm of one hides no other.
 _DEVICES_OF_KIND: Final = 2048

@@ -7,10 +7,10 @@ from typing import Final
 
 from msgspec import Struct
 
+from pathfleet.core._fabric.answers.components import PartState
 from pathfleet.core._incidents.document import Incident
-from pathfleet.core._storages.answer import StorageHealth
-from pathfleet.core.fabric._answers.components import PartState
-from pathfleet.core.matrix.matrix import State
+from pathfleet.core._matrix.matrix import State
+from pathfleet.core._storage.luns.answer import StorageHealth
 
 #: The kind of a match that has no LUNs, because only its name suggests a volume.
 UNKNOWN_VOLUME: Final = "unknown-volume"

@@ -5,22 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from pathfleet.core._doctor.rules.failed_io import marked_failures
+from pathfleet.core._fabric.causes.users import incomplete
+from pathfleet.core._fabric.model.ids import CauseId
+from pathfleet.core._fabric.notes import port_name
+from pathfleet.core._fabric.report import portal_of
 from pathfleet.core._lookup.answer import MatchLun, MatchPort, MatchUser, NameMatch
 from pathfleet.core._lookup.subjects import Subject, users_on
+from pathfleet.core._matrix.cells import SIZE_ZERO, STALLED
+from pathfleet.core._matrix.matrix import State
+from pathfleet.core._problems.outputs import Problem
+from pathfleet.core._report.users import GROUP, GUEST
+from pathfleet.core._text.typed_names import in_order, natural
+from pathfleet.core._text.words import count, listed
 from pathfleet.core._use.reports import current_users
 from pathfleet.core._use.texts import idle_sentence
-from pathfleet.core.doctor.rules.failed_io import marked_failures
-from pathfleet.core.fabric._causes.users import incomplete
-from pathfleet.core.fabric._model.ids import CauseId
-from pathfleet.core.fabric.notes import port_name
-from pathfleet.core.fabric.report import portal_of
-from pathfleet.core.matrix.cells import SIZE_ZERO, STALLED
-from pathfleet.core.matrix.matrix import State
-from pathfleet.core.problems.outputs import Problem
-from pathfleet.core.report.users import GROUP, GUEST
-from pathfleet.core.typed import in_order, natural
-from pathfleet.core.view import View
-from pathfleet.core.words import count, listed
+from pathfleet.core._view.view import View
 
 _LUNS: Final = 8
 _USERS: Final = 24

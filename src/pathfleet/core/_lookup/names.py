@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core import typed
+from pathfleet.core._text import typed_names
 from pathfleet.errors import NotFound
 
 #: A function of a card, or without the last number the whole card.
@@ -60,14 +60,14 @@ def read_name(text: str, nodes: Collection[str], node: str | None = None) -> Nam
     """Return the name in `NAME`, `NODE/NAME` or a line of a log. Raises NotFound for an unknown node."""
     text = text.strip()
     prefixed = re.fullmatch(r"([^/: ]+)[/: ](.+)", text, re.DOTALL)
-    if prefixed and typed.node(prefixed[1], nodes) in nodes:
+    if prefixed and typed_names.node(prefixed[1], nodes) in nodes:
         node, text = prefixed[1], prefixed[2]
     elif node is None and (host := _LOG_HOST.search(text)):
         node = host[1]
     if node is not None:
-        node = typed.node(node, nodes)
+        node = typed_names.node(node, nodes)
         if node not in nodes:
-            raise NotFound(f"no node {node[:127]!r} in this cluster{typed.hint(node, nodes)}")
+            raise NotFound(f"no node {node[:127]!r} in this cluster{typed_names.hint(node, nodes)}")
     if device := kernel_name(text):
         return Name(device, node, is_of_kernel=True)
     if map_name := _MAP_IN_LINE.search(text):

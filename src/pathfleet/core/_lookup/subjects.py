@@ -11,21 +11,21 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core._fabric.answers.lookup import SeveralParts
+from pathfleet.core._fabric.model.graph import Part
+from pathfleet.core._fabric.model.ids import CauseId
+from pathfleet.core._fabric.notes import port_name
+from pathfleet.core._guests.located import Located, Whereabouts
 from pathfleet.core._lookup.answer import UNKNOWN_VOLUME, NodeDevice
 from pathfleet.core._lookup.names import Name
-from pathfleet.core._storages.answer import StorageHealth
-from pathfleet.core.fabric._answers.lookup import SeveralParts
-from pathfleet.core.fabric._model.graph import Part
-from pathfleet.core.fabric._model.ids import CauseId
-from pathfleet.core.fabric.notes import port_name
-from pathfleet.core.guests.located import Located, Whereabouts
-from pathfleet.core.lun_status import wwid_named
-from pathfleet.core.problems.outputs import Problem
-from pathfleet.core.quantities import duration_text
-from pathfleet.core.report.users import GROUP, GUEST, MOUNT, POOL, PROGRAM, User
-from pathfleet.core.storage.volumes import volume_of_dm
-from pathfleet.core.view import View
-from pathfleet.core.words import listed
+from pathfleet.core._problems.outputs import Problem
+from pathfleet.core._report.users import GROUP, GUEST, MOUNT, POOL, PROGRAM, User
+from pathfleet.core._storage.luns.answer import StorageHealth
+from pathfleet.core._storage.volumes import volume_of_dm
+from pathfleet.core._text.quantities import duration_text
+from pathfleet.core._text.words import listed
+from pathfleet.core._view.lun_status import wwid_named
+from pathfleet.core._view.view import View
 from pathfleet.errors import BadRequest, NotFound
 
 #: Proxmox VE writes the ID of the guest into the name of a volume.

@@ -21,8 +21,8 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import FORMER, GROUP, GUEST, MOUNT, POOL, PROGRAM, User, Users
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._report.users import FORMER, GROUP, GUEST, MOUNT, POOL, PROGRAM, User, Users
 
 #: A shutdown can stop guests this long before the agent.
 _RECENT_SECONDS: Final = 900

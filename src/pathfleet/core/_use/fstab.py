@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from pathfleet.core._boot.facts import FSTAB, BootFacts
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._report.examination import MOUNTS, Examination, mark, trait, values_in
 from pathfleet.core._use.reports import last_reported
-from pathfleet.core.boot.facts import FSTAB, BootFacts
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.report.examination import MOUNTS, Examination, mark, trait, values_in
 
 #: Stands for the LUN of an optional line whose device was never seen, such as an unplugged backup disk.
 _NO_LUN: Final = "none"

@@ -20,10 +20,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.paths.health import Health
-from pathfleet.core.report import users
-from pathfleet.core.report.users import OLD, STARTING, User, Users
+from pathfleet.core._maps.health import Health
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._report import users
+from pathfleet.core._report.users import OLD, STARTING, User, Users
 
 #: The kind of a user that stands for all those that a report lacks. It has every LUN that they may use.
 UNNAMED: Final = "unnamed"

@@ -23,14 +23,14 @@ from typing import Final, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core._fabric.causes.users import Blocked, Blocking
+from pathfleet.core._fabric.notes import NO_NOTES, Notes
+from pathfleet.core._matrix.column import Column
+from pathfleet.core._matrix.expectation import Expectations, by_address
+from pathfleet.core._matrix.leaving import Demand, plugin_luns
+from pathfleet.core._report.users import BEFORE_BOOT, FORMER, User
+from pathfleet.core._storage.storagecfg import Storages
 from pathfleet.core._use import fstab, reports
-from pathfleet.core.fabric._causes.users import Blocked, Blocking
-from pathfleet.core.fabric.notes import NO_NOTES, Notes
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.expectation import Expectations, by_address
-from pathfleet.core.matrix.leaving import Demand, plugin_luns
-from pathfleet.core.report.users import BEFORE_BOOT, FORMER, User
-from pathfleet.core.storage.storagecfg import Storages
 
 UseState = Literal["in-use", "needed", "unused", "unknown"]
 NeedKind = Literal["ended-user", "storage", "setting", "fstab", "stopped-guest", "standby", "former-user"]

@@ -6,9 +6,9 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from itertools import islice
 from typing import Final
 
+from pathfleet.core._text.typed_names import in_order
+from pathfleet.core._text.words import listed
 from pathfleet.core._use.states import Evidence, Need, NeedKind, Use, use_of
-from pathfleet.core.typed import in_order
-from pathfleet.core.words import listed
 
 _NEEDS: Final[Mapping[NeedKind, str]] = {
     "ended-user": "by {}, which used it last",

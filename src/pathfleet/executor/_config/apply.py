@@ -14,11 +14,11 @@ from collections.abc import AsyncIterator, Mapping
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import map_changes
-from pathfleet.core.config.map_changes import some
-from pathfleet.core.config.names import Kept
-from pathfleet.core.config.render import DropIns, Wanted
-from pathfleet.core.paths.health import Verdict
+from pathfleet.core._config.map_names import Kept
+from pathfleet.core._config.render import DropIns, Wanted
+from pathfleet.core._config.rollout import map_changes
+from pathfleet.core._config.rollout.map_changes import some
+from pathfleet.core._maps.health import Verdict
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning, Refused, StoreError
 from pathfleet.executor._config import naming, queued_io, stranded_maps
 from pathfleet.executor._config.leftovers import Leftovers

@@ -17,12 +17,13 @@ from pathfleet.cluster._config.rollout_state import Cluster
 from pathfleet.cluster._platform import proxmox
 from pathfleet.cluster._store.retry import patiently
 from pathfleet.cluster._view.node_values import NodeValues, is_removed
-from pathfleet.core.config import applied, configuration, renames, rollout
-from pathfleet.core.config._leftover_texts import remark
-from pathfleet.core.config.names import Kept
-from pathfleet.core.config.render import Wanted, wanted
-from pathfleet.core.config.retired import is_allowed
-from pathfleet.core.config.rollout import Go, Repair, Stopped, Turn, turn
+from pathfleet.core._config import configuration, renames
+from pathfleet.core._config.map_names import Kept
+from pathfleet.core._config.render import Wanted, wanted
+from pathfleet.core._config.retired import is_allowed
+from pathfleet.core._config.rollout import applied, stages
+from pathfleet.core._config.rollout.leftover_texts import remark
+from pathfleet.core._config.rollout.stages import Go, Repair, Stopped, Turn, turn
 from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.executor._config.apply import Applier, Outcome
 from pathfleet.store import Change, Store
@@ -55,7 +56,7 @@ _BY_PROXMOX = (
     "not applied: Proxmox VE on this node configures multipath itself, and pathfleet's files would override its own;"
     ' set `store = "pmxcfs:///etc/pve"`, and change the configuration in the web UI of Proxmox VE'
 )
-_FILES = frozenset((configuration.FILE, configuration.OVERRIDES_FILE, rollout.FILE, renames.FILE))
+_FILES = frozenset((configuration.FILE, configuration.OVERRIDES_FILE, stages.FILE, renames.FILE))
 
 
 class Passed(Struct, frozen=True):
@@ -255,7 +256,7 @@ class Follower:
             return None  # the others would ignore the result of a canary without its agent
         try:
             # hundreds of nodes that poll the lock would overload the store
-            async with self._store.lock(rollout.LOCK, wait_seconds=0 if cluster.is_large else 10):
+            async with self._store.lock(stages.LOCK, wait_seconds=0 if cluster.is_large else 10):
                 return await self._as_canary(plan)
         except LockBusy:
             return None

@@ -12,12 +12,12 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import _lasting
-from pathfleet.core.config._lasting import Trace
-from pathfleet.core.config.applied import QUEUEING, Leftover
-from pathfleet.core.config.effective import merged, of_node
-from pathfleet.core.paths.health import usable
-from pathfleet.core.paths.maps import Map, decode
+from pathfleet.core._config.language.effective import merged, of_node
+from pathfleet.core._config.rollout import kernel_values
+from pathfleet.core._config.rollout.applied import QUEUEING, Leftover
+from pathfleet.core._config.rollout.kernel_values import Trace
+from pathfleet.core._maps.health import usable
+from pathfleet.core._maps.maps import Map, decode
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.executor._config import naming
 from pathfleet.system._maps import kernel_values as kernel
@@ -105,14 +105,14 @@ class Leftovers:
         readings = await asyncio.to_thread(kernel.read, self._sysfs, maps, effective)
         pathless = await asyncio.to_thread(lambda: {map_.name for map_ in maps if self._depends_on_queueing(map_)})
         traces = {
-            reading.key: _lasting.traced(
+            reading.key: kernel_values.traced(
                 last.traces.get(reading.key), reading, has_applied=last.is_applying, has_proxmox_applied=by_proxmox
             )
             for reading in readings
         }
         self.current = (
-            *_lasting.in_kernel(readings, traces, pathless),
-            *_lasting.in_daemon(effective, merged(all_files), merged(cluster_files), waits=bool(pathless)),
+            *kernel_values.in_kernel(readings, traces, pathless),
+            *kernel_values.in_daemon(effective, merged(all_files), merged(cluster_files), waits=bool(pathless)),
         )
         record = replace(last, traces=traces, is_applying=begins_apply)
         if not (begins_apply or by_proxmox or journal.digest or self.current):
@@ -120,7 +120,7 @@ class Leftovers:
         elif record != last:
             await asyncio.to_thread(self._save, record)
         ours = (reading for reading in readings if reading.keyword == QUEUEING and traces[reading.key].is_ours)
-        return [reading.name for reading in ours if _lasting.is_left(reading, traces[reading.key])]
+        return [reading.name for reading in ours if kernel_values.is_left(reading, traces[reading.key])]
 
     def _texts(self) -> tuple[list[str | None], list[str | None]]:
         """Return all files in the order in which multipathd reads them, and those from the cluster."""

@@ -10,18 +10,19 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import fatal, names, proxmox
-from pathfleet.core.config.effective import merged
-from pathfleet.core.config.effects import Setup
-from pathfleet.core.config.hiding import Paths
-from pathfleet.core.config.map_changes import queued, some
-from pathfleet.core.config.names import Seen
-from pathfleet.core.config.releases import releases
-from pathfleet.core.config.render import DropIns, Wanted
-from pathfleet.core.disks import Disks
-from pathfleet.core.facts import NodeFacts, without_keys
-from pathfleet.core.paths._timers import Timers
-from pathfleet.core.paths.maps import Map
+from pathfleet.core._config import map_names, proxmox
+from pathfleet.core._config.effects import Setup
+from pathfleet.core._config.hiding import Paths
+from pathfleet.core._config.language import fatal
+from pathfleet.core._config.language.effective import merged
+from pathfleet.core._config.map_names import Seen
+from pathfleet.core._config.releases import releases
+from pathfleet.core._config.render import DropIns, Wanted
+from pathfleet.core._config.rollout.map_changes import queued, some
+from pathfleet.core._facts.disks import Disks
+from pathfleet.core._facts.node_facts import NodeFacts, without_keys
+from pathfleet.core._maps.maps import Map
+from pathfleet.core._maps.timers import Timers
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.executor._config import stranded_maps, waiting_io
 from pathfleet.system._doctor import examine_disks
@@ -57,17 +58,17 @@ class Naming:
         `owned`: the LUNs that pathfleet allowed on this node. `version`: that of multipath-tools, if it runs.
         """
         current = seen(self._files, self._sysfs, version or self._files.journal().version)
-        gone = names.let_go(current, owned, wanted.wwids)
-        found = names.after(current, wanted.drop_ins, confirmed=wanted.renames, gone=gone)
+        gone = map_names.let_go(current, owned, wanted.wwids)
+        found = map_names.after(current, wanted.drop_ins, confirmed=wanted.renames, gone=gone)
         after = {wwid: new for wwid, (_, new) in found.renamed.items() if wwid in current.maps}
-        return Named(_with(wanted, names.render(found.pins)), {**current.maps, **after})
+        return Named(_with(wanted, map_names.render(found.pins)), {**current.maps, **after})
 
     def complete(self, wanted: Wanted, owned: Collection[str]) -> bool:
         """Check that the drop-in with the names is unchanged and no confirmed rename is due."""
         applied, found = self._files.journal().applied, self._files.on_disk().names
         if found != (applied.names if applied else None):
             return False
-        pins = names.pinned(found) if wanted.renames else {}
+        pins = map_names.pinned(found) if wanted.renames else {}
         if not any(pins.get(wwid) == old for wwid, (old, _) in wanted.renames.items()):
             return True
         try:
@@ -75,22 +76,22 @@ class Naming:
         except CannotTell:  # no rename is possible now
             return True
 
-    def kept(self) -> tuple[names.Kept, ...]:
+    def kept(self) -> tuple[map_names.Kept, ...]:
         """Return the maps whose names differ from the configuration in the drop-ins."""
         found = self._files.on_disk()
-        aliases = names.given(found) if found.names else {}
-        pins, maps = names.pinned(found.names), self._sysfs.multipath_maps() if found.names else None
+        aliases = map_names.given(found) if found.names else {}
+        pins, maps = map_names.pinned(found.names), self._sysfs.multipath_maps() if found.names else None
         # a LUN of other nodes is pinned to its WWID if its alias is taken here, but it has no map to rename
         pins = {wwid: name for wwid, name in pins.items() if name != wwid or maps is None or wwid in maps}
         return tuple(
-            names.Kept(wwid, name, aliases[wwid]) for wwid, name in pins.items() if aliases.get(wwid, name) != name
+            map_names.Kept(wwid, name, aliases[wwid]) for wwid, name in pins.items() if aliases.get(wwid, name) != name
         )
 
 
 def without(wanted: Wanted, gone: Collection[str]) -> Wanted:
     """Return the wanted configuration without the names of removed maps."""
-    pins = names.pinned(wanted.drop_ins.names)
-    return _with(wanted, names.render({wwid: name for wwid, name in pins.items() if wwid not in gone}))
+    pins = map_names.pinned(wanted.drop_ins.names)
+    return _with(wanted, map_names.render({wwid: name for wwid, name in pins.items() if wwid not in gone}))
 
 
 def _with(wanted: Wanted, text: str | None) -> Wanted:

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
-from pathfleet.core.fabric import notes, windows
+from pathfleet.core._fabric import notes, windows
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
 
@@ -44,8 +44,8 @@ class PlannedLosses:
         return {}
 
     def _usable(self, values: Mapping[str, bytes], files: Mapping[str, bytes]) -> dict[str, int]:
-        from pathfleet.core.fabric.planned_loss import planned_losses  # noqa: PLC0415 - an idle executor saves 4 MiB
-        from pathfleet.core.view import View  # noqa: PLC0415
+        from pathfleet.core._fabric.planned_loss import planned_losses  # noqa: PLC0415 - an idle executor saves 4 MiB
+        from pathfleet.core._view.view import View  # noqa: PLC0415
 
         before, after, now = View(self._node), View(self._node), time.time()
         for view, reported in ((before, self._before), (after, values)):

@@ -12,12 +12,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.config import effects, map_changes
-from pathfleet.core.config.effective import merged
-from pathfleet.core.config.effects import Configured, Setup
-from pathfleet.core.config.names import Seen
-from pathfleet.core.config.render import DropIns
-from pathfleet.core.paths.maps import Map
+from pathfleet.core._config import effects
+from pathfleet.core._config.effects import Configured, Setup
+from pathfleet.core._config.language.effective import merged
+from pathfleet.core._config.map_names import Seen
+from pathfleet.core._config.render import DropIns
+from pathfleet.core._config.rollout import map_changes
+from pathfleet.core._maps.maps import Map
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.executor._config import naming, stranded_maps, waiting_io
 from pathfleet.system._maps.dropins import Files

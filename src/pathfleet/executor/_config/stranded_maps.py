@@ -10,9 +10,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Iterable
 
-from pathfleet.core.config import map_changes
-from pathfleet.core.paths.maps import Map
-from pathfleet.core.problems._hazards import is_stranded
+from pathfleet.core._config.rollout import map_changes
+from pathfleet.core._maps.maps import Map
+from pathfleet.core._problems.hazards import is_stranded
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._maps.sysfs import Sysfs

@@ -13,11 +13,12 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from pathfleet.core.config import drift, map_changes, properties
-from pathfleet.core.config.drift import Difference
-from pathfleet.core.config.map_changes import some
-from pathfleet.core.config.render import DropIns
-from pathfleet.core.paths.health import Verdict
+from pathfleet.core._config import drift, properties
+from pathfleet.core._config.drift import Difference
+from pathfleet.core._config.render import DropIns
+from pathfleet.core._config.rollout import map_changes
+from pathfleet.core._config.rollout.map_changes import some
+from pathfleet.core._maps.health import Verdict
 from pathfleet.errors import CannotTell, NeedsRoot, NotRunning, PathfleetError
 from pathfleet.executor._config.planned_losses import PlannedLosses
 from pathfleet.system._maps.multipathd import DaemonState, Multipathd

@@ -6,8 +6,8 @@ import asyncio
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
-from pathfleet.core.paths.health import usable, waiting
-from pathfleet.core.paths.maps import Map
+from pathfleet.core._maps.health import usable, waiting
+from pathfleet.core._maps.maps import Map
 from pathfleet.system._maps.sysfs import MapDevice, Sysfs
 from pathfleet.system._traffic.stalls import stalled_luns
 

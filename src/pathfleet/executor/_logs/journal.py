@@ -15,7 +15,7 @@ from typing import Final, Protocol
 
 from pathfleet.core._logs.journal import entry_of
 from pathfleet.core._logs.tally import Tally
-from pathfleet.core.storage._log_task import NewEvents, ReadLog
+from pathfleet.core._storage.log_task import NewEvents, ReadLog
 from pathfleet.errors import PathfleetError, Unreachable
 
 log = logging.getLogger(__name__)

@@ -17,12 +17,13 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from pathfleet.core.config import map_changes, names, proxmox
-from pathfleet.core.config.effective import merged
-from pathfleet.core.config.lint import lint
-from pathfleet.core.config.render import DropIns
-from pathfleet.core.paths.health import Verdict
-from pathfleet.core.storage.proxmox_tasks import (
+from pathfleet.core._config import map_names, proxmox
+from pathfleet.core._config.language.effective import merged
+from pathfleet.core._config.language.lint import lint
+from pathfleet.core._config.render import DropIns
+from pathfleet.core._config.rollout import map_changes
+from pathfleet.core._maps.health import Verdict
+from pathfleet.core._storage.proxmox_tasks import (
     AnyProxmoxTask,
     ChangeProxmox,
     Ended,
@@ -31,7 +32,7 @@ from pathfleet.core.storage.proxmox_tasks import (
     TrySettings,
     Unlist,
 )
-from pathfleet.core.storage.tasks import Done
+from pathfleet.core._storage.tasks import Done
 from pathfleet.errors import Busy, CannotTell, NotRunning, Refused, StoreError
 from pathfleet.executor._config import queued_io
 from pathfleet.executor._config.naming import why_not_reconfigure
@@ -66,11 +67,11 @@ async def unavailable(_: AnyProxmoxTask) -> object:
 def _required(maps: Mapping[str, Verdict], renames: Mapping[str, str]) -> dict[str, str]:
     """Return the names that maps must have after a change, by WWID."""
     found = {wwid: renames.get(wwid, verdict.map.name) for wwid, verdict in maps.items()}
-    return {wwid: name for wwid, name in found.items() if name != names.NEW}
+    return {wwid: name for wwid, name in found.items() if name != map_names.NEW}
 
 
 class ProxmoxWork:
-    """Runs the tasks of `core.storage.proxmox_tasks` on this node.
+    """Runs the tasks of `core._storage.proxmox_tasks` on this node.
 
     `reporter` exists if Proxmox VE configures multipath here. `applied_seconds`: how long to wait until it applied a
     change. `trial_seconds`: a trial that its caller does not end is removed after this time. `handed_over` is called
@@ -193,7 +194,7 @@ class ProxmoxWork:
         async with self._alone():
             with self._files.locked():
                 pid, before = await self._before(DropIns(text), is_trial=True)
-                required = _required(before, {**renames, **names.given(DropIns(text))})
+                required = _required(before, {**renames, **map_names.given(DropIns(text))})
                 if await asyncio.to_thread(self._files.trial) is not None:
                     raise Busy(_BUSY)
                 if self._expiry is not None:

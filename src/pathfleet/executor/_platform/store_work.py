@@ -15,15 +15,15 @@ import msgspec
 
 from pathfleet.cluster._platform import proxmox
 from pathfleet.cluster._store import tokens
-from pathfleet.core.alerts import routes
-from pathfleet.core.config import configuration
-from pathfleet.core.config.render import wanted
-from pathfleet.core.fabric import report as fabric
-from pathfleet.core.report import _log, _outages, boot, detail, examination, failed_io, node, nvme, report, users
-from pathfleet.core.storage import storagecfg
-from pathfleet.core.storage import store_tasks as tasks
-from pathfleet.core.storage.store_tasks import AnyStoreTask, Stored
-from pathfleet.core.storage.tasks import Done
+from pathfleet.core._alerts import routes
+from pathfleet.core._config import configuration
+from pathfleet.core._config.render import wanted
+from pathfleet.core._fabric import report as fabric
+from pathfleet.core._report import boot, detail, examination, failed_io, log, node, nvme, outages, report, users
+from pathfleet.core._storage import storagecfg
+from pathfleet.core._storage import store_tasks as tasks
+from pathfleet.core._storage.store_tasks import AnyStoreTask, Stored
+from pathfleet.core._storage.tasks import Done
 from pathfleet.errors import Conflict, Refused
 from pathfleet.store import LEASE_SECONDS, aside_name
 from pathfleet.store._pmxcfs.engine import PmxcfsStore
@@ -35,8 +35,8 @@ _VALUES: Final[Mapping[str, Callable[[bytes], object]]] = {
     users.KEY: users.decode,
     failed_io.KEY: failed_io.decode,
     boot.KEY: boot.decode,
-    _log.KEY: _log.decode,
-    _outages.KEY: _outages.decode,
+    log.KEY: log.decode,
+    outages.KEY: outages.decode,
     examination.KEY: examination.decode,
     detail.KEY: detail.decode,
     fabric.KEY: fabric.decode,

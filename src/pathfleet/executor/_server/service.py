@@ -1,6 +1,6 @@
 """Run privileged tasks for the agent and the CLI, which request them over a unix socket.
 
-The agent talks to the network. So the socket accepts only the tasks in `core.storage.tasks`, and none of them destroys
+The agent talks to the network. So the socket accepts only the tasks in `core._storage.tasks`, and none of them destroys
 data that this node uses.
 """
 
@@ -20,15 +20,15 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.core.config.effects import Setup
-from pathfleet.core.facts import NodeFacts
-from pathfleet.core.storage import messages, tasks, volumes
-from pathfleet.core.storage._log_task import NewEvents, ReadLog
-from pathfleet.core.storage.identity import strays
-from pathfleet.core.storage.messages import Reply
-from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask, ChangeProxmox, EndTrial, Notify, TrySettings
-from pathfleet.core.storage.store_tasks import AnyStoreTask, StoreTask
-from pathfleet.core.storage.tasks import Done, VolumeList, Zeroed
+from pathfleet.core._config.effects import Setup
+from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.core._storage import messages, tasks, volumes
+from pathfleet.core._storage.identity import strays
+from pathfleet.core._storage.log_task import NewEvents, ReadLog
+from pathfleet.core._storage.messages import Reply
+from pathfleet.core._storage.proxmox_tasks import AnyProxmoxTask, ChangeProxmox, EndTrial, Notify, TrySettings
+from pathfleet.core._storage.store_tasks import AnyStoreTask, StoreTask
+from pathfleet.core._storage.tasks import Done, VolumeList, Zeroed
 from pathfleet.errors import Busy, CannotTell, Malformed, PathfleetError, Refused
 from pathfleet.executor._logs.journal import Journal, JournalSource
 from pathfleet.executor._platform import proxmox

@@ -12,9 +12,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from pathfleet.core.storage import tasks, volumes
-from pathfleet.core.storage.tasks import MadeGroup, Zeroed
-from pathfleet.core.storage.volumes import LogicalVolume
+from pathfleet.core._storage import tasks, volumes
+from pathfleet.core._storage.tasks import MadeGroup, Zeroed
+from pathfleet.core._storage.volumes import LogicalVolume
 from pathfleet.errors import Busy, Refused
 from pathfleet.executor._storage.map_tasks import MapWork, listed
 from pathfleet.system._disks.blank import data_on

@@ -13,13 +13,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core import words
-from pathfleet.core.paths import dmstatus
-from pathfleet.core.paths.health import Facts, Verdict, judge, usable
-from pathfleet.core.paths.maps import Map
-from pathfleet.core.paths.nvme import Namespace
-from pathfleet.core.storage import volumes
-from pathfleet.core.storage.tasks import (
+from pathfleet.core._maps import dmstatus
+from pathfleet.core._maps.health import Facts, Verdict, judge, usable
+from pathfleet.core._maps.maps import Map
+from pathfleet.core._maps.nvme import Namespace
+from pathfleet.core._storage import volumes
+from pathfleet.core._storage.tasks import (
     REJECTS,
     Discovered,
     Holder,
@@ -31,6 +30,7 @@ from pathfleet.core.storage.tasks import (
     SeenLun,
     Sizes,
 )
+from pathfleet.core._text import words
 from pathfleet.errors import Busy, CannotTell, NotFound, NotRunning, PathfleetError, Refused
 from pathfleet.system._disks.lun_devices import FoundMap, Lun
 from pathfleet.system._maps.multipathd import Multipathd, named

@@ -6,7 +6,8 @@ import asyncio
 import logging
 from collections.abc import Collection
 
-from pathfleet.core.config import blacklist, reading, retired
+from pathfleet.core._config import blacklist, retired
+from pathfleet.core._config.language import reading
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.executor._config import queued_io
 from pathfleet.executor._config.naming import why_not_reconfigure

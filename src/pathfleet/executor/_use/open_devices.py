@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.storage.tasks import FindOpenDevices, OpenDevices
+from pathfleet.core._storage.tasks import FindOpenDevices, OpenDevices
 from pathfleet.errors import PathfleetError
 from pathfleet.system._process import deadlines
 from pathfleet.system._use.scan import Scanner

@@ -14,7 +14,7 @@ from typing import Literal
 import msgspec
 from msgspec import Struct
 
-from pathfleet.core import typed
+from pathfleet.core._text import typed_names
 from pathfleet.decoding import decoded
 from pathfleet.errors import PathfleetError, SettingsError
 from pathfleet.lab._fabric import timeline
@@ -145,12 +145,12 @@ class Control:
     def _meant(self, text: str) -> str:
         """Return the name of a component for another spelling, or for the WWID or alias of a LUN."""
         components = self._san.components()
-        if (name := typed.name(text, components)) in components:
+        if (name := typed_names.name(text, components)) in components:
             return name
         luns = [each.lun for each in self._san.fabric.luns.values()]
         if any(text in (lun.wwid, lun.alias) for lun in luns):
             return text
-        return typed.lun(text, ((lun.name, each) for lun in luns for each in (lun.wwid, lun.alias)))
+        return typed_names.lun(text, ((lun.name, each) for lun in luns for each in (lun.wwid, lun.alias)))
 
     def _repair_all(self) -> None:
         """End the latest fault first because it can hide the component of an earlier one."""

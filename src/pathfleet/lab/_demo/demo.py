@@ -32,10 +32,10 @@ from pathfleet.agent._traffic.meter import Traffic
 from pathfleet.agent._traffic.recorder import write_samples
 from pathfleet.api._server.server import OPERATIONS
 from pathfleet.cluster._store.tokens import Access, Role
-from pathfleet.core.alerts import deliveries
-from pathfleet.core.alerts.record import Record
-from pathfleet.core.fabric import notes
-from pathfleet.core.storage import storagecfg
+from pathfleet.core._alerts import deliveries
+from pathfleet.core._alerts.record import Record
+from pathfleet.core._fabric import notes
+from pathfleet.core._storage import storagecfg
 from pathfleet.errors import SettingsError, StoreUnavailable
 from pathfleet.lab import MARKER
 from pathfleet.lab._demo import panel

@@ -14,7 +14,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from pathfleet.core import typed
+from pathfleet.core._text import typed_names
 from pathfleet.errors import SettingsError
 from pathfleet.lab._fabric.clock import Clock
 from pathfleet.lab._fabric.topology import Array, Host, Initiator, Lun, SanTransport, Target, Topology, named
@@ -343,7 +343,7 @@ class Fabric:
     def through(self, name: str) -> list[Nexus]:
         """Return the nexuses that pass a component. `INITIATOR>TARGET` names a single one."""
         if name not in self.kinds and name not in self._through:
-            raise SettingsError(f"this lab has no component {name!r}{typed.hint(name, self.kinds)}")
+            raise SettingsError(f"this lab has no component {name!r}{typed_names.hint(name, self.kinds)}")
         return self._through.get(name, [])
 
     def _update(self, name: str, faulty: set[str], *, there: bool) -> None:

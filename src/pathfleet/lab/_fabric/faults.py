@@ -7,7 +7,7 @@ from functools import partial
 
 from msgspec import Struct
 
-from pathfleet.core.paths.nvme import is_namespace
+from pathfleet.core._maps.nvme import is_namespace
 from pathfleet.errors import SettingsError
 from pathfleet.lab._fabric import identity
 from pathfleet.lab._fabric.fabric import Access

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 
-from pathfleet.core import quantities
+from pathfleet.core._text import quantities
 from pathfleet.errors import BadValue, SettingsError
 
 

@@ -16,7 +16,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet import saved
-from pathfleet.core import typed
+from pathfleet.core._text import typed_names
 from pathfleet.errors import SettingsError
 from pathfleet.lab._fabric import identity
 from pathfleet.lab._fabric.topology import (
@@ -152,7 +152,7 @@ def find(name: str) -> Topology:
     try:
         text = packaged[name] if name in packaged else saved.read_text(name, SIZE_LIMIT)
     except saved.NoSuchFile as error:
-        hint, names = typed.hint(name, packaged), ", ".join(sorted(packaged))
+        hint, names = typed_names.hint(name, packaged), ", ".join(sorted(packaged))
         raise SettingsError(f"no topology {name!r}{hint}: name a file, or one of {names}") from error
     try:
         return load(text)

@@ -15,9 +15,9 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet.agent._maps.collector import Snapshot
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.paths.health import Verdict
-from pathfleet.core.paths.nvme import Namespace
+from pathfleet.core._maps.health import Verdict
+from pathfleet.core._maps.nvme import Namespace
+from pathfleet.core._matrix.column import Column
 from pathfleet.errors import SettingsError
 from pathfleet.lab._fabric import san_file
 from pathfleet.lab._fabric.san_file import ArrayEntry, ControllerEntry, HostEntry, LunEntry, PortEntry

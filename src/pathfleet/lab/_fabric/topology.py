@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, Struct
 
-from pathfleet.core.paths.nvme import is_namespace
+from pathfleet.core._maps.nvme import is_namespace
 from pathfleet.errors import SettingsError
 
 SanTransport = Literal["fc", "iscsi", "nvme-tcp", "sas"]

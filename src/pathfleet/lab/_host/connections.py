@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from ipaddress import ip_address
 
-from pathfleet.core.fabric.observation import Session, Unmapped, distinct
-from pathfleet.core.fabric.report import DOWN, UP, Initiator, Pair, PhysicalPort, Target
-from pathfleet.core.paths.ports import Port
+from pathfleet.core._fabric.observation import Session, Unmapped, distinct
+from pathfleet.core._fabric.report import DOWN, UP, Initiator, Pair, PhysicalPort, Target
+from pathfleet.core._maps.ports import Port
 from pathfleet.lab._fabric import identity
 from pathfleet.lab._fabric.fabric import Access, Fabric, Nexus
 from pathfleet.lab._fabric.fabric import interface_name as interface_name  # noqa: PLC0414 - importable from here too

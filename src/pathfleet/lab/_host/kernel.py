@@ -10,7 +10,7 @@ import math
 from collections.abc import Callable, Iterable, Iterator
 from typing import Protocol
 
-from pathfleet.core.paths.dmstatus import KernelPath
+from pathfleet.core._maps.dmstatus import KernelPath
 from pathfleet.lab._fabric.clock import Clock
 from pathfleet.lab._fabric.fabric import Access, Change, Fabric, LiveLun, Nexus
 from pathfleet.lab._host.devices import Map, Path

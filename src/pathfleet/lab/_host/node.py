@@ -10,10 +10,10 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from pathfleet.core.facts import NodeFacts, Unexamined
-from pathfleet.core.paths import maps
-from pathfleet.core.paths.dmstatus import KernelPath
-from pathfleet.core.paths.ports import Port
+from pathfleet.core._facts.node_facts import NodeFacts, Unexamined
+from pathfleet.core._maps import maps
+from pathfleet.core._maps.dmstatus import KernelPath
+from pathfleet.core._maps.ports import Port
 from pathfleet.errors import CannotTell
 from pathfleet.lab._fabric import identity
 from pathfleet.lab._fabric.clock import Clock

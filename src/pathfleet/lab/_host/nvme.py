@@ -11,7 +11,7 @@ from itertools import count
 
 from msgspec import Struct
 
-from pathfleet.core.paths.nvme import SERVING
+from pathfleet.core._maps.nvme import SERVING
 from pathfleet.lab._fabric import identity
 from pathfleet.lab._fabric.clock import Clock
 from pathfleet.lab._fabric.fabric import Access, Change, Fabric, LiveLun, Nexus, interface_name

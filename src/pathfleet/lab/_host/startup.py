@@ -1,6 +1,6 @@
 """What a simulated host starts when it boots, and the files that say so, as on Debian 13.
 
-This shares no code with `core.boot`, so that tests can compare a prediction with a boot.
+This shares no code with `core._boot`, so that tests can compare a prediction with a boot.
 """
 
 from __future__ import annotations

@@ -6,9 +6,9 @@ net/core. A file that the kernel answers with an error is empty here. Each TCP c
 
 from __future__ import annotations
 
-from pathfleet.core.fabric.observation import Session
-from pathfleet.core.fabric.report import UP, Initiator, PhysicalPort, Target
-from pathfleet.core.traffic.link_errors import OF_INITIATOR
+from pathfleet.core._fabric.observation import Session
+from pathfleet.core._fabric.report import UP, Initiator, PhysicalPort, Target
+from pathfleet.core._traffic.link_errors import OF_INITIATOR
 from pathfleet.lab._fabric.fabric import Nexus
 from pathfleet.lab._fabric.identity import iqn
 from pathfleet.lab._host.connections import adapter_of, in_full, interface_name

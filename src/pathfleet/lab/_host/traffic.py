@@ -7,9 +7,9 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterable
 
-from pathfleet.core.fabric.report import Initiator
-from pathfleet.core.paths._timers import Timers
-from pathfleet.core.traffic.link_errors import OF_INITIATOR, OF_TARGET
+from pathfleet.core._fabric.report import Initiator
+from pathfleet.core._maps.timers import Timers
+from pathfleet.core._traffic.link_errors import OF_INITIATOR, OF_TARGET
 from pathfleet.lab._fabric.fabric import LiveLun, Nexus
 from pathfleet.lab._host.node import LabSysfs, Node
 

@@ -1,7 +1,7 @@
 """The part of multipath.conf that a simulated multipathd obeys, and the wwids file.
 
 A host's directory is its /etc/multipath. Its `multipath.conf` and `conf.d/*.conf` extend the topology's settings.
-This reader shares no code with `core.config`, so that tests can compare the two.
+This reader shares no code with `core._config`, so that tests can compare the two.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from pathfleet.core.config.wwids import entries
+from pathfleet.core._config.wwids import entries
 from pathfleet.errors import SettingsError
 from pathfleet.lab._maps.dialect import Dialect
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pathfleet.core.config.keywords import KEYWORDS
+from pathfleet.core._config.language.keywords import KEYWORDS
 from pathfleet.lab._maps.daemon import Daemon
 from pathfleet.lab._maps.dialect import Dialect
 

@@ -12,13 +12,13 @@ from msgspec.structs import replace
 
 from pathfleet.agent._history import faults, tables
 from pathfleet.agent._history.recorder import NAME
-from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.episodes import Episode
-from pathfleet.core.fabric._model.ids import CauseId
-from pathfleet.core.history import SIMULATED, Change, grouped
-from pathfleet.core.hits import Hit
-from pathfleet.core.paths.health import health_of
-from pathfleet.core.report.users import GUEST
+from pathfleet.core._alerts.deliveries import Delivery
+from pathfleet.core._fabric.model.ids import CauseId
+from pathfleet.core._history.changes import SIMULATED, Change, grouped
+from pathfleet.core._history.episodes import Episode
+from pathfleet.core._history.hits import Hit
+from pathfleet.core._maps.health import health_of
+from pathfleet.core._report.users import GUEST
 from pathfleet.lab._fabric.san import San
 from pathfleet.lab._site.story import PAST_SECONDS, Incident
 from pathfleet.lab._storage.lvm import Groups, Tools

@@ -6,10 +6,10 @@ import math
 from collections.abc import Sequence
 from typing import Final
 
-from pathfleet.core.fabric.report import Pair
-from pathfleet.core.traffic._history import SCALES
-from pathfleet.core.traffic._rings import Rings
-from pathfleet.core.traffic.rates import Rates
+from pathfleet.core._fabric.report import Pair
+from pathfleet.core._traffic.history import SCALES
+from pathfleet.core._traffic.rates import Rates
+from pathfleet.core._traffic.rings import Rings
 from pathfleet.lab._fabric.fabric import Nexus
 from pathfleet.lab._site.story import Incident
 

@@ -7,9 +7,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.doctor.findings import Severity
-from pathfleet.core.episodes import HARMS, Span
-from pathfleet.core.fabric.notes import LUN, Notes
+from pathfleet.core._doctor.findings import Severity
+from pathfleet.core._fabric.notes import LUN, Notes
+from pathfleet.core._history.episodes import HARMS, Span
 from pathfleet.lab._fabric.fabric import Fabric, Nexus
 
 PAST_SECONDS: Final = 86_400

@@ -15,9 +15,9 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.facts import NodeFacts
-from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask
-from pathfleet.core.storage.tasks import Holder, PathSeen
+from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.core._storage.proxmox_tasks import AnyProxmoxTask
+from pathfleet.core._storage.tasks import Holder, PathSeen
 from pathfleet.errors import CannotTell
 from pathfleet.executor._config.apply import Applier
 from pathfleet.executor._config.follow import Follower

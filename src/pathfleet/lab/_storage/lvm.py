@@ -15,9 +15,9 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.report.examination import mark
-from pathfleet.core.report.users import GROUP, GUEST, PROGRAM, User, Users, guest
-from pathfleet.core.storage import storagecfg, volumes
+from pathfleet.core._report.examination import mark
+from pathfleet.core._report.users import GROUP, GUEST, PROGRAM, User, Users, guest
+from pathfleet.core._storage import storagecfg, volumes
 from pathfleet.errors import BadRequest
 from pathfleet.lab._fabric.topology import Lun, Topology
 from pathfleet.lab._host import devices

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, Protocol, runtime_checkable
 
-from pathfleet.core._reboots.autostart import HA_RESOURCES, node_file
+from pathfleet.core._boot.autostart import HA_RESOURCES, node_file
 from pathfleet.errors import StoreUnavailable
 
 _CONFIGURATION: Final = re.compile(r"[0-9]+\.conf")

@@ -17,7 +17,7 @@ from typing import Final, Self
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from pathfleet.core.etcd_upkeep import CORRUPT, NOSPACE, Server, State
+from pathfleet.core._etcd.upkeep import CORRUPT, NOSPACE, Server, State
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store._etcd.errors import OUT_OF_RANGE, EtcdRefused
 from pathfleet.store._etcd.gateway import Gateway

@@ -12,7 +12,7 @@ from typing import Final, Literal
 import httpx2
 from msgspec import Struct
 
-from pathfleet.core.etcd_upkeep import CORRUPT, MAKE_ROOM, NOSPACE, REPAIR
+from pathfleet.core._etcd.upkeep import CORRUPT, MAKE_ROOM, NOSPACE, REPAIR
 from pathfleet.decoding import decoded
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store._etcd.url import Address

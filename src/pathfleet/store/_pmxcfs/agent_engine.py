@@ -10,8 +10,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Protocol
 
-from pathfleet.core.storage import store_tasks as tasks
-from pathfleet.core.storage.tasks import R, Task
+from pathfleet.core._storage import store_tasks as tasks
+from pathfleet.core._storage.tasks import R, Task
 from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable, Unreachable
 from pathfleet.store._common.contract import File, checked_file
 from pathfleet.store._pmxcfs.engine import PmxcfsStore

@@ -17,16 +17,16 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 from msgspec import Struct
 
-from pathfleet.core.alerts.length import cut, shortened_to
-from pathfleet.core.alerts.record import Message
-from pathfleet.core.alerts.routes import PROXMOX, Route
+from pathfleet.core._alerts.record import Message
+from pathfleet.core._alerts.routes import PROXMOX, Route
+from pathfleet.core._alerts.text.length import cut, shortened_to
 from pathfleet.decoding import decoded
 from pathfleet.errors import PathfleetError, Refused
 from pathfleet.system._alerts.standby import Standby
 from pathfleet.system._process.program import NotDone, ended
 
 if TYPE_CHECKING:
-    from pathfleet.core.storage.proxmox_tasks import Notified, Notify
+    from pathfleet.core._storage.proxmox_tasks import Notified, Notify
 
 log = logging.getLogger(__name__)
 
@@ -165,7 +165,7 @@ async def deliver_with(
             await deliver(route, message)
         return None
     # the child process imports this module, and must start quickly on an overloaded node
-    from pathfleet.core.storage.proxmox_tasks import BODY_LIMIT, TITLE_LIMIT, Notify  # noqa: PLC0415
+    from pathfleet.core._storage.proxmox_tasks import BODY_LIMIT, TITLE_LIMIT, Notify  # noqa: PLC0415
 
     text = shortened_to(message.text, lambda text: len(text) <= BODY_LIMIT, message.outline)
     # An error that was overtaken by its end has lost its alerts. As an end, it would pass no matcher for errors.

@@ -28,8 +28,8 @@ from urllib.parse import parse_qs, unquote
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.record import Message
-from pathfleet.core.alerts.routes import LOCAL_ROOT
+from pathfleet.core._alerts.record import Message
+from pathfleet.core._alerts.routes import LOCAL_ROOT
 from pathfleet.decoding import decoded
 from pathfleet.system._alerts.deliver import TOO_BUSY, Letter, Result
 from pathfleet.system._alerts.progress import Progress

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 
-from pathfleet.core.alerts.record import Message
+from pathfleet.core._alerts.record import Message
 
 
 class Progress:

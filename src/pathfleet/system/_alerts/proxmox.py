@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from pathfleet.core.storage.proxmox_tasks import Notified, Notify
+from pathfleet.core._storage.proxmox_tasks import Notified, Notify
 from pathfleet.errors import Busy, Refused
 from pathfleet.system._process import program
 from pathfleet.system._process.program import Ended, NotDone

@@ -20,8 +20,8 @@ from apprise.plugins.splunk import NotifySplunk
 from msgspec.structs import replace
 from urllib3.util import ssl_
 
-from pathfleet.core.alerts.length import Outline, cut, shortened_to
-from pathfleet.core.alerts.record import Message
+from pathfleet.core._alerts.record import Message
+from pathfleet.core._alerts.text.length import Outline, cut, shortened_to
 from pathfleet.system._alerts.progress import Progress
 
 if TYPE_CHECKING:

@@ -17,7 +17,7 @@ from typing import Final
 
 import msgspec
 
-from pathfleet.core.alerts.routes import Route
+from pathfleet.core._alerts.routes import Route
 
 log = logging.getLogger(__name__)
 

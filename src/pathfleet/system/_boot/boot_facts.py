@@ -9,8 +9,8 @@ from typing import Final
 
 from msgspec.structs import astuple, replace
 
-from pathfleet.core.boot import units
-from pathfleet.core.boot.facts import (
+from pathfleet.core._boot import units
+from pathfleet.core._boot.facts import (
     ACTIVATES,
     ENTRIES,
     FSTAB,
@@ -28,10 +28,10 @@ from pathfleet.core.boot.facts import (
     Session,
     ip_of,
 )
-from pathfleet.core.boot.outlook import ISCSID_CONF
-from pathfleet.core.facts import NodeFacts, Unexamined
-from pathfleet.core.paths.nvme import Association, Namespace
-from pathfleet.core.problems.reasons import Unread
+from pathfleet.core._boot.outlook import ISCSID_CONF
+from pathfleet.core._facts.node_facts import NodeFacts, Unexamined
+from pathfleet.core._maps.nvme import Association, Namespace
+from pathfleet.core._problems.reasons import Unread
 from pathfleet.system._boot import logins as boot_logins
 from pathfleet.system._boot.files import COMMAND_LINES, CRYPTTAB, DATABASES, EARLY_ISCSI, INITIATOR, POOLS, BootFiles
 from pathfleet.system._boot.mounts import Stacked

@@ -14,9 +14,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.boot import units
-from pathfleet.core.boot.facts import ENTRIES, FSTAB, RECORDS, UNITS
-from pathfleet.core.boot.outlook import ISCSID_CONF
+from pathfleet.core._boot import units
+from pathfleet.core._boot.facts import ENTRIES, FSTAB, RECORDS, UNITS
+from pathfleet.core._boot.outlook import ISCSID_CONF
 from pathfleet.system._storage.remote_files import RemoteFiles
 
 DATABASES: Final = ("/etc/iscsi/nodes", "/var/lib/iscsi/nodes")
@@ -55,7 +55,7 @@ _RUNS: Final = re.compile(r"^\s*ExecStart\w*\s*=[-+@!:\s]*(?:\S*/(?:ba)?sh\s+)?(
 class BootFiles(Struct, frozen=True):
     """`texts` by absolute path. A file that they lack is absent, unless its part is `unread` or the source `lacks` it.
 
-    Parts are those of `core.boot.facts`. `unread` has their reasons. `units` has the word of `systemctl is-enabled`
+    Parts are those of `core._boot.facts`. `unread` has their reasons. `units` has the word of `systemctl is-enabled`
     by the full name of each installed unit. `links`: the device, such as `dm-3`, behind the paths that fstab names.
     """
 

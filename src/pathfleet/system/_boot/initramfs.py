@@ -21,10 +21,11 @@ from typing import IO, Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.boot.facts import WIRED, Initramfs
-from pathfleet.core.config import effective, wwids
-from pathfleet.core.facts import NodeFacts, with_image
-from pathfleet.core.typed import in_order
+from pathfleet.core._boot.facts import WIRED, Initramfs
+from pathfleet.core._config import wwids
+from pathfleet.core._config.language import effective
+from pathfleet.core._facts.node_facts import NodeFacts, with_image
+from pathfleet.core._text.typed_names import in_order
 from pathfleet.system._maps.sysfs import Sysfs
 
 _HOOK: Final = "usr/share/initramfs-tools/hooks/multipath"

@@ -10,8 +10,8 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.boot.facts import ENTRIES, ISCSI, ONE_RECORD, Login, Session, ip_of
-from pathfleet.core.boot.outlook import ISCSID_CONF
+from pathfleet.core._boot.facts import ENTRIES, ISCSI, ONE_RECORD, Login, Session, ip_of
+from pathfleet.core._boot.outlook import ISCSID_CONF
 from pathfleet.decoding import decoded
 from pathfleet.system._boot.files import CONFIG, DATABASES, DISCOVERY, FABRICS
 

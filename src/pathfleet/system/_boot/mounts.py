@@ -8,9 +8,9 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Final
 
-from pathfleet.core.boot.facts import BY_HAND, FSTAB, LOCAL, REMOTE, Mount
-from pathfleet.core.boot.units import REMOTE_CRYPT
-from pathfleet.core.storage.volumes import volume_of_dm
+from pathfleet.core._boot.facts import BY_HAND, FSTAB, LOCAL, REMOTE, Mount
+from pathfleet.core._boot.units import REMOTE_CRYPT
+from pathfleet.core._storage.volumes import volume_of_dm
 from pathfleet.system._boot.files import COMMAND_LINES, CRYPTTAB, BootFiles, device_path
 from pathfleet.system._storage.stack import DEPTH, Layer, Stacks, unescaped
 

@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Collection
 from typing import Final
 
-from pathfleet.core.facts import Disk, Holder
+from pathfleet.core._facts.node_facts import Disk, Holder
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._storage.stack import Mounts
 

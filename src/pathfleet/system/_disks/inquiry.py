@@ -18,10 +18,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.facts import NodeFacts, Unexamined
-from pathfleet.core.paths.dmstatus import wwid_of
-from pathfleet.core.problems.reasons import Unread
-from pathfleet.core.storage import identity
+from pathfleet.core._facts.node_facts import NodeFacts, Unexamined
+from pathfleet.core._maps.dmstatus import wwid_of
+from pathfleet.core._problems.reasons import Unread
+from pathfleet.core._storage import identity
 from pathfleet.errors import CannotTell
 from pathfleet.system._disks.scsi import identification, is_denied
 from pathfleet.system._maps.sysfs import Sysfs

@@ -17,11 +17,11 @@ from typing import Final, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.paths.dmstatus import unmangled
-from pathfleet.core.paths.nvme import Namespace, is_namespace
-from pathfleet.core.report.users import POOL
-from pathfleet.core.storage import identity, volumes
-from pathfleet.core.storage.tasks import Holder, PathSeen
+from pathfleet.core._maps.dmstatus import unmangled
+from pathfleet.core._maps.nvme import Namespace, is_namespace
+from pathfleet.core._report.users import POOL
+from pathfleet.core._storage import identity, volumes
+from pathfleet.core._storage.tasks import Holder, PathSeen
 from pathfleet.errors import Busy, CannotTell
 from pathfleet.system._disks import scsi
 from pathfleet.system._doctor.path_agreement import rejects_requests

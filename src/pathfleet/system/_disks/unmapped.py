@@ -10,10 +10,10 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.observation import Unmapped
-from pathfleet.core.fabric.report import NAMESPACES, UNREADABLE
-from pathfleet.core.paths.local import FABRICS
-from pathfleet.core.paths.ports import Port
+from pathfleet.core._fabric.observation import Unmapped
+from pathfleet.core._fabric.report import NAMESPACES, UNREADABLE
+from pathfleet.core._maps.local import FABRICS
+from pathfleet.core._maps.ports import Port
 from pathfleet.system._doctor.examine_disks import DiskReader
 from pathfleet.system._fabric.ports import port_group
 from pathfleet.system._maps.sysfs import Sysfs

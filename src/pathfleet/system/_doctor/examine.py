@@ -15,10 +15,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.config import reservations
-from pathfleet.core.facts import ConfFile, NodeFacts, Unexamined
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.problems.reasons import Unread
+from pathfleet.core._config import reservations
+from pathfleet.core._facts.node_facts import ConfFile, NodeFacts, Unexamined
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._problems.reasons import Unread
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning
 from pathfleet.system._boot import files as boot_files
 from pathfleet.system._boot.initramfs import with_initramfs

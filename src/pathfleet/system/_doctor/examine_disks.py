@@ -12,8 +12,8 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from pathfleet.core.facts import Disk, Holder
-from pathfleet.core.storage.identity import designators, type_of
+from pathfleet.core._facts.node_facts import Disk, Holder
+from pathfleet.core._storage.identity import designators, type_of
 from pathfleet.errors import CannotTell
 from pathfleet.system._maps import udev
 from pathfleet.system._maps.sysfs import MapDevice, Sysfs, cleaned

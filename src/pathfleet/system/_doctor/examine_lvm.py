@@ -13,9 +13,9 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 
-from pathfleet.core.boot.facts import GROUP_OFF, SKIPPED, UNCLEAR, VOLUME_LISTS, VOLUME_OFF
-from pathfleet.core.facts import Lvm, LvmDevice, LvmGroup, NodeFacts
-from pathfleet.core.storage import volumes
+from pathfleet.core._boot.facts import GROUP_OFF, SKIPPED, UNCLEAR, VOLUME_LISTS, VOLUME_OFF
+from pathfleet.core._facts.node_facts import Lvm, LvmDevice, LvmGroup, NodeFacts
+from pathfleet.core._storage import volumes
 from pathfleet.errors import CannotTell
 from pathfleet.system._maps import udev
 from pathfleet.system._maps.sysfs import Sysfs

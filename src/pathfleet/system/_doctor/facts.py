@@ -10,16 +10,17 @@ from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import effective, reservations
-from pathfleet.core.config.choice import NOMPATH
-from pathfleet.core.facts import ConfFile, Lvm, MapFacts, NodeFacts, Unexamined, without_keys
-from pathfleet.core.paths.health import Facts, KernelMap, flags, judge, usable
-from pathfleet.core.paths.local import is_local
-from pathfleet.core.paths.maps import Daemon, Map, Path
-from pathfleet.core.paths.ports import Port
-from pathfleet.core.paths.siblings import Ends, unscanned
-from pathfleet.core.problems.reasons import Unread
-from pathfleet.core.words import first_few
+from pathfleet.core._config import reservations
+from pathfleet.core._config.language import effective
+from pathfleet.core._config.path_choice import NOMPATH
+from pathfleet.core._facts.node_facts import ConfFile, Lvm, MapFacts, NodeFacts, Unexamined, without_keys
+from pathfleet.core._maps.health import Facts, KernelMap, flags, judge, usable
+from pathfleet.core._maps.local import is_local
+from pathfleet.core._maps.maps import Daemon, Map, Path
+from pathfleet.core._maps.ports import Port
+from pathfleet.core._maps.siblings import Ends, unscanned
+from pathfleet.core._problems.reasons import Unread
+from pathfleet.core._text.words import first_few
 from pathfleet.system._boot.boot_facts import with_boot
 from pathfleet.system._boot.files import BootFiles
 from pathfleet.system._disks.dead_disks import dead_disks

@@ -11,12 +11,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from typing import Final
 
-from pathfleet.core.config.effective import model_of
-from pathfleet.core.config.vendors import REQUIREMENTS
-from pathfleet.core.failover import MOST, SANLOCK, SANLOCK_TIMES, SBD, SBD_SLACK, Failover, LongPause
-from pathfleet.core.paths import _timers as timers
-from pathfleet.core.paths.maps import Map
-from pathfleet.core.paths.nvme import Controller, Namespace
+from pathfleet.core._config.language.effective import model_of
+from pathfleet.core._config.vendors import REQUIREMENTS
+from pathfleet.core._facts.failover import MOST, SANLOCK, SANLOCK_TIMES, SBD, SBD_SLACK, Failover, LongPause
+from pathfleet.core._maps import timers
+from pathfleet.core._maps.maps import Map
+from pathfleet.core._maps.nvme import Controller, Namespace
 from pathfleet.system._doctor.failover_files import UNREADABLE, FailoverFiles, sbd_devices, values_in
 from pathfleet.system._doctor.failover_networks import Networks, number
 from pathfleet.system._fabric.ports import ip_address

@@ -12,7 +12,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.failover import ARP_SETTINGS
+from pathfleet.core._facts.failover import ARP_SETTINGS
 from pathfleet.system._process import addresses
 from pathfleet.system._process.addresses import Interface
 

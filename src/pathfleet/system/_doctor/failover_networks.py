@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from itertools import permutations
 from typing import Final
 
-from pathfleet.core.failover import ARP_SETTINGS, MOST, NetworkInterface, StorageNetwork
+from pathfleet.core._facts.failover import ARP_SETTINGS, MOST, NetworkInterface, StorageNetwork
 from pathfleet.system._doctor.failover_files import SYSCTLS
 from pathfleet.system._fabric.cables import Cables
 from pathfleet.system._fabric.ports import host_of, ip_address

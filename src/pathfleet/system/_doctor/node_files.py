@@ -8,10 +8,10 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from pathfleet import saved
-from pathfleet.core.config import retired
-from pathfleet.core.config.proposal import NodeFiles, Source
-from pathfleet.core.config.render import OUR_FILES
-from pathfleet.core.facts import without_keys
+from pathfleet.core._config import retired
+from pathfleet.core._config.importing.proposal import NodeFiles, Source
+from pathfleet.core._config.render import OUR_FILES
+from pathfleet.core._facts.node_facts import without_keys
 from pathfleet.errors import NotFound
 
 #: The largest file in bytes, enough for 5,000 LUNs with several properties each.

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from pathfleet.core.config import effective
-from pathfleet.core.facts import MapFacts, NodeFacts
-from pathfleet.core.paths.health import USABLE_CHECKS, Flag, usable
-from pathfleet.core.paths.maps import Map, Path
+from pathfleet.core._config.language import effective
+from pathfleet.core._facts.node_facts import MapFacts, NodeFacts
+from pathfleet.core._maps.health import USABLE_CHECKS, Flag, usable
+from pathfleet.core._maps.maps import Map, Path
 from pathfleet.system._maps.sysfs import Sysfs
 
 

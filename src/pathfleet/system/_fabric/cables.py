@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.report import DOWN, INITIATORS, UP, Detour, Initiator, PhysicalPort
+from pathfleet.core._fabric.report import DOWN, INITIATORS, UP, Detour, Initiator, PhysicalPort
 from pathfleet.system._fabric.ports import host_of, ip_address
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._process.addresses import Interface

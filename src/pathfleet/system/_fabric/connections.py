@@ -15,9 +15,9 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.observation import Session, Unmapped, distinct
-from pathfleet.core.fabric.report import DOWN, PORT_FAULTS, TARGETS, UNTOLD, UP, Initiator, Pair, Target, portal_of
-from pathfleet.core.paths.nvme import CONTROLLER_STATES, LIVE
+from pathfleet.core._fabric.observation import Session, Unmapped, distinct
+from pathfleet.core._fabric.report import DOWN, PORT_FAULTS, TARGETS, UNTOLD, UP, Initiator, Pair, Target, portal_of
+from pathfleet.core._maps.nvme import CONTROLLER_STATES, LIVE
 from pathfleet.system._disks.unmapped import UnmappedDisks
 from pathfleet.system._fabric.cables import Cables, Flow, are_down
 from pathfleet.system._fabric.iscsid import Iscsid

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace
 
-from pathfleet.core.boot.facts import ISCSI, BootFacts, Session
-from pathfleet.core.facts import NodeFacts
-from pathfleet.core.logins import pathless
-from pathfleet.core.paths.nvme import LIVE
+from pathfleet.core._boot.facts import ISCSI, BootFacts, Session
+from pathfleet.core._facts.logins import pathless
+from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.core._maps.nvme import LIVE
 from pathfleet.system._fabric.ports import nvme_fields
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._process.addresses import Interface

@@ -15,11 +15,11 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.paths import nvme
-from pathfleet.core.paths.deadlines import DRIFT_SECONDS
-from pathfleet.core.paths.health import Facts, Hold, usable
-from pathfleet.core.paths.maps import PathGroup
-from pathfleet.core.paths.nvme import (
+from pathfleet.core._maps import nvme
+from pathfleet.core._maps.deadlines import DRIFT_SECONDS
+from pathfleet.core._maps.health import Facts, Hold, usable
+from pathfleet.core._maps.maps import PathGroup
+from pathfleet.core._maps.nvme import (
     CONNECTING,
     LIVE,
     NO_ANA,
@@ -29,7 +29,7 @@ from pathfleet.core.paths.nvme import (
     Subsystem,
     SubsystemFacts,
 )
-from pathfleet.core.paths.ports import Port
+from pathfleet.core._maps.ports import Port
 from pathfleet.system._fabric.ports import completed, nvme_port
 from pathfleet.system._maps.sysfs import Sysfs, cleaned
 

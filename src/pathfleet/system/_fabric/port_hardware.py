@@ -19,7 +19,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core._node_ports import NodePort, PortHardware, link_state
+from pathfleet.core._fabric.node_ports import NodePort, PortHardware, link_state
 from pathfleet.system._fabric.connections import FC_LINK
 from pathfleet.system._fabric.ports import pci_function
 from pathfleet.system._maps.sysfs import Sysfs, cleaned

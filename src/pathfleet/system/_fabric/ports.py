@@ -6,7 +6,7 @@ import ipaddress
 import re
 from collections.abc import Mapping
 
-from pathfleet.core.paths.ports import Port, Transport
+from pathfleet.core._maps.ports import Port, Transport
 
 #: Target port group: the designator of type 5 in the device identification page (SPC-4, 7.8.6).
 _PORT_GROUP = 5

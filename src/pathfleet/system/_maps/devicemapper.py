@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import shutil
 
-from pathfleet.core.paths import dmstatus
-from pathfleet.core.paths.dmstatus import KernelPath
+from pathfleet.core._maps import dmstatus
+from pathfleet.core._maps.dmstatus import KernelPath
 from pathfleet.errors import CannotTell
 from pathfleet.system._doctor.packages import install_hint
 from pathfleet.system._process.program import NotDone, ended

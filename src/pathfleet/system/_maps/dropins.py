@@ -20,8 +20,8 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import proxmox, retired
-from pathfleet.core.config.render import BASELINE_FILE, OUR_FILES, DropIns
+from pathfleet.core._config import proxmox, retired
+from pathfleet.core._config.render import BASELINE_FILE, OUR_FILES, DropIns
 from pathfleet.system._process.atomic_files import Directory, Disk, DiskTrouble, read_json, told
 
 log = logging.getLogger(__name__)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from pathfleet.core.config._lasting import Reading
-from pathfleet.core.config._times import FC, ISCSI, MapSettings
-from pathfleet.core.config.applied import QUEUEING, SYSFS_CLASSES
-from pathfleet.core.config.effective import Resolver, Settings, model_of
-from pathfleet.core.paths.maps import Map
+from pathfleet.core._config.failover_times import FC, ISCSI, MapSettings
+from pathfleet.core._config.language.effective import Resolver, Settings, model_of
+from pathfleet.core._config.rollout.applied import QUEUEING, SYSFS_CLASSES
+from pathfleet.core._config.rollout.kernel_values import Reading
+from pathfleet.core._maps.maps import Map
 from pathfleet.system._maps.sysfs import Sysfs
 
 _PROTOCOLS: dict[str | None, str] = {"fc": FC, "iscsi": ISCSI, "sas": "scsi:sas"}

@@ -26,8 +26,8 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from pathfleet.core.paths import maps
-from pathfleet.core.paths.maps import Map
+from pathfleet.core._maps import maps
+from pathfleet.core._maps.maps import Map
 from pathfleet.errors import CannotTell, NeedsRoot, NotInstalled, NotRunning
 from pathfleet.system._maps.packed_reply import PackedReply
 from pathfleet.system._process.unix_socket import peer_user

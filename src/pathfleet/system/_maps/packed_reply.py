@@ -5,7 +5,7 @@ from __future__ import annotations
 import zlib
 from collections.abc import Awaitable, Callable
 
-from pathfleet.core.paths.maps import Map
+from pathfleet.core._maps.maps import Map
 
 _BLOCK_BYTES = 1 << 16
 

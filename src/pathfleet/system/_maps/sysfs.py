@@ -18,8 +18,8 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from pathfleet.core.paths.dmstatus import name_of, unmangled, wwid_of
-from pathfleet.core.paths.ports import Port
+from pathfleet.core._maps.dmstatus import name_of, unmangled, wwid_of
+from pathfleet.core._maps.ports import Port
 from pathfleet.system._fabric.ports import (
     by_parent,
     completed,

@@ -19,8 +19,8 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config.wwids import LINE
-from pathfleet.core.config.wwids import entries as entries  # noqa: PLC0414 - a public name of this module
+from pathfleet.core._config.wwids import LINE
+from pathfleet.core._config.wwids import entries as entries  # noqa: PLC0414 - a public name of this module
 from pathfleet.system._maps.dropins import ROOT, STATE
 from pathfleet.system._process.atomic_files import Directory, Disk, DiskTrouble, content_of, read_json, told
 

@@ -11,10 +11,10 @@ from typing import Any, Final, TypeVar, cast
 
 import msgspec
 
-from pathfleet.core import facts
-from pathfleet.core.storage import messages
-from pathfleet.core.storage.messages import Reply
-from pathfleet.core.storage.tasks import Task
+from pathfleet.core._facts import node_facts
+from pathfleet.core._storage import messages
+from pathfleet.core._storage.messages import Reply
+from pathfleet.core._storage.tasks import Task
 from pathfleet.decoding import decoded
 from pathfleet.errors import Malformed, Unreachable
 from pathfleet.system._process.unix_socket import peer_user
@@ -54,8 +54,8 @@ class Executor:
         with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             # directly, because the facts of many disks take megabytes as dictionaries
             if (reply := decoded(document, _Unread)).error is None:
-                if task.result() is facts.NodeFacts:
-                    return cast("R", facts.decode(reply.answer))
+                if task.result() is node_facts.NodeFacts:
+                    return cast("R", node_facts.decode(reply.answer))
                 return decoded(reply.answer, task.result(), strict=False)
         return messages.answer_in(self._reply(document), task, None)
 

@@ -8,7 +8,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.core.storage.proxmox_tasks import PATHS, SETTABLE, ChangeProxmox
+from pathfleet.core._storage.proxmox_tasks import PATHS, SETTABLE, ChangeProxmox
 from pathfleet.decoding import decoded
 from pathfleet.errors import BadRequest, Busy, Conflict, Malformed, NotFound, PathfleetError, Refused
 from pathfleet.system._process import program

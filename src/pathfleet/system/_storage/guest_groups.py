@@ -10,8 +10,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.facts import GuestGroup
-from pathfleet.core.storage.volumes import volume_of_dm
+from pathfleet.core._facts.node_facts import GuestGroup
+from pathfleet.core._storage.volumes import volume_of_dm
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._storage.stack import Layer, Mounts, Stacks
 from pathfleet.system._use.descriptors import targets

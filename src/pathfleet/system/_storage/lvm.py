@@ -14,8 +14,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.storage import volumes
-from pathfleet.core.storage.volumes import BY_ID, NVME_BY_ID, Disk, Group, LogicalVolume
+from pathfleet.core._storage import volumes
+from pathfleet.core._storage.volumes import BY_ID, NVME_BY_ID, Disk, Group, LogicalVolume
 from pathfleet.errors import Busy, CannotTell, NotFound, PathfleetError, Refused
 from pathfleet.system._disks.disk_reader import DiskReader
 from pathfleet.system._process import deadlines, program

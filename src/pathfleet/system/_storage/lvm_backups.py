@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from pathfleet.core.facts import GroupBackup
+from pathfleet.core._facts.node_facts import GroupBackup
 
 #: The physical volumes come first, and need about 300 bytes each.
 _HEAD_BYTES: Final = 1 << 18

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import Final
 
-from pathfleet.core.facts import ZFS, Disk, Holder, MapFacts
-from pathfleet.core.paths.dmstatus import unmangled
+from pathfleet.core._facts.node_facts import ZFS, Disk, Holder, MapFacts
+from pathfleet.core._maps.dmstatus import unmangled
 from pathfleet.system._maps import udev
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._storage.stack import Layer, Stacks, written_sectors

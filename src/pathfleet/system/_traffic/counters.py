@@ -9,9 +9,9 @@ import time
 from collections.abc import Iterable, Iterator
 from threading import Thread
 
-from pathfleet.core.fabric.report import Initiator
-from pathfleet.core.paths._timers import Timers, on_kernel
-from pathfleet.core.traffic import link_errors
+from pathfleet.core._fabric.report import Initiator
+from pathfleet.core._maps.timers import Timers, on_kernel
+from pathfleet.core._traffic import link_errors
 from pathfleet.system._fabric.nvme import dev_loss_tmo
 from pathfleet.system._fabric.ports import by_parent
 from pathfleet.system._maps.sysfs import Sysfs

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
-from pathfleet.core.traffic import standstill
+from pathfleet.core._traffic import standstill
 from pathfleet.system._maps.sysfs import Sysfs
 
 _STEP_SECONDS: Final = 0.1

@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from pathfleet.core.storage.tasks import OpenDisk
+from pathfleet.core._storage.tasks import OpenDisk
 
 #: The errors for a process that has ended, or a descriptor that was closed.
 GONE: Final = (FileNotFoundError, ProcessLookupError)

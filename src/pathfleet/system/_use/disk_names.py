@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from pathfleet.core.storage.tasks import OpenDisk
+from pathfleet.core._storage.tasks import OpenDisk
 from pathfleet.system._maps.sysfs import Sysfs
 
 _LINK: Final = re.compile(r"^S:(.+)", re.MULTILINE)

@@ -13,8 +13,8 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.report import users
-from pathfleet.core.report.examination import mark
+from pathfleet.core._report import users
+from pathfleet.core._report.examination import mark
 from pathfleet.system._maps.sysfs import Sysfs, cleaned
 
 #: How `/proc/PID/comm` of QEMU begins. With libvirt's `set_process_name`, it is `qemu:NAME`.

@@ -10,9 +10,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.report.examination import mark
-from pathfleet.core.report.users import PROGRAM, User
-from pathfleet.core.storage.tasks import FindOpenDevices, OpenDevices, OpenDisk, Opener
+from pathfleet.core._report.examination import mark
+from pathfleet.core._report.users import PROGRAM, User
+from pathfleet.core._storage.tasks import FindOpenDevices, OpenDevices, OpenDisk, Opener
 from pathfleet.errors import Malformed, PathfleetError, Refused
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._use.guests import Guest

@@ -16,7 +16,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.storage.tasks import OpenDevices, OpenDisk, Opener
+from pathfleet.core._storage.tasks import OpenDevices, OpenDisk, Opener
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._storage.stack import mount_entries
 from pathfleet.system._use.descriptors import GONE, open_disk, targets

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from pathfleet.core.report.users import PROGRAM, User
-from pathfleet.core.storage.tasks import OpenDevices
+from pathfleet.core._report.users import PROGRAM, User
+from pathfleet.core._storage.tasks import OpenDevices
 from pathfleet.system._maps.sysfs import Sysfs
 
 #: The name of the program that stands for such users.

@@ -16,9 +16,9 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.facts import Disk
-from pathfleet.core.paths.dmstatus import unmangled
-from pathfleet.core.report.users import (
+from pathfleet.core._facts.node_facts import Disk
+from pathfleet.core._maps.dmstatus import unmangled
+from pathfleet.core._report.users import (
     GROUP,
     GUEST,
     HIDEPID,
@@ -32,8 +32,8 @@ from pathfleet.core.report.users import (
     User,
     Users,
 )
-from pathfleet.core.storage.tasks import OpenDisk, Opener
-from pathfleet.core.storage.volumes import volume_of_dm
+from pathfleet.core._storage.tasks import OpenDisk, Opener
+from pathfleet.core._storage.volumes import volume_of_dm
 from pathfleet.system._disks.dead_disks import dead_disks
 from pathfleet.system._doctor.failover_files import used_by_sbd
 from pathfleet.system._maps.sysfs import Sysfs

@@ -11,7 +11,7 @@ from pathfleet.core._logs.clock import Clock, Moment
 from pathfleet.core._logs.events import FIRST_DATE, Event
 from pathfleet.core._logs.reader import Message
 from pathfleet.core._logs.tally import Tally
-from pathfleet.core.report._log import VERSION, NodeLog
+from pathfleet.core._report.log import VERSION, NodeLog
 
 
 class Excerpt:

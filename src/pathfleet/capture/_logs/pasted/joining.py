@@ -15,7 +15,7 @@ from pathfleet.capture._logs.pasted.excerpt import Excerpt, in_order
 from pathfleet.core._logs.clock import Clock, Scale, scale_of
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import is_hint
-from pathfleet.core.report._log import VERSION, NodeLog
+from pathfleet.core._report.log import VERSION, NodeLog
 
 _TROUBLE: Final = "it has only a log, which does not show the state of the paths"
 #: What the name of a file says about its content.

@@ -12,8 +12,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.record import Alert, Record
-from pathfleet.core.alerts.state import State, entered, state_of
+from pathfleet.core._alerts.record import Alert, Record
+from pathfleet.core._alerts.state import State, entered, state_of
 
 #: The codes that it does not know.
 NEW_CODES: Final = (

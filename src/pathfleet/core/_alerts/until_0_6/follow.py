@@ -7,14 +7,14 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import _deadline, _provisional, by_proxmox, failed_io, relapses, wording
-from pathfleet.core.alerts._failovers import with_failovers
-from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming, is_of_paths
-from pathfleet.core.alerts.now import LOCAL, Ending, Now, ending_of, given_up, items_of, unknown_for
-from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message, Record
-from pathfleet.core.alerts.room import fitted
-from pathfleet.core.alerts.routes import Route
-from pathfleet.core.alerts.state import (
+from pathfleet.core._alerts import by_proxmox, deadline, failed_io_timing, provisional, relapses
+from pathfleet.core._alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming, is_of_paths
+from pathfleet.core._alerts.failovers import with_failovers
+from pathfleet.core._alerts.overflow import fitted
+from pathfleet.core._alerts.record import LUNS_KEPT, Alert, Item, Message, Record
+from pathfleet.core._alerts.routes import Route
+from pathfleet.core._alerts.situation import LOCAL, Ending, Now, ending_of, given_up, items_of, unknown_for
+from pathfleet.core._alerts.state import (
     CLOSING,
     OVER_SECONDS,
     UNANNOUNCED,
@@ -25,12 +25,13 @@ from pathfleet.core.alerts.state import (
     moved,
     state_of,
 )
-from pathfleet.core.alerts.wording import message_id
-from pathfleet.core.doctor.findings import SEVERITIES, TOGETHER
-from pathfleet.core.doctor.rules import BY_CODE, RULES
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
-from pathfleet.core.fabric._model.ids import CauseId, Mode, mode_of
-from pathfleet.core.typed import natural
+from pathfleet.core._alerts.text import wording
+from pathfleet.core._alerts.text.wording import message_id
+from pathfleet.core._doctor.findings import SEVERITIES, TOGETHER
+from pathfleet.core._doctor.rules import BY_CODE, RULES
+from pathfleet.core._doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
+from pathfleet.core._fabric.model.ids import CauseId, Mode, mode_of
+from pathfleet.core._text.typed_names import natural
 
 #: Problems of these kinds often begin on many nodes at the same time. They share a message.
 _TOGETHER: Final = ("report", "daemon", *(rule.code for rule in RULES if TOGETHER in rule.groups))
@@ -47,8 +48,8 @@ _LEAD_SECONDS: Final = 30
 def follow(record: Record, now: Now) -> Record:
     """Return the next record, with the messages that are due now."""
     record, now = relapses.noted(_without_parts(record, now), now)
-    paged = _deadline.Paged(record.alerts, now.time)
-    now = replace(now, conditions=fitted(_deadline.scheduled(now.conditions, paged), record.alerts))
+    paged = deadline.Paged(record.alerts, now.time)
+    now = replace(now, conditions=fitted(deadline.scheduled(now.conditions, paged), record.alerts))
     present = {each.id: each for each in now.conditions if not each.muted}
     alerts = dict(_sighted(record.alerts, now))
     current = {condition.id: condition for condition in now.conditions}
@@ -83,7 +84,7 @@ def _sighted(known: Mapping[str, Alert], now: Now) -> Iterator[tuple[str, Alert]
     for condition in now.conditions:
         before = absent.pop(condition.id, None)
         if before:
-            before = _deadline.relapsed(before, condition, known.get(f"{IO_FAILED}:cluster"))
+            before = deadline.relapsed(before, condition, known.get(f"{IO_FAILED}:cluster"))
         if (before or condition.settled) and (alert := _current(condition, before, now)):
             yield condition.id, alert
     for name, before in absent.items():
@@ -104,7 +105,7 @@ def _current(condition: Condition, alert: Alert | None, now: Now) -> Alert | Non
     if alert is None or (state_of(alert) is State.HIDDEN and entered(alert) < condition.first_loss):
         alert = Alert("", condition.kind, condition.severity, min(now.time, condition.since or now.time))
     if condition.muted:
-        alert = failed_io.acknowledged(alert, now.time)
+        alert = failed_io_timing.acknowledged(alert, now.time)
         # an acknowledged warning that was an outage for a while must end for the pager
         was_paged = bool(alert.message) and alert.kind != IO_FAILED and not now.is_mixed
         return moved(
@@ -116,8 +117,8 @@ def _current(condition: Condition, alert: Alert | None, now: Now) -> Alert | Non
             alert = replace(alert, since=min(alert.since, condition.since or now.time))
     else:
         unshown = (alert.unshown or now.time) if _owed(condition, alert, now.routes) else None
-        alert = failed_io.waiting(condition, replace(alert, unshown=unshown, is_narrowed=False), now.time)
-        alert = _deadline.with_places(alert, condition)
+        alert = failed_io_timing.waiting(condition, replace(alert, unshown=unshown, is_narrowed=False), now.time)
+        alert = deadline.with_places(alert, condition)
         if alert.outlasted and condition.since:  # while it was out of sight, it had the start of the wider alert
             alert = replace(alert, since=min(alert.since, condition.since))
     return moved(alert, Sighting.MILDER if _is_milder(condition, alert, now) else Sighting.PRESENT, now.time)
@@ -197,21 +198,21 @@ def _eased(
 
 
 def _diagnosed(
-    alerts: Mapping[str, Alert], present: Mapping[str, Condition], paged: _deadline.Paged, now: Now
+    alerts: Mapping[str, Alert], present: Mapping[str, Condition], paged: deadline.Paged, now: Now
 ) -> tuple[dict[str, Alert], list[Message]]:
     """Give provisional errors their better causes. Unless these have further users, that is an update and no page."""
     after, updated = dict(alerts), dict[str, tuple[str, ...]]()
-    outdated = {} if now.is_mixed else _provisional.outdated(alerts, present, now.time)
+    outdated = {} if now.is_mixed else provisional.outdated(alerts, present, now.time)
     readers = tuple(name for name, route in now.routes.items() if not route.only_errors)
     for name, condition in present.items() if outdated else ():
         if not condition.settled or condition.impact is None or alerts[name].message:
             continue
-        explained = _provisional.explained_by(condition, outdated, is_covered=paged.covers(condition))
+        explained = provisional.explained_by(condition, outdated, is_covered=paged.covers(condition))
         if not explained or _replaced_key(name, alerts):  # with two keys, one would get no end
             continue
         taken_over = [after.pop(former) for former in explained if former in after]
         if taken_over:
-            after[name] = _provisional.continued(alerts[name], taken_over, now.time)
+            after[name] = provisional.continued(alerts[name], taken_over, now.time)
         if condition.is_overdue or paged.lacks(condition) & condition.impact.users:
             after[name] = replace(after[name], waits=now.time, marked=None)
             continue
@@ -229,7 +230,7 @@ def _as_sent(condition: Condition, alerts: Mapping[str, Alert], now: Now) -> Ale
     before, *included = items_of(condition.id, alert, now)
     key = before.key
     if not alert.items:
-        key = _replaced_key(condition.id, alerts) or _provisional.unused_key(before, alerts)
+        key = _replaced_key(condition.id, alerts) or provisional.unused_key(before, alerts)
     luns = condition.luns[:LUNS_KEPT]
     item = Item(
         key, condition.id, condition.kind, condition.severity, condition.title, condition.nodes, luns, condition.cause
@@ -246,7 +247,7 @@ def _as_sent(condition: Condition, alerts: Mapping[str, Alert], now: Now) -> Ale
         marked=now.time if condition.marks else None,
         waits=None,
         expected=now.expected(item),
-        impact=_deadline.announced_impact(alert, condition),
+        impact=deadline.announced_impact(alert, condition),
         provisional=now.time if lacks_cause else None,
     )
 
@@ -256,7 +257,7 @@ def _due_at(condition: Condition, alert: Alert, now: int) -> int:
         return now
     if alert.since > now and condition.since:  # it was written by a clock that is ahead
         alert = replace(alert, since=condition.since)
-    return max(failed_io.due_at(condition, alert), condition.not_before)
+    return max(failed_io_timing.due_at(condition, alert), condition.not_before)
 
 
 def _announced(
@@ -464,7 +465,7 @@ def _still_unknown(alerts: Mapping[str, Alert], ending: Collection[str], now: No
             continue
         own = _alert_of(item, wider, now)
         if item.severity == "error":
-            own = replace(own, impact=_deadline.NO_IMPACT)
+            own = replace(own, impact=deadline.NO_IMPACT)
         after[item.id] = _to_be_repeated(_as_announced(own, item, wider, now), now)
     return after
 

@@ -9,20 +9,20 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.config.releases import Release
-from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.problems import title
-from pathfleet.core.fabric._causes.causes import causes
-from pathfleet.core.fabric._causes.document import CauseEntry
-from pathfleet.core.fabric._causes.entries import entries
-from pathfleet.core.fabric._causes.watch import Seen
-from pathfleet.core.fabric._model.graph import Graph
-from pathfleet.core.fabric._model.ids import LOGIN, Mode, mode_of
-from pathfleet.core.fabric._model.parts import AT_NODE
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.problems.examined import code_of, subject_of
+from pathfleet.core._alerts.conditions import Condition
+from pathfleet.core._config.releases import Release
+from pathfleet.core._doctor.findings import Examined
+from pathfleet.core._doctor.problems import title
+from pathfleet.core._fabric.causes.causes import causes
+from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._fabric.causes.entries import entries
+from pathfleet.core._fabric.causes.watch import Seen
+from pathfleet.core._fabric.model.graph import Graph
+from pathfleet.core._fabric.model.ids import LOGIN, Mode, mode_of
+from pathfleet.core._fabric.model.parts import AT_NODE
+from pathfleet.core._fabric.san import Fabric
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._problems.examined import code_of, subject_of
 
 RELEASES: Final = ((0, 3), (0, 4))
 #: It follows alerts as this release does, and only names a few causes in another way.

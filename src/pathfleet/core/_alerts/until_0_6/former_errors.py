@@ -6,8 +6,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.problems.examined import Examined
-from pathfleet.core.problems.outputs import Problem
+from pathfleet.core._problems.examined import Examined
+from pathfleet.core._problems.outputs import Problem
 
 #: It judges these itself. For a local rule, it takes the severity that the node has published.
 _FORMER_ERRORS: Final = (

@@ -12,13 +12,13 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core._alerts.conditions import Condition
+from pathfleet.core._alerts.decision import Now, follow, message_id
+from pathfleet.core._alerts.record import Alert, Record
+from pathfleet.core._alerts.state import CLOSING, state_of
 from pathfleet.core._alerts.until_0_6.former import PREVIOUS, RELEASES, Former
-from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.follow import Now, follow, message_id
-from pathfleet.core.alerts.record import Alert, Record
-from pathfleet.core.alerts.state import CLOSING, state_of
-from pathfleet.core.config.releases import Release, releases
-from pathfleet.core.matrix.column import Column
+from pathfleet.core._config.releases import Release, releases
+from pathfleet.core._matrix.column import Column
 
 _STAND_IN: Final = message_id("stand-in")
 

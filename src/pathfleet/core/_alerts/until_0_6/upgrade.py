@@ -7,13 +7,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.core._alerts.record import Record
+from pathfleet.core._alerts.situation import Now
 from pathfleet.core._alerts.until_0_6 import mixed
 from pathfleet.core._alerts.until_0_6.beside_previous import to_store, without_holds
 from pathfleet.core._alerts.until_0_6.former import PREVIOUS
-from pathfleet.core._unchecked import has_older_member
-from pathfleet.core.alerts.now import Now
-from pathfleet.core.alerts.record import Record
-from pathfleet.core.matrix.column import Column
+from pathfleet.core._io_errors.unchecked_users import has_older_member
+from pathfleet.core._matrix.column import Column
 
 _FIRST_WITH_ROWS: Final = (0, 7)
 

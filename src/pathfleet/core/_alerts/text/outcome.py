@@ -1,0 +1,163 @@
+"""What an outage has meant for its users: how long their I/O waited, and which of them need a check."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from pathfleet.core._alerts.conditions import Condition, makes_luns_unusable
+from pathfleet.core._alerts.record import LUNS_KEPT, Alert, Interruption
+from pathfleet.core._alerts.situation import Now
+from pathfleet.core._alerts.state import CLOSING, State, entered, state_of
+from pathfleet.core._doctor.rules.failed_io import to_check
+from pathfleet.core._doctor.silent_guests import LAST_REPORT_FAILED
+from pathfleet.core._fabric.model.ids import Mode, mode_of
+from pathfleet.core._text.quantities import duration_text
+from pathfleet.core._text.typed_names import in_order
+from pathfleet.core._text.words import listed
+
+#: With more guests, the outcome names their nodes instead.
+_GUESTS_NAMED: Final = 3
+#: Up to this time, a duration is in seconds, because timeouts are too.
+_EXACT_SECONDS: Final = 300
+#: Nodes see the same change within this time.
+_APART_SECONDS: Final = 10
+
+
+class Outcome(NamedTuple):
+    """The first lines of an end. `headline`: what its subject must add, because the admin is not done."""
+
+    sentences: tuple[str, ...] = ()
+    headline: str = ""
+
+
+def interruption_of(condition: Condition, row: Alert, now: Now) -> Interruption | None:
+    """Return the interruption of a row after a message about its problem, None if no user waits."""
+    impact = condition.impact
+    if impact is None or not impact.nodes or condition.kind == LAST_REPORT_FAILED:
+        return row.interruption
+    queue = now.queue([condition])
+    is_held = queue.queued_indefinitely or queue.queued_until is not None or mode_of(condition.id) is Mode.STALLED
+    current = Interruption(
+        start=_start_of_outage(condition, row, now),
+        nodes=tuple(impact.nodes),
+        guests=tuple(impact.guests),
+        luns=tuple(impact.luns),
+        was_queued=is_held and not queue.io_fails,
+        queued_until=queue.queued_until,
+        is_background=condition.is_background,
+    )
+    return _joined([current, row.interruption or current])
+
+
+def _start_of_outage(condition: Condition, row: Alert, now: Now) -> int:
+    """Return when the users of a problem lost their last path. With two causes, the later one took it."""
+    users = condition.impact.users if condition.impact else frozenset()
+    partners = (other for other in now.conditions if other.impact and other.impact.users == users)
+    return min(now.time, max((other.since or row.since for other in partners), default=row.since))
+
+
+def _joined(parts: Collection[Interruption]) -> Interruption:
+    """Return several interruptions as one. It has an end only if all have one."""
+    ends = [part.end for part in parts if part.end is not None]
+    return Interruption(
+        start=min(part.start for part in parts),
+        nodes=tuple(in_order({node for part in parts for node in part.nodes})),
+        guests=tuple(in_order({guest for part in parts for guest in part.guests})[: _GUESTS_NAMED + 1]),
+        luns=tuple(sorted({wwid for part in parts for wwid in part.luns})[:LUNS_KEPT]),
+        end=max(ends) if len(ends) == len(parts) else None,
+        was_queued=all(part.was_queued for part in parts),
+        queued_until=min((part.queued_until for part in parts if part.queued_until), default=None),
+        is_background=all(part.is_background for part in parts),
+    )
+
+
+def followed(rows: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
+    """Return the rows with the current state of their interruptions."""
+    after = {name: _with_current_interruption(row, now) for name, row in rows.items()}
+    ended = [row.interruption for row in after.values() if row.interruption and row.interruption.end]
+    for condition in now.conditions:
+        row = after.get(condition.id)
+        if row and not row.message:
+            after[condition.id] = replace(row, interruption=_continued(condition, row, ended))
+    return after
+
+
+def _with_current_interruption(row: Alert, now: Now) -> Alert:
+    """Return a row whose interruption has an end once the row is no lasting error."""
+    interruption = row.interruption
+    if interruption is None:
+        return row
+    if state_of(row) in (State.EASING, *CLOSING):
+        return replace(row, interruption=replace(interruption, end=interruption.end or entered(row)))
+    has_run_out = interruption.queued_until is not None and now.time > interruption.queued_until
+    is_out_of_sight = not now.unknown.isdisjoint(interruption.nodes)
+    was_queued = interruption.was_queued and not has_run_out and not is_out_of_sight
+    return replace(row, interruption=replace(interruption, end=None, was_queued=was_queued))
+
+
+def _continued(condition: Condition, row: Alert, ended: Iterable[Interruption]) -> Interruption | None:
+    """Return the interruption that a new outage continues, as when an array returns without one of its LUNs."""
+    impact = condition.impact
+    if impact is None:
+        return None
+    if row.interruption:
+        return row.interruption
+    for earlier in ended:
+        is_without_pause = (condition.appeared or row.since) <= (earlier.end or 0) + _APART_SECONDS
+        if is_without_pause and impact.nodes.intersection(earlier.nodes) and impact.luns.intersection(earlier.luns):
+            return replace(earlier, nodes=tuple(sorted(impact.nodes)), guests=(), luns=(), end=None)
+    return None
+
+
+def of(rows: Iterable[Alert], now: Now) -> Outcome:
+    """Return the outcome of the outage of some rows, which is empty if they had none."""
+    parts = [row.interruption for row in rows if row.interruption]
+    if not parts:
+        return Outcome()
+    whole = _joined(parts)
+    without_io = {node for outage in filter(makes_luns_unusable, now.conditions) for node in _nodes_without_io(outage)}
+    still_lost = [node for node in whole.nodes if node in without_io]
+    if not still_lost:
+        return _of_recovered(whole, now)
+    headline = f"There is still an outage on {listed(still_lost)}"
+    recovered = tuple(node for node in whole.nodes if node not in without_io)
+    of_others = _of_recovered(replace(whole, nodes=recovered, guests=()), now) if recovered else Outcome()
+    return Outcome((f"{headline}. See `pathfleet status`.", *of_others.sentences), headline)
+
+
+def _of_recovered(interruption: Interruption, now: Now) -> Outcome:
+    """Return the outcome for nodes whose outage is over."""
+    users = _users(interruption)
+    duration = _duration((interruption.end or now.time) - interruption.start)
+    aftermath = now.aftermath(interruption)
+    interrupted = f"I/O {users} was interrupted for about {duration}."
+    if aftermath.failed:
+        sentences = interrupted, f"Some of it failed. {to_check(aftermath.failed)}", *_doubt(aftermath.unwatched)
+        return Outcome(sentences, "I/O failed: check the guests and mounts")
+    if aftermath.unwatched or not interruption.was_queued:
+        return Outcome((interrupted, *_doubt(aftermath.unwatched or interruption.nodes)))
+    hosts = "hosts" if len(interruption.nodes) > 1 else "host"  # a guest's own timeout can still have run out
+    return Outcome((f"I/O {users} was queued for about {duration}. None failed on the {hosts}.",))
+
+
+def _nodes_without_io(outage: Condition) -> Collection[str]:
+    return outage.impact.nodes if outage.impact else outage.nodes
+
+
+def _users(interruption: Interruption) -> str:
+    if 0 < len(interruption.guests) <= _GUESTS_NAMED:
+        return f"of {listed(interruption.guests)}"
+    return f"on {listed(interruption.nodes)}"
+
+
+def _duration(seconds: int) -> str:
+    return f"{max(seconds, 1)} s" if seconds <= _EXACT_SECONDS else duration_text(seconds)
+
+
+def _doubt(nodes: Collection[str]) -> tuple[str, ...]:
+    if not nodes:
+        return ()
+    return (f"It is unknown whether I/O failed on {listed(nodes)}. Check the guests and mounts there.",)

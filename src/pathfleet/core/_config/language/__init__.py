@@ -1,0 +1,1 @@
+"""The language of multipath.conf, as multipathd reads it."""

@@ -1,0 +1,1 @@
+"""Which node applies a configuration when, and what it reports afterward."""

@@ -1,1 +1,0 @@
-"""Confirm a finding before it can alarm."""

@@ -1,0 +1,1 @@
+"""The rules about current failures. The doctor lists them before all others."""

@@ -1,0 +1,136 @@
+"""Rules about the state of the whole cluster: its store, its maintenance windows, and checks that failed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from pathfleet.core._doctor.findings import Examined, Match, rule
+from pathfleet.core._fabric.causes.document import STORE_TITLE
+from pathfleet.core._fabric.maintenance.window_status import STOP_ACTION, STOP_REMEDY, MaintenanceWindow
+from pathfleet.core._problems.remedy import step
+from pathfleet.stored import ROUTES_FILE
+
+
+@rule(
+    "store-unavailable",
+    "error",
+    "The cluster store cannot be read or written. Other nodes are shown as last read, and nothing can be changed.",
+    "Run `pathfleet store check`. It names the problem.",
+    title=STORE_TITLE,
+    action="run `pathfleet store check`",
+    plugin="UNKNOWN",
+    cause="store",
+    error_if="blind",
+)
+def store_unavailable(examined: Examined) -> Iterator[Match]:
+    if examined.store_trouble:
+        yield Match("cluster", "cluster", examined.store_trouble)
+
+
+@rule(
+    "no-quorum",
+    "error",
+    "Most members of the cluster store are offline. Nothing can be changed, and the state of other nodes is unknown.",
+    "Start the missing members. List them with `pathfleet cluster members`, or on Proxmox VE with `pvecm status`.",
+    title="The cluster store has no quorum",
+    action="start the missing members",
+    plugin="UNKNOWN",
+    cause="store",
+    error_if="blind",
+)
+def no_quorum(examined: Examined) -> Iterator[Match]:
+    if not examined.quorate:
+        yield Match("cluster", "cluster", "the cluster store has no quorum")
+
+
+@rule(
+    "store-file-damaged",
+    "warning",
+    "A file of the cluster store cannot be decoded, so its tokens, notification targets, "
+    "mutes or records do not work. For notification targets, this is an error, because alerts can be lost.",
+    "Restore a backup with `pathfleet store restore FILE`, or move the file aside with `pathfleet store repair`.",
+    title="A file of the cluster store is damaged",
+    action="restore or repair the cluster store",
+    error_if="blind",
+)
+def store_file_damaged(examined: Examined) -> Iterator[Match]:
+    if examined.damaged:
+        match = Match("cluster", "cluster", f"damaged: {', '.join(examined.damaged)}")
+        yield replace(match, severity="error") if ROUTES_FILE in examined.damaged else match
+
+
+def _window_match(window: MaintenanceWindow, examined: Examined, verb: str, progress: str) -> Match:
+    """Return the match of a window. If its work is no longer safe, the remedy is to stop it."""
+    match = Match(
+        "cluster",
+        f"window-{window.id}",
+        f"{window.subject}: {progress}",
+        names={"WINDOW": str(window.id)},
+        title=f"Maintenance of {window.subject} {verb}",
+        detail=progress,
+        note=window.purpose,
+    )
+    warning = dict(examined.planned.unsafe).get(window.id)
+    if not warning:
+        return match
+    return replace(
+        match,
+        title=f"{match.title}, and is not safe now",
+        seen=f"{match.seen}. {warning}",
+        detail=f"{progress}. {warning}",
+        action=STOP_ACTION,
+        steps=(step(STOP_REMEDY),),
+    )
+
+
+def _why_overdue(window: MaintenanceWindow) -> str:
+    """Return the reason why an expired window has not ended."""
+    if window.missing:
+        return window.progress
+    if window.was_down:
+        return "it was started while the clock was ahead"
+    return window.no_outage
+
+
+@rule(
+    "maintenance-overdue",
+    "warning",
+    "A maintenance window has expired, and paths of its components are not back, or they were never down.",
+    "Repair the paths, then run `pathfleet maintenance end WINDOW`. If the work goes on, run "
+    "`pathfleet maintenance extend WINDOW --for 1h`.",
+    action="end it, or extend it",
+    delay=0,
+)
+def maintenance_overdue(examined: Examined) -> Iterator[Match]:
+    for window in examined.planned.windows:
+        if window.state == "overdue":
+            yield _window_match(window, examined, "is overdue", _why_overdue(window))
+
+
+@rule(
+    "maintenance",
+    "info",
+    "Components are in maintenance. They count as gone, and their loss sends no warning.",
+    "After the work, run `pathfleet maintenance end WINDOW`.",
+    action="end it after the work",
+)
+def maintenance(examined: Examined) -> Iterator[Match]:
+    for window in examined.planned.windows:
+        if window.state == "active":
+            yield _window_match(window, examined, "is in progress", window.summary)
+
+
+@rule(
+    "check-failed",
+    "warning",
+    "A check failed because of a defect of pathfleet, so problems may be missing.",
+    "Report the defect with the text of this problem.",
+    title="pathfleet cannot check everything",
+    action="report the defect",
+    plugin="UNKNOWN",
+)
+def check_failed(examined: Examined) -> Iterator[Match]:
+    if examined.defects:
+        yield Match("cluster", "cluster", "; ".join(examined.defects))

@@ -1,0 +1,39 @@
+"""Rules about alerts that reach no one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pathfleet.core._doctor.findings import Examined, Match, rule
+
+
+@rule(
+    "alert-route-failing",
+    "warning",
+    "A notification target has refused a message for 3 minutes, or has lost one. "
+    "Its readers may not know of a problem.",
+    "Repair the service, then run `pathfleet alerts test ROUTE`. If its URL is wrong, or it goes on refusing a "
+    "message, remove the notification target and add it again.",
+    action="repair it, then run `pathfleet alerts test ROUTE`",
+    delay=0,
+)
+def alert_route_failing(examined: Examined) -> Iterator[Match]:
+    for name, why in examined.failing_routes:
+        title = f"Alerts do not reach the notification target {name}"
+        yield Match("cluster", f"route-{name}", f"{name}: {why}", names={"ROUTE": name}, detail=why, title=title)
+
+
+@rule(
+    "no-notification-target",
+    "info",
+    "The cluster has no notification target, so pathfleet sends no alert, even for an outage.",
+    "Run `pathfleet alerts routes add ops URL` with the address of a mail server, chat or pager. If Prometheus or "
+    "Nagios watches the cluster instead, acknowledge this advice.",
+    title="No one is notified of problems",
+    action="add a notification target",
+    is_advice=True,
+    needs=("cluster",),
+)
+def no_notification_target(examined: Examined) -> Iterator[Match]:
+    if examined.lacks_routes and examined.columns:
+        yield Match("cluster", "cluster", "the cluster has no notification target")

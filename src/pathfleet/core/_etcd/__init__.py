@@ -1,0 +1,1 @@
+"""The state of etcd's members, and the expiry of certificates."""

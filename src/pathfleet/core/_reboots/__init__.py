@@ -1,1 +1,0 @@
-"""What a boot does with the guests of a node."""

@@ -1,1 +1,0 @@
-"""A rollout that meets a fault of the SAN."""

@@ -1,0 +1,1 @@
+"""What holds for all values in the store, whatever their subject."""

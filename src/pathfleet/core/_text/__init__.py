@@ -1,0 +1,1 @@
+"""Names, sizes and times as people type them, and words for sentences."""

@@ -1,1 +1,0 @@
-"""Alerts: what to report, to whom, and what was sent."""

@@ -1,1 +1,0 @@
-"""The place of `pathfleet.core.config` in release 0.1."""

@@ -1,8 +1,0 @@
-"""The released names for the times of failover and queueing."""
-
-from typing import TYPE_CHECKING
-
-from pathfleet._released import names_of
-
-if not TYPE_CHECKING:
-    __getattr__ = names_of(__name__)
