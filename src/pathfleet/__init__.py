@@ -4,8 +4,8 @@ import sys
 from importlib import import_module
 from typing import TYPE_CHECKING
 
+from pathfleet.__about__ import __version__ as __version__
 from pathfleet._released import OldModules
-from pathfleet._version import __version__ as __version__
 
 if TYPE_CHECKING:
     from pathfleet.capture._audit.audit import Audit

@@ -5,6 +5,8 @@ from typing import Final
 #: From the old name to the new one, both below `pathfleet`. Keep it sorted. Private modules have a row too, because
 #: pickles name them. `None` marks a package or module that has no successor, and only leads to what was in it.
 MODULES: Final[dict[str, str | None]] = {
+    "_handshake": "_network.handshake",
+    "_version": "__about__",
     "agent._device_names": "agent._maps.device_names",
     "agent._errors_watch": "agent._io_errors.errors_watch",
     "agent._failure_users": "agent._io_errors.failure_users",

@@ -21,7 +21,7 @@ from pathlib import Path
 import click
 from click.shell_completion import CompletionItem
 
-from pathfleet._version import __version__
+from pathfleet.__about__ import __version__
 from pathfleet.cli._terminal import crash, second_process
 from pathfleet.errors import BadRequest, CannotTell, NotRunning, PathfleetError, SettingsError, StoreUnavailable
 

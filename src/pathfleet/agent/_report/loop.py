@@ -17,7 +17,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from pathfleet._version import __version__
+from pathfleet.__about__ import __version__
 from pathfleet.agent._boot.clock_steps import ClockSteps
 from pathfleet.agent._maps.collector import Collector, Snapshot
 from pathfleet.agent._maps.on_demand import OnDemand

@@ -13,7 +13,7 @@ from urllib.parse import quote, urlencode
 import msgspec
 from msgspec import Struct
 
-from pathfleet._handshake import closing_trace
+from pathfleet._network.handshake import closing_trace
 from pathfleet.api._client.own_agent import check_listener
 from pathfleet.decoding import decoded
 from pathfleet.errors import Malformed, Unreachable

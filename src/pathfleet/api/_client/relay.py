@@ -15,7 +15,7 @@ from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
 from starlette.types import Receive, Scope, Send
 
-from pathfleet._handshake import closing_trace
+from pathfleet._network.handshake import closing_trace
 from pathfleet.api._client.exchange import transport_errors
 from pathfleet.api._client.forward import CLIENT_HEADER, ROLE_HEADER, Peers, trusted
 from pathfleet.api._server.node_proof import Proofs

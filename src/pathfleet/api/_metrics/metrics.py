@@ -22,7 +22,7 @@ from prometheus_client.openmetrics import exposition as openmetrics
 from prometheus_client.registry import Collector
 from starlette.responses import Response
 
-from pathfleet._version import __version__
+from pathfleet.__about__ import __version__
 from pathfleet.api._metrics.families import Families, gauge, info, label, one_of
 from pathfleet.api._server.openapi import PREFIX
 from pathfleet.api._server.operation import Call, operation

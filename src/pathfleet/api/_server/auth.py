@@ -13,7 +13,7 @@ from urllib.parse import unquote
 
 from starlette.requests import Request
 
-from pathfleet._version import __version__
+from pathfleet.__about__ import __version__
 from pathfleet.api._client.forward import CLIENT_HEADER, ROLE_HEADER
 from pathfleet.api._server.node_proof import Proofs
 from pathfleet.api._server.session import CSRF_HEADER, Sessions, proven

@@ -8,8 +8,8 @@ from typing import Any, Final
 import msgspec
 from starlette.responses import Response
 
+from pathfleet.__about__ import __version__
 from pathfleet._released import released_name
-from pathfleet._version import __version__
 from pathfleet.api._server.envelope import Failure
 from pathfleet.api._server.operation import Operation
 from pathfleet.api._server.parameters import FORM, JSON, fits_form

@@ -13,7 +13,7 @@ import msgspec
 from msgspec import Struct
 from starlette.responses import Response, StreamingResponse
 
-from pathfleet._version import __version__
+from pathfleet.__about__ import __version__
 from pathfleet.api._server.envelope import JSONResponse, envelope, takes_gzip
 from pathfleet.api._server.operation import Call, operation
 from pathfleet.cluster._store.tokens import Role

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet._version import __version__
+from pathfleet.__about__ import __version__
 from pathfleet.agent._fabric.connections import Connections
 from pathfleet.capture._bundle import boot
 from pathfleet.capture._bundle import facts as captured

@@ -16,7 +16,7 @@ from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from pathfleet import saved
-from pathfleet._version import __version__
+from pathfleet.__about__ import __version__
 from pathfleet.capture._bundle.model import CAPTURES_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture, paths
 from pathfleet.core._maps.maps import PathGroup
 from pathfleet.core._maps.nvme import NvmePath

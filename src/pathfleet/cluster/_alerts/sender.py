@@ -16,7 +16,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet._version import __version__
+from pathfleet.__about__ import __version__
 from pathfleet.cluster._alerts import deliveries as alert_deliveries
 from pathfleet.cluster._alerts.conditions import Conditions
 from pathfleet.cluster._alerts.routes import Deliver

@@ -10,7 +10,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet._version import __version__
+from pathfleet.__about__ import __version__
 from pathfleet.cluster._platform import proxmox
 from pathfleet.cluster._store import store_files
 from pathfleet.core._config import configuration, record

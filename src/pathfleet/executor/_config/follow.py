@@ -11,7 +11,7 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet._version import __version__
+from pathfleet.__about__ import __version__
 from pathfleet.cluster._config import rollout_state
 from pathfleet.cluster._config.rollout_state import Cluster
 from pathfleet.cluster._platform import proxmox

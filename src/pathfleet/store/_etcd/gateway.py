@@ -20,7 +20,7 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet import saved
-from pathfleet._handshake import closing_trace
+from pathfleet._network.handshake import closing_trace
 from pathfleet.decoding import decoded
 from pathfleet.errors import StoreError, StoreUnavailable
 from pathfleet.store._etcd.errors import (

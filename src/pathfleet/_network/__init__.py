@@ -1,0 +1,1 @@
+"""What the clients of the API and of etcd share."""
