@@ -615,7 +615,7 @@ MODULES: Final[dict[str, str | None]] = {
     "core.matrix.worse": "core._matrix.worse",
     "core.outages": "core._history.faults",
     "core.pasting": "core._text.pasted_commands",
-    "core.path_names": "core._fabric.path_names",
+    "core.path_names": "core._view.path_names",
     "core.paths": None,
     "core.paths._timers": "core._maps.timers",
     "core.paths.arrays": "core._maps.arrays",

@@ -77,7 +77,7 @@ def document(operations: Sequence[Operation]) -> Json:
 
 
 def _with_released_names(whole: Json) -> Json:
-    """Keep the names of schemas, which generated clients use. If two types share a name, msgspec adds their modules."""
+    """Keep the names of schemas, which generated clients use. msgspec adds the modules of types with one name."""
     text = msgspec.json.encode(whole).decode()
     for name in whole["components"]["schemas"]:
         module, _, type_name = name.rpartition(".")

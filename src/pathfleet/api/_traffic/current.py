@@ -13,11 +13,11 @@ from pathfleet.api._view.matrix import ready
 from pathfleet.api._view.nodes import forwarded, own_maps
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.core._config.language import effective
-from pathfleet.core._fabric.path_names import named_path
 from pathfleet.core._fabric.san import Fabric
 from pathfleet.core._text.typed_names import in_order
 from pathfleet.core._traffic.document import ClusterIo, NodeIo, PortIo, combined
 from pathfleet.core._traffic.history import PortIoHistory
+from pathfleet.core._view.path_names import named_path
 from pathfleet.errors import BadRequest, CannotTell, PathfleetError
 
 _NODE_SECONDS: Final = 8.0

@@ -24,10 +24,10 @@ from pathfleet.cluster._view.known_node import NodeKnown, known_of
 from pathfleet.cluster._view.live import Live
 from pathfleet.core._fabric.impact_text import WordedImpact, worded
 from pathfleet.core._fabric.maintenance.window_status import STEADY_SECONDS
-from pathfleet.core._fabric.path_names import named_map
 from pathfleet.core._maps.listing import Answer
 from pathfleet.core._storage.storagecfg import Unfit
 from pathfleet.core._view.answers import Summary
+from pathfleet.core._view.path_names import named_map
 from pathfleet.core._view.summary import summary_of
 from pathfleet.errors import CannotTell, Refused, StoreUnavailable
 from pathfleet.store._common.extras import extras

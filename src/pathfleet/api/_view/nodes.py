@@ -12,12 +12,12 @@ from pathfleet.cluster._storage import lun_list
 from pathfleet.cluster._storage.lun_list import LunsSeen
 from pathfleet.cluster._store.tokens import NODE, Role
 from pathfleet.core._fabric.answers.lookup import by_label
-from pathfleet.core._fabric.path_names import named_map
 from pathfleet.core._facts.node_facts import Disk
 from pathfleet.core._maps.health import Flag
 from pathfleet.core._maps.listing import MapRow, with_known_commands
 from pathfleet.core._matrix.matrix import NodeRow
 from pathfleet.core._text import typed_names
+from pathfleet.core._view.path_names import named_map
 from pathfleet.errors import NotFound, PathfleetError, Unreachable
 
 T = TypeVar("T")

@@ -12,7 +12,7 @@ from typing import Final
 import click
 
 from pathfleet import saved
-from pathfleet._released.client import Client
+from pathfleet.api._client.client import Client
 from pathfleet.cli._client import this_node
 from pathfleet.cli._doctor.problem_lines import problem_lines
 from pathfleet.cli._terminal import confirm, render

@@ -12,7 +12,7 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from pathfleet._released.client import Client
+from pathfleet.api._client.client import Client
 from pathfleet.cluster._config import drift, progress
 from pathfleet.cluster._storage import lun_list
 from pathfleet.core._config.drift import Effective
@@ -36,7 +36,7 @@ _NUDGE_SECONDS: Final = 5.0
 
 
 class Peers:
-    """All nodes, as `cluster._view.node_tasks.Nodes`, for a command on one of them. All methods raise PathfleetError."""
+    """All nodes, as `node_tasks.Nodes`, for a command on one of them. All methods raise PathfleetError."""
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings

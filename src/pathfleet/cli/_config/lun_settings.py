@@ -7,7 +7,7 @@ from typing import Final
 
 import click
 
-from pathfleet._released.client import Client
+from pathfleet.api._client.client import Client
 from pathfleet.cli._client import this_node
 from pathfleet.cli._terminal import render
 from pathfleet.core._config.lun_settings import LunSettings, SettingsOnNodes

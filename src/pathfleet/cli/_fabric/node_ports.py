@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from pathfleet._released.client import Client
+from pathfleet.api._client.client import Client
 from pathfleet.cli._terminal import render
 from pathfleet.cluster._view.known_node import NodeKnown
 from pathfleet.core._fabric.node_ports import NodePort, NodePorts, PortHardware

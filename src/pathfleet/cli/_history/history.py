@@ -15,9 +15,9 @@ import click
 from click.core import ParameterSource
 from msgspec.structs import replace
 
-from pathfleet._released.client import Client
 from pathfleet.agent._history.tables import duration
 from pathfleet.api._client.ask import Asker
+from pathfleet.api._client.client import Client
 from pathfleet.cli._client import this_node
 from pathfleet.cli._fabric.impact import component_id
 from pathfleet.cli._history import faults

@@ -14,8 +14,8 @@ from click.shell_completion import CompletionItem
 from msgspec import Struct
 
 from pathfleet import library
-from pathfleet._released.client import DEADLINE_SECONDS, Client
 from pathfleet.agent._maps.collector import Collector
+from pathfleet.api._client.client import DEADLINE_SECONDS, Client
 from pathfleet.cli._client import this_node
 from pathfleet.cli._client.peers import Peers
 from pathfleet.cli._terminal import render

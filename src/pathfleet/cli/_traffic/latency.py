@@ -7,7 +7,7 @@ import time
 from collections.abc import Sequence
 from typing import Final
 
-from pathfleet._released.client import Client
+from pathfleet.api._client.client import Client
 from pathfleet.cli._lookup.describe import print_fact
 from pathfleet.core._lookup.answer import MatchPort
 from pathfleet.core._text.words import listed

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 
 import click
 
-from pathfleet._released.client import Client
+from pathfleet.api._client.client import Client
 from pathfleet.cli._client import this_node
 from pathfleet.cli._fabric.impact import complete_component, component_id
 from pathfleet.cli._terminal import render

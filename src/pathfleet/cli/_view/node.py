@@ -12,8 +12,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet import library
-from pathfleet._released.client import Client
 from pathfleet.api._client.ask import Asker
+from pathfleet.api._client.client import Client
 from pathfleet.cli._client import this_node
 from pathfleet.cli._doctor.problem_lines import advice_in_brief, problem_lines
 from pathfleet.cli._fabric import connections
@@ -30,13 +30,13 @@ from pathfleet.core._fabric.model.ids import Mode
 from pathfleet.core._fabric.model.naming import device_of
 from pathfleet.core._fabric.node_ports import NodePorts
 from pathfleet.core._fabric.notes import Notes
-from pathfleet.core._fabric.path_names import named_map
 from pathfleet.core._fabric.report import ReportedConnection
 from pathfleet.core._maps.health import Health, rank
 from pathfleet.core._maps.listing import Answer, MapRow
 from pathfleet.core._matrix.matrix import NodeRow, State
 from pathfleet.core._problems.outputs import Problem
 from pathfleet.core._text import typed_names
+from pathfleet.core._view.path_names import named_map
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store

@@ -1,4 +1,4 @@
-"""The question and the answer of `cluster._storage.guard`: the possible users of a LUN, a volume or the name of a map."""
+"""What `cluster._storage.guard` asks and answers: the possible users of a LUN, a volume or the name of a map."""
 
 from __future__ import annotations
 

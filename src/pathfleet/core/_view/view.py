@@ -1,6 +1,6 @@
 """The state of a cluster from its members, node values and files: the matrix, the causes and the problems.
 
-It needs no store and no clock. `cluster/_view/live.py` feeds it from a store, and `capture/_audit/audit.py` from captures.
+It needs no store and no clock. `cluster/_view/live.py` feeds it from a store, and an audit from captures.
 """
 
 from __future__ import annotations

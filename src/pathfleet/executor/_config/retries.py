@@ -7,10 +7,10 @@ import time
 from typing import Final
 
 from pathfleet.cluster._config import rollout_state
-from pathfleet.core._config.rollout.san_faults import QUIET_SECONDS, fault_during, is_repaired
 from pathfleet.core._config.rollout.stages import Repair
 from pathfleet.core._fabric import report
 from pathfleet.core._fabric.report import FabricReport
+from pathfleet.core._fabric.rollout_faults import QUIET_SECONDS, fault_during, is_repaired
 from pathfleet.errors import Malformed, StoreError
 from pathfleet.store import Store
 

@@ -1,7 +1,7 @@
 """Run privileged tasks for the agent and the CLI, which request them over a unix socket.
 
-The agent talks to the network. So the socket accepts only the tasks in `core._storage.tasks`, and none of them destroys
-data that this node uses.
+The agent talks to the network. So the socket accepts only the tasks in `core._storage.tasks`, and none of them
+destroys data that this node uses.
 """
 
 from __future__ import annotations

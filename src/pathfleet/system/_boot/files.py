@@ -1,6 +1,6 @@
 """The files that decide about the next boot, from a live host, the lab or a capture, and their reader for a live host.
 
-The files of iSCSI and NVMe hold secrets. Only `system._boot.boot_facts` may look into the texts, and it keeps named keys.
+The files of iSCSI and NVMe hold secrets. Only `boot_facts.py` may look into the texts, and it keeps named keys.
 """
 
 from __future__ import annotations
