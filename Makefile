@@ -186,7 +186,7 @@ screenshots: .venv/ready
 	PATHFLEET_SCREENSHOTS=1 $(RUN)pytest tests/ui/tour.py tests/ui/readme_pictures.py
 
 fuzz: .venv/ready
-	PATHFLEET_FUZZ_EXAMPLES=$(FUZZ_EXAMPLES) $(RUN)pytest -n $(PYTEST_WORKERS) tests/fuzz tests/api/test_schemathesis.py
+	PATHFLEET_FUZZ_EXAMPLES=$(FUZZ_EXAMPLES) $(RUN)pytest -n $(PYTEST_WORKERS) tests/fuzz tests/api/server/test_schemathesis.py
 
 truth: .venv/ready
 	$(RUN)python -m tests.truth.histories $(HISTORIES) --jobs $$(nproc)

@@ -18,10 +18,10 @@ import msgspec
 from bench import release
 from bench.row import Row
 from bench.services_idle import TOPOLOGY, Services
-from pathfleet.agent.examination import PERIOD_SECONDS
-from pathfleet.core.report import examination, users
-from pathfleet.lab import san_file
-from pathfleet.lab.san import San
+from pathfleet.agent._report.examination import PERIOD_SECONDS
+from pathfleet.core._report import examination, users
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.san import San
 from tests.journald import can_run
 
 _GUESTS, _DESCRIPTORS, _LUNS, _DAEMONS = 200, 100, 50, 50

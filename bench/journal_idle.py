@@ -12,16 +12,16 @@ from tempfile import TemporaryDirectory
 from bench import process
 from bench.row import Row
 from bench.services_idle import TOPOLOGY, Services
-from pathfleet.core.report import _log, examination
-from pathfleet.lab import san_file
-from pathfleet.lab.san import San
+from pathfleet.core._report import examination, log
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.san import San
 from tests.journald import can_run
 
 SOURCE = Path(__file__).parents[1] / "src"
 _WITHOUT_READER = """
 import asyncio, runpy, sys
 if sys.argv[1] == "agent":
-    from pathfleet.agent._log import LogWatch
+    from pathfleet.agent._logs.watch import LogWatch
     LogWatch.follow = lambda _: asyncio.sleep(86400)
 runpy.run_module("pathfleet", run_name="__main__")
 """
@@ -58,7 +58,7 @@ async def _measured(directory: Path) -> list[Row]:
             for services in reading, plain:
                 _log_unrelated(services, number)
                 services.sample()
-        if reading.value(_log.KEY) or not process.descendants(reading.pids["executor"]):
+        if reading.value(log.KEY) or not process.descendants(reading.pids["executor"]):
             raise RuntimeError("the executor does not follow a quiet journal")
         used, without = reading.used(), plain.used()
         return [

@@ -15,11 +15,11 @@ from bench.journal_idle import SOURCE
 from bench.row import Row
 from bench.scale.network import Network
 from bench.services_idle import TOPOLOGY, Services
-from pathfleet.core.report import _log, examination, failed_io, report
-from pathfleet.lab import san_file
-from pathfleet.lab.node import Node
-from pathfleet.lab.san import San
-from pathfleet.system.uevents import Uevent
+from pathfleet.core._report import examination, failed_io, log, report
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.san import San
+from pathfleet.lab._host.node import Node
+from pathfleet.system._maps.uevents import Uevent
 from tests.journald import can_run
 
 _LINES = 100_000
@@ -53,7 +53,7 @@ async def _measured(directory: Path, network: Network) -> list[Row]:
         storm = asyncio.create_task(_storm(node, services))
         while not storm.done():
             stormy.append(await _path_seconds(node, services, network, is_failed=next(failed)))
-        sizes = [size for _, size in services.writes[_log.KEY][1:]]
+        sizes = [size for _, size in services.writes[log.KEY][1:]]
         return [
             Row("from a single message to the store", single, unit="s", at_most=2),
             Row("from a failed write to failed I/O in the store", harm, unit="s"),
@@ -94,7 +94,7 @@ async def _reason_seconds(node: Node, services: Services, sense: str) -> float:
     """Log a sense code, and return the time until the store has it."""
     path, began = next(iter(node.kernel.paths.values())), time.monotonic()
     services.journald.kernel_says(f"sd {path.hctl}: [{path.name}] tag#1 Add. Sense: {sense}")
-    while sense.encode() not in services.value(_log.KEY):
+    while sense.encode() not in services.value(log.KEY):
         await _watch(services, 0.05)
     services.sample()
     return time.monotonic() - began

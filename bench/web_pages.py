@@ -20,12 +20,12 @@ from playwright.sync_api import Browser, Page, sync_playwright
 from bench import release
 from bench.row import Row
 from bench.timing import take_turns
-from pathfleet.agent import history_outages, history_tables
-from pathfleet.cluster import alert_deliveries
-from pathfleet.core.alerts.record import Record
-from pathfleet.core.config import configuration
-from pathfleet.core.history import Change
-from pathfleet.lab import san_file
+from pathfleet.agent._history import faults, tables
+from pathfleet.cluster._alerts import deliveries
+from pathfleet.core._alerts.record import Record
+from pathfleet.core._config import configuration
+from pathfleet.core._history.changes import Change
+from pathfleet.lab._fabric import san_file
 from pathfleet.store import open_store
 from tests.agent import outages
 from tests.patience import block_until
@@ -101,8 +101,8 @@ async def _fill(directory: Path) -> None:
     def record(start: int, part: str, db: Connection) -> None:
         outages.record(db, part, f"{part} is down", start, start + 300, nodes=nodes, luns=luns, guests=guests)
         for second, *states in ((start, "optimal", "degraded"), (start + 300, "degraded", "optimal")):
-            history_tables.add(history_tables.Ids(db), second, Change("lun", "", *states), nodes, luns)
-        history_outages.add(db, (), [(min(starts), now)])
+            tables.add(tables.Ids(db), second, Change("lun", "", *states), nodes, luns)
+        faults.add(db, (), [(min(starts), now)])
 
     block_until((directory / "real1/history.db").exists, seconds=120)
     with outages.opened(directory / "real1") as history:
@@ -111,7 +111,7 @@ async def _fill(directory: Path) -> None:
     events = {"begin": 20, "end": 360}
     sent = [outages.delivery(at + events[kind], part, event=kind) for at, part in starts.items() for kind in events]
     async with open_store(f"sqlite://{directory}/store/cluster.db", node=nodes[0]) as store:
-        await alert_deliveries.add(store, sent, None, Record(), now)
+        await deliveries.add(store, sent, None, Record(), now)
         allowed = "\n".join(configuration.add_wwid("", wwid, {}) for wwid in luns)
         await store.swap(configuration.FILE, allowed.encode(), None)
 

@@ -27,9 +27,16 @@ compile_the_rest() {
     "$python" -I -m compileall -q -j 0 /usr/lib/pathfleet
 }
 
+# An agent up to release 0.6 loads parts of core/ only in an outage, and they are elsewhere now. Until its restart, it
+# finds them as bytecode in their old places. Later releases never look there.
+keep_modules_of_running_agent() {
+    [ -e /usr/lib/pathfleet/pathfleet/core/wire.py ] || return 0
+    (umask 022 && "$python" -I -m compileall -q -b -j 0 /usr/lib/pathfleet/pathfleet/core) || true
+}
+
 # No package manager knows these files.
 remove_bytecode() {
-    find /usr/lib/pathfleet -name __pycache__ -prune -exec rm -rf {} +
+    find /usr/lib/pathfleet \( -name __pycache__ -o -name '*.pyc' \) -prune -exec rm -rf {} +
 }
 
 # Up to release 0.3, a member of etcd got no drop-in that starts it again. This does not restart etcd.

@@ -103,10 +103,10 @@ def _cached_authorities() -> Iterator[None]:
 @pytest.fixture(scope="session", autouse=True)
 def _cached_web_ui() -> Iterator[None]:
     """Compress each file of the web UI once, instead of once for each of thousands of servers."""
-    from pathfleet.api import page
+    from pathfleet.api._server import web_ui
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(page, "_file", functools.cache(page._file))
+        patch.setattr(web_ui, "_file", functools.cache(web_ui._file))
         yield
 
 

@@ -8,9 +8,9 @@ import msgspec
 import pytest
 from tools import man_pages, write_reference
 
-from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.paths.health import Flag, Health
-from pathfleet.core.paths.maps import Daemon
+from pathfleet.core._doctor.rules import BY_CODE
+from pathfleet.core._maps.health import Flag, Health
+from pathfleet.core._maps.maps import Daemon
 from pathfleet.settings import Settings
 from tests.manual.contents import DOCS, ROOT, commands
 
@@ -70,7 +70,7 @@ def test_the_modules_of_the_architecture_exist() -> None:
 
 
 def test_every_metric_is_in_the_reference() -> None:
-    golden = (ROOT / "tests/api/metrics.txt").read_text()
+    golden = (ROOT / "tests/api/metrics/metrics.txt").read_text()
     for name in re.findall(r"^# HELP (\S+)", golden, re.MULTILINE):
         last = name.removeprefix("pathfleet_multipath_device")
         assert f"`{name}`" in API or f"`{name}_info`" in API or f"`{last}`" in API, name

@@ -7,7 +7,7 @@ from typing import ClassVar
 import pytest
 
 from tests.fakes import Memory, MemoryStore
-from tests.store import test_conformance as conformance
+from tests.store.common import test_conformance as conformance
 from tests.store.conftest import a, b, hurried, opened, reader
 from tests.store.engines import Cluster
 

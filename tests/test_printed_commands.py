@@ -8,21 +8,21 @@ SOURCE = Path(__file__).parents[1] / "src/pathfleet"
 OPEN_COMMAND = re.compile(r"`(pathfleet|multipathd?|dmsetup|wipefs|chmod|chown|mv|rm|[lp]v[a-z]+|vg[a-z]+) [^`]*\Z")
 #: Words of pathfleet itself, and names that were checked or quoted before.
 PLAIN = {
-    ("api/forward.py", "rule"),
-    ("cli/maintenance.py", "ended.id"),
-    ("cli/maintenance_ha.py", "ended.id"),
-    ("cli/maintenance_ha.py", "claim.window"),
-    ("cluster/ha.py", "window.id"),
-    ("cli/maintenance_ha.py", "window.id"),
-    ("cluster/maintenance.py", "number"),
-    ("cluster/maintenance.py", "other.id"),
-    ("core/fabric/_maintenance/explained.py", "window.id"),
-    ("cli/overview.py", "option"),
-    ("cli/store.py", "copy"),
-    ("system/pvesh.py", "path"),
-    ("cli/alerts.py", "name"),
-    ("core/doctor/rules/nvme.py", "cell.paths_active"),
-    ("core/config/properties.py", "row.name"),
+    ("api/_client/forward.py", "rule"),
+    ("cli/_fabric/maintenance.py", "ended.id"),
+    ("cli/_fabric/maintenance_ha.py", "ended.id"),
+    ("cli/_fabric/maintenance_ha.py", "claim.window"),
+    ("cluster/_platform/ha.py", "window.id"),
+    ("cli/_fabric/maintenance_ha.py", "window.id"),
+    ("cluster/_fabric/maintenance.py", "number"),
+    ("cluster/_fabric/maintenance.py", "other.id"),
+    ("core/_fabric/maintenance/explained.py", "window.id"),
+    ("cli/_view/overview.py", "option"),
+    ("cli/_store/store.py", "copy"),
+    ("system/_services/pvesh.py", "path"),
+    ("cli/_alerts/alerts.py", "name"),
+    ("core/_doctor/rules/nvme.py", "cell.paths_active"),
+    ("core/_config/properties.py", "row.name"),
 }
 
 

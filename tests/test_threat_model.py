@@ -6,19 +6,31 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from tests.agent import test_baseline
-from tests.api import test_alerts, test_auth, test_forward, test_server, test_tasks, test_tickets, test_tls
-from tests.cli import test_agent, test_apply, test_main, test_node, test_render
+from tests.agent.maps import test_baseline
+from tests.api.alerts import test_operations as test_alerts
+from tests.api.client import test_forward, test_tasks
+from tests.api.server import test_auth, test_server, test_tickets, test_tls
+from tests.cli import test_main
+from tests.cli.config import test_apply
+from tests.cli.services import test_agent
+from tests.cli.terminal import test_render
+from tests.cli.view import test_node
 from tests.core.config import test_renames
 from tests.core.config import test_render as test_drop_ins
 from tests.core.doctor import test_findings
+from tests.core.maps import test_maps
 from tests.core.matrix import test_column
-from tests.core.paths import test_maps
-from tests.executor import test_naming, test_proxmox, test_service, test_store_work
-from tests.lab import test_control
+from tests.executor.config import test_naming
+from tests.executor.platform import test_proxmox, test_store_work
+from tests.executor.server import test_service
+from tests.lab.demo import test_control
 from tests.packaging import test_units
-from tests.store import test_etcd, test_sqlite
-from tests.system import test_delivery_proxmox, test_dropins, test_lun, test_multipathd, test_uevents, test_unix_socket
+from tests.store.etcd import test_engine as test_etcd
+from tests.store.sqlite import test_engine as test_sqlite
+from tests.system.alerts import test_proxmox as test_delivery_proxmox
+from tests.system.disks import test_lun_devices as test_lun
+from tests.system.maps import test_dropins, test_multipathd, test_uevents
+from tests.system.process import test_unix_socket
 
 ATTACKS: dict[str, tuple[Callable[..., Any], ...]] = {
     "Agent's user: its directories": (

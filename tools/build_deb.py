@@ -9,7 +9,7 @@ from pathlib import Path
 import build_tree
 from build_tree import DOCUMENTS, PACKAGING, PYTHONS, epoch, filled, run, write
 from pathfleet import __version__
-from pathfleet.system.delivery_proxmox import TEMPLATES
+from pathfleet.system._alerts.proxmox import TEMPLATES
 
 PYTHON = "/usr/bin/python3"
 NEWER_PYTHON = "3.14"
@@ -54,7 +54,7 @@ def add_control(root: Path, architecture: str) -> None:
     )
     write(root / "DEBIAN/control", control.encode())
     write(root / "DEBIAN/triggers", (PACKAGING / "debian/triggers").read_bytes())
-    for name in ("postinst", "prerm", "postrm"):
+    for name in ("preinst", "postinst", "prerm", "postrm"):
         write(root / "DEBIAN" / name, build_tree.script(f"debian/{name}", PYTHON).encode(), mode=0o755)
 
 

@@ -8,9 +8,9 @@ import re
 import subprocess
 from pathlib import Path
 
-from pathfleet.cluster import etcd_join
-from pathfleet.cluster.etcd_node import Machine
-from pathfleet.system.etcd_service import EtcdService, endpoint
+from pathfleet.cluster._etcd import join as etcd_join
+from pathfleet.cluster._etcd.member_files import Machine
+from pathfleet.system._services.etcd_service import EtcdService, endpoint
 
 
 class Etcd:

@@ -21,13 +21,14 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from pathfleet.agent.loop import ALIVE_AGAIN_SECONDS, ALIVE_SECONDS
-from pathfleet.core import wire
-from pathfleet.core.report import node
-from pathfleet.store import ONLINE_SECONDS, etcd_url
-from pathfleet.store.etcd_gateway import Gateway
-from pathfleet.store.etcd_locks import new_lease
-from pathfleet.store.etcd_messages import Event, Watched, Wrote, at, below, last_written, putting, reading, removing
+from pathfleet.agent._report.loop import ALIVE_AGAIN_SECONDS, ALIVE_SECONDS
+from pathfleet.core._report import node
+from pathfleet.core._store import wire
+from pathfleet.store import ONLINE_SECONDS
+from pathfleet.store._etcd import url
+from pathfleet.store._etcd.gateway import Gateway
+from pathfleet.store._etcd.locks import new_lease
+from pathfleet.store._etcd.messages import Event, Watched, Wrote, at, below, last_written, putting, reading, removing
 
 #: The writes that are under way. More would only make the real agents wait for this machine.
 _AT_ONCE = 16
@@ -92,7 +93,7 @@ class _Connection:
 
 class _Peers:
     def __init__(self, setup: Setup) -> None:
-        self.setup, self.address = setup, etcd_url.parse(setup.store)
+        self.setup, self.address = setup, url.parse(setup.store)
         self.totals = Totals()
         self.gate = asyncio.Semaphore(_AT_ONCE)
         self._tls = ssl.create_default_context(cafile=self.address.ca)

@@ -4,9 +4,8 @@ import random
 
 import pytest
 
-from pathfleet.agent import history_outages
-from pathfleet.agent import history_tables as tables
-from pathfleet.core.history import Change
+from pathfleet.agent._history import faults, tables
+from pathfleet.core._history.changes import Change
 from tests.agent.outages import record
 
 START, NOW = 1000, 9000
@@ -23,7 +22,7 @@ def write(db, failures, *, down=None, first=START, late=0):
     if down:
         tables.alive(db, stop)
         tables.begin(db, restart)
-    history_outages.add(db, (), [(first, stop), (restart, NOW)])
+    faults.add(db, (), [(first, stop), (restart, NOW)])
     tables.alive(db, NOW)
 
 

@@ -6,10 +6,10 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from pathfleet.agent.loop import UeventSource
-from pathfleet.core.paths import maps
-from pathfleet.core.paths.maps import Map
-from pathfleet.system.uevents import Uevent
+from pathfleet.agent._report.loop import UeventSource
+from pathfleet.core._maps import maps
+from pathfleet.core._maps.maps import Map
+from pathfleet.system._maps.uevents import Uevent
 from tests.replies import group, map_, path, reply
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"

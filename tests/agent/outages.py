@@ -5,16 +5,15 @@ from contextlib import closing
 
 from msgspec.structs import replace
 
-from pathfleet.agent import history_outages
-from pathfleet.agent import history_tables as tables
-from pathfleet.agent.history import NAME
-from pathfleet.core._no_alert import Alerting
-from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.episodes import HARMS, Episode
-from pathfleet.core.fabric._causes.document import CauseEntry
-from pathfleet.core.history import Change
-from pathfleet.core.hits import Hit
-from pathfleet.store.sqlite_file import SQLiteFile
+from pathfleet.agent._history import faults, tables
+from pathfleet.agent._history.recorder import NAME
+from pathfleet.core._alerts.deliveries import Delivery
+from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._history.changes import Change
+from pathfleet.core._history.episodes import HARMS, Episode
+from pathfleet.core._history.hits import Hit
+from pathfleet.core._history.no_alert import Alerting
+from pathfleet.store._sqlite.database import SQLiteFile
 
 HOUR, DAY = 3600, 86400
 NODES = ("pve1", "pve2", "pve3", "pve4")
@@ -45,7 +44,7 @@ def record(db, name, title, start, end, *, harm="fewer", nodes=NODES, luns=LUNS,
     tables.record_causes(db, start, [], {name: end}.get)
     if harm:
         found = episode(name, title, start, end, harm=harm, nodes=nodes, luns=luns, guests=guests)
-        history_outages.add(db, [replace(found, is_cause=True, alerting=Alerting(120, "all"))], ())
+        faults.add(db, [replace(found, is_cause=True, alerting=Alerting(120, "all"))], ())
 
 
 def delivery(time, name, subject="", *, event="begin", route="pager", outcome="sent"):
@@ -74,7 +73,7 @@ def night(db, midnight, now):
         luns=LUNS[:2],
         guests=GUESTS[:3],
     )
-    history_outages.add(db, [replace(failed, over=failed.end, first_over=failed.end)], [(now - 6 * DAY, now)])
+    faults.add(db, [replace(failed, over=failed.end, first_over=failed.end)], [(now - 6 * DAY, now)])
     tables.alive(db, now)
     return [
         delivery(switch + 120, "switch:A/1", "Warning: Switch san-a is down", route="mail"),

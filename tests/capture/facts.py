@@ -2,9 +2,10 @@
 
 import gzip
 
-from pathfleet.capture import bundle, sources
-from pathfleet.capture.anonymize import Anonymizer
-from pathfleet.capture.audit import Audited
+from pathfleet.capture._audit.audit import Audited
+from pathfleet.capture._bundle import bundle
+from pathfleet.capture._bundle.anonymize import Anonymizer
+from pathfleet.capture._sources import sources
 from tests.capture.hosts import UP, archive, listing, scripted, wwid
 
 MAP = listing(UP, UP)

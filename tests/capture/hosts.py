@@ -8,10 +8,11 @@ import tarfile
 
 import msgspec
 
-from pathfleet.capture import ssh, texts
-from pathfleet.capture.audit import Audited
-from pathfleet.lab.sysfs_tree import Tree
-from pathfleet.system.multipathd import Multipathd
+from pathfleet.capture._audit.audit import Audited
+from pathfleet.capture._sources import ssh
+from pathfleet.capture._text import recognition
+from pathfleet.lab._host.sysfs_tree import Tree
+from pathfleet.system._maps.multipathd import Multipathd
 from tests.cli.commands import run
 from tests.lab.shapes import interfaces
 
@@ -40,7 +41,7 @@ def listing(*states, lun=1, name="db", size="500G", features="1 queue_if_no_path
 
 
 def captured(**by_node):
-    return [capture for node, text in by_node.items() for capture in texts.read(text.encode(), node)]
+    return [capture for node, text in by_node.items() for capture in recognition.read(text.encode(), node)]
 
 
 def audit_of(**by_node):

@@ -12,7 +12,8 @@ import click
 import pytest
 
 from pathfleet import __version__
-from pathfleet.cli import COMMANDS, logs, pathfleet
+from pathfleet.cli import COMMANDS, pathfleet
+from pathfleet.cli._services import logs
 from tests.cli.commands import offered, run, spawn
 from tests.fakes import FakeDaemon
 from tests.replies import group, map_, path, reply
@@ -44,10 +45,13 @@ async def test_listing_the_commands_imports_none_of_them(
     ours = {name for name in modules.decode().split() if name.startswith("pathfleet")}
     assert ours == {
         "pathfleet",
-        "pathfleet._version",
+        "pathfleet.__about__",
+        "pathfleet._released",
+        "pathfleet._released.modules",
         "pathfleet.cli",
-        "pathfleet.cli.apart",
-        "pathfleet.cli.crash",
+        "pathfleet.cli._terminal",
+        "pathfleet.cli._terminal.second_process",
+        "pathfleet.cli._terminal.crash",
         "pathfleet.errors",
     }
     assert all(name in out.decode() for group in COMMANDS.values() for name in group)
@@ -55,14 +59,17 @@ async def test_listing_the_commands_imports_none_of_them(
 
 @pytest.mark.parametrize(
     ("service", "unused"),
-    [("agent", ["store.etcd_errors"]), ("executor", ["store.etcd_errors", "core.doctor", "core.fabric._model.graph"])],
+    [
+        ("agent", ["store._etcd.errors"]),
+        ("executor", ["store._etcd.errors", "core._doctor", "core._fabric.model.graph"]),
+    ],
 )
 async def test_a_service_starts_without_large_modules_that_it_may_never_need(service: str, unused: list[str]) -> None:
-    code = f"import sys, pathfleet.cli.{service}; print(*sys.modules)"
+    code = f"import sys, pathfleet.cli._services.{service}; print(*sys.modules)"
     process = await asyncio.create_subprocess_exec(sys.executable, "-c", code, stdout=asyncio.subprocess.PIPE)
     out, _ = await asyncio.wait_for(process.communicate(), 30)
     loaded = {name.removeprefix("pathfleet.") for name in out.decode().split()}
-    assert loaded & {f"cli.{service}", *unused} == {f"cli.{service}"}
+    assert loaded & {f"cli._services.{service}", *unused} == {f"cli._services.{service}"}
 
 
 def test_the_help_describes_eight_daily_commands_first_and_names_all_others() -> None:
@@ -224,7 +231,7 @@ def test_a_mistyped_command_gets_a_suggestion():
 @pytest.mark.parametrize("words", [("config", "set", "path-selector=x"), ("status", "-o", "a-format-that-nobody-has")])
 def test_errors_wrap_between_words_on_a_terminal(words, tmp_path, monkeypatch):
     piped = run(*words, state_directory=str(tmp_path)).err
-    monkeypatch.setattr("pathfleet.cli.render.terminal_width", lambda **_: 60)
+    monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 60)
     shown = run(*words, state_directory=str(tmp_path)).err
     assert max(map(len, shown.splitlines())) <= 60 < max(map(len, piped.splitlines()))
     assert shown.split() == piped.split()

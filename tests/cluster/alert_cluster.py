@@ -19,19 +19,19 @@ from typing import Any
 
 from aiosmtpd.smtp import SMTP, Envelope
 
-from pathfleet.cluster.alert_outage import Elsewhere
+from pathfleet.cluster._alerts.store_failure import Elsewhere
+from pathfleet.cluster._view.live import Live
 from pathfleet.cluster.alerts import Alerts
-from pathfleet.cluster.live import Live
-from pathfleet.core.alerts import routes
-from pathfleet.core.alerts.record import Message, Record
-from pathfleet.core.alerts.routes import Route
+from pathfleet.core._alerts import routes
+from pathfleet.core._alerts.record import Message, Record
+from pathfleet.core._alerts.routes import Route
 from pathfleet.errors import StoreUnavailable
-from pathfleet.lab import san_file
-from pathfleet.store import sqlite_tables
-from pathfleet.store.sqlite import SQLiteStore
-from pathfleet.system.deliver import Letter, NotDelivered
-from pathfleet.system.delivery_process import delivered
-from pathfleet.system.state_file import StateFile
+from pathfleet.lab._fabric import san_file
+from pathfleet.store._sqlite import tables
+from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.system._alerts.deliver import Letter, NotDelivered
+from pathfleet.system._alerts.delivery_process import delivered
+from pathfleet.system._process.state_file import StateFile
 from tests.core.fabric.san import Fault, San
 from tests.truth.timelapse import beside
 
@@ -182,9 +182,9 @@ class Cluster:
 
         def write(connection: Connection) -> None:
             for name in alive:
-                sqlite_tables.alive(connection, name, _ONLINE_SECONDS)
+                tables.alive(connection, name, _ONLINE_SECONDS)
                 for key, value in _VALUES[self.is_broken][name].items():
-                    sqlite_tables.put(connection, name, key, value.replace(b'"time":0}', b'"time":%d}' % now))
+                    tables.put(connection, name, key, value.replace(b'"time":0}', b'"time":%d}' % now))
 
         await self.observer._write(write, kept=False)
 

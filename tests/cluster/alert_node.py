@@ -6,20 +6,20 @@ import asyncio
 import time
 from functools import cache
 
-from pathfleet.cluster import alert_deliveries
+from pathfleet.cluster._alerts import deliveries
+from pathfleet.cluster._view.live import Live
 from pathfleet.cluster.alerts import Alerts
-from pathfleet.cluster.live import Live
-from pathfleet.core import wire
-from pathfleet.core.alerts import record, routes
-from pathfleet.core.alerts.routes import Route
-from pathfleet.core.doctor import mutes
-from pathfleet.core.fabric.observation import Known, observe
-from pathfleet.core.report import failed_io, report, users
-from pathfleet.core.report import node as node_report
-from pathfleet.core.report.report import MapReport
-from pathfleet.core.report.users import GUEST, User
+from pathfleet.core._alerts import record, routes
+from pathfleet.core._alerts.routes import Route
+from pathfleet.core._doctor import mutes
+from pathfleet.core._fabric.observation import Known, observe
+from pathfleet.core._report import failed_io, report, users
+from pathfleet.core._report import node as node_report
+from pathfleet.core._report.report import MapReport
+from pathfleet.core._report.users import GUEST, User
+from pathfleet.core._store import wire
 from pathfleet.errors import StoreUnavailable
-from pathfleet.lab import san_file
+from pathfleet.lab._fabric import san_file
 from tests.core.fabric.san import Fault, San
 from tests.fakes import Memory, MemoryStore
 
@@ -130,7 +130,7 @@ class Sender:
 
     async def listed(self):
         """Return the list of deliveries."""
-        return (await alert_deliveries.read(self.store, int(time.time()))).entries
+        return (await deliveries.read(self.store, int(time.time()))).entries
 
     async def outcomes(self):
         """Return the outcomes in the list of deliveries."""

@@ -7,17 +7,19 @@ from pathlib import Path
 import httpx2
 
 from pathfleet import library, member
-from pathfleet.agent import history, loop
-from pathfleet.api import relay
-from pathfleet.cluster import alerts, holders, scaled_live
-from pathfleet.cluster.scaled_live import Pace
-from pathfleet.lab import san_file
-from pathfleet.lab.clock import Clock
-from pathfleet.lab.san import San
-from pathfleet.lab.sysfs_tree import Tree
+from pathfleet.agent._history import recorder
+from pathfleet.agent._report import loop
+from pathfleet.api._client import relay
+from pathfleet.cluster._alerts import sender
+from pathfleet.cluster._view import holders, scaled_live
+from pathfleet.cluster._view.scaled_live import Pace
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.clock import Clock
+from pathfleet.lab._fabric.san import San
+from pathfleet.lab._host.sysfs_tree import Tree
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
-from pathfleet.system.notify import Notifier
+from pathfleet.system._services.sd_notify import Notifier
 from tests.api.site import running
 from tests.patience import until
 from tests.ports import free_ports
@@ -99,16 +101,16 @@ async def large_cluster(tmp_path, monkeypatch):
     for module, values in {
         holders: {"HOLDERS": 1, "STEP_SECONDS": 0.2},
         scaled_live: {"READ_SECONDS": 0.05, "UPDATE_SECONDS": 0.1},
-        alerts: {"STEP_SECONDS": 0.2},
+        sender: {"STEP_SECONDS": 0.2},
         loop: {"POLL_SECONDS": 0.5},
         relay: {"AVOID_SECONDS": 0},
-        member: {"Recorder": partial(history.Recorder, gather_seconds=0, quiet_seconds=0.2)},
+        member: {"Recorder": partial(recorder.Recorder, gather_seconds=0, quiet_seconds=0.2)},
     }.items():
         for name, value in values.items():
             monkeypatch.setattr(module, name, value)
     async with AsyncExitStack() as stack:
         made = Cluster(stack, tmp_path)
-        monkeypatch.setattr("pathfleet.system.deliver.deliver", made.deliver)
+        monkeypatch.setattr("pathfleet.system._alerts.deliver.deliver", made.deliver)
         for context in (made.store, made.san.running(), made.peers.running()):
             await stack.enter_async_context(context)
         yield made

@@ -9,8 +9,8 @@ from array import array
 
 import msgspec
 
-from pathfleet.core import wire
-from pathfleet.core.wire import Content
+from pathfleet.core._store import wire
+from pathfleet.core._store.wire import Content
 
 LUNS = 1_200_000
 _WIDTH = 32_000

@@ -21,16 +21,16 @@ from typing import Any
 import httpx2
 import pytest
 
-from pathfleet.core.paths import maps
-from pathfleet.core.paths.health import Facts, judge
-from pathfleet.core.report import report
-from pathfleet.lab import san_file
-from pathfleet.lab.clock import Clock
-from pathfleet.lab.commands import Commands
-from pathfleet.lab.faults import inflict, relieve
-from pathfleet.lab.node import Node
-from pathfleet.lab.san import San
-from pathfleet.lab.sysfs_tree import Tree
+from pathfleet.core._maps import maps
+from pathfleet.core._maps.health import Facts, judge
+from pathfleet.core._report import report
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.clock import Clock
+from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.lab._fabric.san import San
+from pathfleet.lab._host.node import Node
+from pathfleet.lab._host.sysfs_tree import Tree
+from pathfleet.lab._maps.commands import Commands
 from tests.patience import until
 from tests.ports import free_ports
 

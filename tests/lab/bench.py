@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from pathlib import Path
 
-from pathfleet.core.paths import maps
-from pathfleet.core.paths.health import Facts, Verdict, judge
-from pathfleet.core.paths.maps import Map
-from pathfleet.lab import faults, san_file
-from pathfleet.lab.commands import Commands
-from pathfleet.lab.san import San
+from pathfleet.core._maps import maps
+from pathfleet.core._maps.health import Facts, Verdict, judge
+from pathfleet.core._maps.maps import Map
+from pathfleet.lab._fabric import faults, san_file
+from pathfleet.lab._fabric.san import San
+from pathfleet.lab._maps.commands import Commands
 
 #: Two hosts, two fabrics, and an array with two controllers and a port of each in each fabric: four paths per LUN.
 SMALL = """

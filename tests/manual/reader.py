@@ -17,9 +17,10 @@ from pathlib import Path
 import pytest
 from aiosmtpd.smtp import SMTP
 
-from pathfleet.cli import alerts, render
-from pathfleet.system.deliver import Letter, NotDelivered
-from pathfleet.system.delivery_process import delivered
+from pathfleet.cli._alerts import alerts
+from pathfleet.cli._terminal import render
+from pathfleet.system._alerts.deliver import Letter, NotDelivered
+from pathfleet.system._alerts.delivery_process import delivered
 from tests.manual.pages import matches, steps
 from tests.truth import timelapse
 
@@ -162,7 +163,7 @@ async def mailbox(patch):
 
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
         import_module("apprise.plugins.email.base")
-    patch.setattr("pathfleet.system.deliver.deliver", deliver)
+    patch.setattr("pathfleet.system._alerts.deliver.deliver", deliver)
     patch.setattr(alerts, "deliver", deliver)
     box = Mailbox()
     serving = asyncio.get_running_loop().create_server(lambda: SMTP(box, hostname="localhost"), "127.0.0.1", 0)

@@ -5,10 +5,10 @@ from collections import Counter
 
 import pytest
 
-from pathfleet.cluster import config_import
-from pathfleet.core import wire
-from pathfleet.core.config import drift, render
-from pathfleet.core.report import node
+from pathfleet.cluster._config import importing
+from pathfleet.core._config import drift, render
+from pathfleet.core._report import node
+from pathfleet.core._store import wire
 from tests.fakes import Memory, MemoryStore
 from tests.meaning import cases, real
 
@@ -49,7 +49,7 @@ def differences(before, output):
 async def judged(store, root, version, seed):
     files = cases.files(seed)
     before = real.values(real.printed(root, files))
-    made = await config_import.plan(store, config_import.node_files(root))
+    made = await importing.plan(store, importing.node_files(root))
     drop_ins = render.wanted(made.plan.after.content, made.plan.after.overrides_content, version=version).drop_ins
     texts = {render.BASELINE_FILE: drop_ins.baseline, render.OVERRIDES_FILE: drop_ins.overrides}
     ours = {f"multipath/conf.d/{name}": text for name, text in texts.items() if text}

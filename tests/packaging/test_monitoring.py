@@ -35,7 +35,7 @@ def queries() -> list[str]:
 def metrics() -> dict[str, set[str]]:
     """Return the labels of all metrics that the agent has, and of those that the rules record."""
     found: dict[str, set[str]] = {"up": {"job", "instance"}}
-    text = (ROOT / "tests/api/metrics.txt").read_text()
+    text = (ROOT / "tests/api/metrics/metrics.txt").read_text()
     for family in text_string_to_metric_families(text):  # type: ignore[no-untyped-call]
         for sample in family.samples:
             found.setdefault(sample.name, {"job", "instance"}).update(sample.labels)

@@ -11,7 +11,7 @@ import pytest
 
 from pathfleet.agent._boot.reboots import SYSTEM_STATE, is_system_stopping
 from pathfleet.settings import load
-from pathfleet.system.dropins import Files
+from pathfleet.system._maps.dropins import Files
 from tests import hostile
 
 PACKAGING = Path(__file__).parents[2] / "packaging"

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster import maintenance
-from pathfleet.cluster.ha import with_reminder
-from pathfleet.lab.faults import inflict, relieve
-from pathfleet.lab.storage import Groups, Tools, guest_name
+from pathfleet.cluster._fabric import maintenance
+from pathfleet.cluster._platform.ha import with_reminder
+from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.lab._storage.lvm import Groups, Tools, guest_name
 from pathfleet.store import change_file
-from pathfleet.store.guest_files import read_below
-from pathfleet.system import program
+from pathfleet.store._common.guest_files import read_below
+from pathfleet.system._process import program
 from tests.fakes import MemoryStore
 from tests.proxmox import ha
 from tests.truth import timelapse

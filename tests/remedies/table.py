@@ -214,32 +214,38 @@ TABLE = {
         "maintenance start", "storage add lvm", "storage retire", "store forget", "store repair", "store restore",
         "config lun remove",
     ),
-    Own("cli/test_cluster.py::test_two_nodes_form_a_cluster_with_a_token"): _own(
+    Own("cli/etcd/test_cluster.py::test_two_nodes_form_a_cluster_with_a_token"): _own(
         "cluster init", "cluster join", "cluster leave", "cluster settings", "cluster token",
     ),
     # this one calls the functions behind the commands
-    Own("cluster/test_etcd_membership.py::test_further_nodes_join_as_clients_and_change_their_role"): _own(
+    Own("cluster/etcd/test_membership.py::test_further_nodes_join_as_clients_and_change_their_role"): _own(
         "cluster demote", "cluster promote",
     ),
-    Own("cli/test_config.py::test_overrides_can_be_edited"): _own("config overrides edit"),
-    Own("cli/test_config.py::test_a_change_is_listed_with_its_comment_and_can_be_reverted"): _own("config revert"),
-    Own("cli/test_proxmox.py::test_a_wwid_that_proxmox_ve_cannot_reach_is_named_with_the_way_out"): _own(
+    Own("cli/config/test_config.py::test_overrides_can_be_edited"): _own("config overrides edit"),
+    Own("cli/config/test_config.py::test_a_change_is_listed_with_its_comment_and_can_be_reverted"): _own(
+        "config revert",
+    ),
+    Own("cli/config/test_proxmox.py::test_a_wwid_that_proxmox_ve_cannot_reach_is_named_with_the_way_out"): _own(
         "config clear",
     ),
-    Own("cli/test_fabric.py::test_joined_controllers_are_taken_out_together"): _own("fabric join"),
-    Own("cli/test_fabric.py::test_a_letter_is_used_by_all_commands"): _own("fabric letter"),
+    Own("cli/fabric/test_fabric.py::test_joined_controllers_are_taken_out_together"): _own("fabric join"),
+    Own("cli/fabric/test_fabric.py::test_a_letter_is_used_by_all_commands"): _own("fabric letter"),
     Own("truth/test_accept.py::test_a_node_in_repair_and_its_advice_stay_accepted"): _own(
         "doctor mute", "doctor unmute",
     ),
-    Own("lab/test_storage.py::test_a_volume_lives_from_allocate_to_free"): _own(
+    Own("lab/storage/test_lvm.py::test_a_volume_lives_from_allocate_to_free"): _own(
         "storage allocate", "storage deactivate", "storage free", "storage resize", "storage set",
     ),
-    Own("cli/test_alerts.py::test_the_url_of_a_new_route_comes_from_the_standard_input"): _own("alerts routes add"),
-    Own("cli/test_config.py::test_json_output_of_a_change_has_the_digests"): _own("config overrides set"),
-    Own("cli/test_demo.py::test_it_prints_commands_to_try_and_exits_after_its_time"): _own("demo"),
-    Own("cli/test_fabric.py::test_a_name_appears_in_texts_works_as_an_id_and_follows_its_fabric"): _own("name set"),
-    Own("cli/test_token.py::test_the_printed_secret_is_valid_and_not_stored"): _own("token add"),
-    Own("store/test_backup.py::test_a_damaged_file_is_reported_and_moved_aside"): _own("store show"),
+    Own("cli/alerts/test_alerts.py::test_the_url_of_a_new_route_comes_from_the_standard_input"): _own(
+        "alerts routes add",
+    ),
+    Own("cli/config/test_config.py::test_json_output_of_a_change_has_the_digests"): _own("config overrides set"),
+    Own("cli/lab/test_demo.py::test_it_prints_commands_to_try_and_exits_after_its_time"): _own("demo"),
+    Own("cli/fabric/test_fabric.py::test_a_name_appears_in_texts_works_as_an_id_and_follows_its_fabric"): _own(
+        "name set",
+    ),
+    Own("cli/store/test_token.py::test_the_printed_secret_is_valid_and_not_stored"): _own("token add"),
+    Own("store/common/test_backup.py::test_a_damaged_file_is_reported_and_moved_aside"): _own("store show"),
     Own("vm/cluster/test_luns.py::test_a_lun_is_retired_only_after_its_last_user_stopped"): _own("storage remove"),
 
     NotRun(_NAMED, "pathfleet --help"): _own("cluster", "config", "config lun"),

@@ -1,11 +1,15 @@
-"""A mail server, and deliveries without a child process."""
+"""A mail server, a webhook, and deliveries without a child process."""
 
 from __future__ import annotations
 
 import asyncio
+import json
+import re
 import ssl
 import subprocess
 import warnings
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, closing
 from email import message_from_bytes, policy
 from email.message import EmailMessage
 from importlib import import_module
@@ -13,10 +17,10 @@ from pathlib import Path
 
 from aiosmtpd.smtp import Envelope
 
-from pathfleet.core.alerts.record import Message
-from pathfleet.core.alerts.routes import Route
-from pathfleet.system.deliver import Letter
-from pathfleet.system.delivery_process import delivered
+from pathfleet.core._alerts.record import Message
+from pathfleet.core._alerts.routes import Route
+from pathfleet.system._alerts.deliver import Letter
+from pathfleet.system._alerts.delivery_process import delivered
 
 MESSAGE = Message("<2@x>", "end", "error", 1_800_000_000, "Resolved: Switch\n1", "It wörks.\n", ("ops",), "<1@x>")
 
@@ -56,6 +60,21 @@ class Server:
     @property
     def route(self) -> Route:
         return Route(f"mailto://127.0.0.1:{self.port}?from=me@example.com&to=you@example.com")
+
+
+@asynccontextmanager
+async def webhook() -> AsyncIterator[tuple[str, list[dict]]]:
+    """Give the URL of a route, and the list of the documents that have arrived there."""
+    received = []
+
+    async def take(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer):
+            head = (await reader.readuntil(b"\r\n\r\n")).decode()
+            received.append(json.loads(await reader.readexactly(int(re.search(r"Content-Length: (\d+)", head)[1]))))
+            writer.write(b"HTTP/1.0 200 OK\r\n\r\n")
+
+    async with await asyncio.start_server(take, "127.0.0.1", 0) as server:
+        yield f"json://127.0.0.1:{server.sockets[0].getsockname()[1]}/", received
 
 
 async def here(url: str, message: Message | None = MESSAGE) -> str | None:

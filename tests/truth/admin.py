@@ -19,10 +19,10 @@ from pathlib import Path
 import click.testing
 import pytest
 
-from pathfleet.lab import san_file
-from pathfleet.lab.demo import Demo
-from pathfleet.lab.faults import inflict, relieve
-from pathfleet.system.multipathd import Multipathd
+from pathfleet.lab._demo.demo import Demo
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.system._maps.multipathd import Multipathd
 from tests.cli.commands import run
 from tests.truth import timelapse
 

@@ -5,15 +5,15 @@ from __future__ import annotations
 import io
 from pathlib import Path
 
-from pathfleet.capture import bundle
-from pathfleet.capture.audit import Audit, Audited
-from pathfleet.capture.model import Capture
-from pathfleet.capture.node import capture_of
-from pathfleet.lab import node as hosts
-from pathfleet.lab.connections import LabConnections
-from pathfleet.lab.san import San
-from pathfleet.lab.sysfs_tree import Tree
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.capture._audit.audit import Audit, Audited
+from pathfleet.capture._bundle import bundle
+from pathfleet.capture._bundle.model import Capture
+from pathfleet.capture._sources.this_node import capture_of
+from pathfleet.lab._fabric.san import San
+from pathfleet.lab._host import node as hosts
+from pathfleet.lab._host.connections import LabConnections
+from pathfleet.lab._host.sysfs_tree import Tree
+from pathfleet.system._maps.sysfs import Sysfs
 
 
 def captures_of(san: San, directory: Path | None = None) -> list[Capture]:

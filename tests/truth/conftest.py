@@ -11,5 +11,5 @@ from tests.truth.receivers import Receivers
 def receivers(monkeypatch):
     servers = Receivers()
     monkeypatch.setattr(member, "deliver_with", servers.deliver)
-    monkeypatch.setattr("pathfleet.cli.alerts.deliver", delivered)
+    monkeypatch.setattr("pathfleet.cli._alerts.alerts.deliver", delivered)
     return servers

@@ -5,11 +5,11 @@ import functools
 import tempfile
 from pathlib import Path
 
-from pathfleet.cli.one_line import verdict
-from pathfleet.cluster import live
-from pathfleet.cluster.alert_conditions import Conditions
-from pathfleet.lab import san_file
-from pathfleet.lab.demo import Demo
+from pathfleet.cli._view.one_line import verdict
+from pathfleet.cluster._alerts.conditions import Conditions
+from pathfleet.cluster._view import live
+from pathfleet.lab._demo.demo import Demo
+from pathfleet.lab._fabric import san_file
 from pathfleet.store import open_store
 from tests.cli.commands import run
 from tests.truth import timelapse

@@ -6,8 +6,8 @@ import itertools
 import random
 from collections.abc import Iterator
 
-from pathfleet.lab.faults import FAULTS
-from pathfleet.lab.san import Applied
+from pathfleet.lab._fabric.faults import FAULTS
+from pathfleet.lab._fabric.san import Applied
 
 Case = tuple[Applied, ...]
 
@@ -48,7 +48,10 @@ def sample() -> list[Case]:
 
 def _by_kind() -> Iterator[list[Case]]:
     for name, fault in FAULTS.items():
-        if name in ("lag", "errors"):  # they change no path, and tests/agent/test_traffic.py follows them over time
+        if name in (
+            "lag",
+            "errors",
+        ):  # they change no path, and tests/agent/traffic/test_meter.py follows them over time
             continue
         if name == "drop":  # its states change with time, and test_stalls.py follows them
             continue

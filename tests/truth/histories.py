@@ -27,8 +27,8 @@ from random import Random
 
 import msgspec
 
-from pathfleet.lab import san_file
-from pathfleet.lab.faults import PARTS, inflict
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.faults import PARTS, inflict
 from tests.truth import hardware, procedures, removals, timelapse
 from tests.truth.deadlines import cases, report
 from tests.truth.disks import MovingGuests, ReaderOfGuests

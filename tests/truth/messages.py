@@ -12,11 +12,11 @@ import time
 from collections import Counter
 from dataclasses import dataclass, field
 
-from pathfleet.cluster import alert_routes
-from pathfleet.cluster.alert_outage import Elsewhere
+from pathfleet.cluster._alerts import routes
+from pathfleet.cluster._alerts.store_failure import Elsewhere
 from pathfleet.cluster.alerts import Alerts
-from pathfleet.core.alerts.routes import Route
-from pathfleet.system.deliver import NotDelivered
+from pathfleet.core._alerts.routes import Route
+from pathfleet.system._alerts.deliver import NotDelivered
 from tests.fakes import MemoryStore
 from tests.truth import hardware
 from tests.truth.excuses import Excuse
@@ -204,7 +204,7 @@ class Reader:
         async with MemoryStore("desk", self._cluster.store.memory) as store:
             for each in self._services:
                 route = Route(f"recorded://{each.name}", int(time.time()), each.only_errors)
-                await alert_routes.add(store, each.name, route, self._deliver)
+                await routes.add(store, each.name, route, self._deliver)
         self._cluster.on_reading = self._read
         self._watcher.is_remembered = self._is_remembered
         self._watcher.is_io_alert_closed = self._is_io_alert_closed
@@ -260,7 +260,7 @@ class Reader:
     async def test(self, name):
         """Do what an agent does for `alerts test`."""
         async with MemoryStore("desk", self._cluster.store.memory) as store:
-            return await alert_routes.test(store, name, self._deliver, int(time.time()))
+            return await routes.test(store, name, self._deliver, int(time.time()))
 
     async def _deliver(self, route, message):
         if message:

@@ -19,17 +19,17 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.api.metrics import Cluster, Scrape
-from pathfleet.capture import bundle
-from pathfleet.capture.model import Doubt
-from pathfleet.cli.client import Client
-from pathfleet.cli.peers import Peers
-from pathfleet.core.alerts.conditions import of_problems
-from pathfleet.core.fabric.windows import Window
-from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.api._client.client import Client
+from pathfleet.api._metrics.metrics import Cluster, Scrape
+from pathfleet.capture._bundle import bundle
+from pathfleet.capture._bundle.model import Doubt
+from pathfleet.cli._client.peers import Peers
+from pathfleet.core._alerts.conditions import of_problems
+from pathfleet.core._fabric.windows import Window
+from pathfleet.core._maps.maps import Daemon
+from pathfleet.core._report.snapshot import Snapshot
 from pathfleet.errors import Unreachable
-from pathfleet.lab import san_file
+from pathfleet.lab._fabric import san_file
 from tests.truth import procedures, timelapse
 from tests.truth.admin import without_threads
 from tests.truth.captured import captures_of

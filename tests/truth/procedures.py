@@ -9,10 +9,10 @@ from random import Random
 
 from msgspec.structs import force_setattr
 
-from pathfleet.cluster import fabric_notes
-from pathfleet.lab import identity
-from pathfleet.lab.faults import PARTS, inflict
-from pathfleet.lab.storage import Groups, Tools
+from pathfleet.cluster._fabric import notes
+from pathfleet.lab._fabric import identity
+from pathfleet.lab._fabric.faults import PARTS, inflict
+from pathfleet.lab._storage.lvm import Groups, Tools
 from tests.fakes import MemoryStore
 from tests.truth import hardware
 from tests.truth.planned import Judge, Trouble, Work
@@ -380,7 +380,7 @@ async def follow(cluster, directory, seed, outcome):
     site = _Site(cluster, Shell(cluster, directory), random, outcome)
     await cluster.after(1, 35)
     async with MemoryStore("desk", cluster.store.memory) as store:
-        await fabric_notes.change(store, cluster.live.fabric)  # as the agents do after their start
+        await notes.change(store, cluster.live.fabric)  # as the agents do after their start
     async with site.shell.running():
         async with asyncio.TaskGroup() as tasks:
             admins = [_Admin(site, name, Random(f"{seed} {name}"), tasks) for name in ("ann", "bob")]

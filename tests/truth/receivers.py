@@ -3,7 +3,7 @@
 import asyncio
 from collections import defaultdict
 
-from pathfleet.system.deliver import NotDelivered
+from pathfleet.system._alerts.deliver import NotDelivered
 
 PAGER, CHAT = "json://127.0.0.1:1", "json://127.0.0.1:2"
 

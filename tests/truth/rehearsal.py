@@ -7,12 +7,12 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from pathfleet.core.report.failed_io import SHOWN_SECONDS
-from pathfleet.lab import san_file
-from pathfleet.lab.control import Question, ask
-from pathfleet.lab.demo import Demo
-from pathfleet.lab.faults import inflict
-from pathfleet.lab.san import Applied
+from pathfleet.core._report.failed_io import SHOWN_SECONDS
+from pathfleet.lab._demo.control import Question, ask
+from pathfleet.lab._demo.demo import Demo
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.faults import inflict
+from pathfleet.lab._fabric.san import Applied
 from tests.truth import judge, readers
 from tests.truth.faults import Case
 from tests.truth.judge import Lie, Truths

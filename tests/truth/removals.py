@@ -14,17 +14,17 @@ from importlib import import_module
 
 import pytest
 
-from pathfleet.cli.peers import Peers
-from pathfleet.cluster.alert_conditions import Conditions
-from pathfleet.core.config import configuration
-from pathfleet.core.report.users import GUEST, User, Users, guest
-from pathfleet.core.storage import storagecfg, tasks
+from pathfleet.cli._client.peers import Peers
+from pathfleet.cluster._alerts.conditions import Conditions
+from pathfleet.core._config import configuration
+from pathfleet.core._report.users import GUEST, User, Users, guest
+from pathfleet.core._storage import storagecfg, tasks
 from pathfleet.errors import StoreError, Unreachable
-from pathfleet.lab import executor
-from pathfleet.lab.faults import inflict
-from pathfleet.lab.node import facts_of
-from pathfleet.lab.storage import Groups, Tools, Volume, guest_name
-from pathfleet.store.sqlite import SQLiteStore
+from pathfleet.lab._fabric.faults import inflict
+from pathfleet.lab._host.node import facts_of
+from pathfleet.lab._storage import executor
+from pathfleet.lab._storage.lvm import Groups, Tools, Volume, guest_name
+from pathfleet.store._sqlite.engine import SQLiteStore
 from tests.fakes import MemoryStore
 from tests.truth import hardware
 from tests.truth.admin import without_threads

@@ -19,9 +19,9 @@ from queue import SimpleQueue
 import pytest
 
 from pathfleet.cli import main
-from pathfleet.cluster.maintenance import end_expired
+from pathfleet.cluster._fabric.maintenance import end_expired
 from pathfleet.errors import PathfleetError
-from pathfleet.store.sqlite import SQLiteStore
+from pathfleet.store._sqlite.engine import SQLiteStore
 from tests.fakes import MemoryStore
 
 #: The ticks after a change in the lab: at once, after the path checkers, and after the quiet time of `end`.
@@ -30,7 +30,13 @@ _AFTER_A_CHANGE = (1, 25, 60)
 _IDLE_SECONDS = 1210
 
 # a module that is imported in simulated time would keep the clock of that run in the defaults of its functions
-for _name in ("cli.fabric", "cli.maintenance", "cli.name", "cli.store", "cluster.in_use"):
+for _name in (
+    "cli._fabric.fabric",
+    "cli._fabric.maintenance",
+    "cli._fabric.name",
+    "cli._store.store",
+    "cluster._storage.in_use",
+):
     import_module(f"pathfleet.{_name}")
 
 _sleep = asyncio.sleep

@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster import fabric_notes, maintenance
-from pathfleet.cluster.alert_conditions import Conditions
-from pathfleet.core.fabric._answers import edits
-from pathfleet.lab import san_file
-from pathfleet.lab.faults import inflict, relieve
+from pathfleet.cluster._alerts.conditions import Conditions
+from pathfleet.cluster._fabric import maintenance, notes
+from pathfleet.core._fabric.answers import edits
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.faults import inflict, relieve
 from tests.fakes import MemoryStore
 from tests.truth import timelapse
 from tests.truth.stepped import stepped
@@ -85,5 +85,5 @@ def in_lab(*shapes):
 
 async def named(site, part, name):
     luns = site.live.view.known_luns()
-    await fabric_notes.change(site.store, site.live.fabric, lambda graph: edits.named(graph, part, name, luns))
+    await notes.change(site.store, site.live.fabric, lambda graph: edits.named(graph, part, name, luns))
     await site.passes(1)

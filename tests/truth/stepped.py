@@ -7,23 +7,23 @@ import time
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 
-from pathfleet.agent import users
-from pathfleet.agent._log import LogWatch
-from pathfleet.agent.examination import Examiner, context
-from pathfleet.agent.loop import Agent
-from pathfleet.agent.on_demand import OnDemand
-from pathfleet.cluster.live import Live
-from pathfleet.cluster.scaled_live import Pace, ScaledLive
+from pathfleet.agent._logs.watch import LogWatch
+from pathfleet.agent._maps.on_demand import OnDemand
+from pathfleet.agent._report.examination import Examiner, context
+from pathfleet.agent._report.loop import Agent
+from pathfleet.agent._use import publisher
+from pathfleet.cluster._view.live import Live
+from pathfleet.cluster._view.scaled_live import Pace, ScaledLive
 from pathfleet.core._logs.journal import entry_of
 from pathfleet.core._logs.tally import Tally
-from pathfleet.core.report.users import Users
+from pathfleet.core._report.users import Users
 from pathfleet.errors import StoreError
-from pathfleet.lab.demo import collector_of
-from pathfleet.lab.node import facts_of
-from pathfleet.lab.san import San
-from pathfleet.system.multipathd import DEADLINE_SECONDS
-from pathfleet.system.notify import Notifier
-from pathfleet.system.uevents import LOST
+from pathfleet.lab._demo.demo import collector_of
+from pathfleet.lab._fabric.san import San
+from pathfleet.lab._host.node import facts_of
+from pathfleet.system._maps.multipathd import DEADLINE_SECONDS
+from pathfleet.system._maps.uevents import LOST
+from pathfleet.system._services.sd_notify import Notifier
 from tests.fakes import Memory, MemoryStore
 
 #: Agents read one after the other here, so one that waits for its hung multipathd would delay all.
@@ -33,7 +33,7 @@ _HUNG_SECONDS = 0.01
 class Stepped:
     """A SAN, the real agent of each running host, and `live`, which follows their store.
 
-    `users` returns the users of a host's LUNs, as `lab.storage.Tools.users` does. Without it, none are published.
+    `users` returns the users of a host's LUNs, as `lab._storage.lvm.Tools.users` does. Without it, none are published.
     `on_reading` is awaited whenever `live` has the new reports.
     """
 
@@ -115,7 +115,7 @@ class Stepped:
         self._watch_unchecked(name, collector, snapshot)
         if self.users:
             async with store:
-                await users._publish(store, await self._read_users(name, collector, snapshot))
+                await publisher._publish(store, await self._read_users(name, collector, snapshot))
         if examines:
             async with store:
                 await examiner.once()

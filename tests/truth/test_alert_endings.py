@@ -1,6 +1,6 @@
 """The subjects with which alerts end."""
 
-from pathfleet.lab.faults import inflict, relieve
+from pathfleet.lab._fabric.faults import inflict, relieve
 from tests.truth.sender import Reader
 from tests.truth.site import NVME, in_lab
 

@@ -12,25 +12,25 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent._device_names import DeviceNames, _current
-from pathfleet.api.client import Client
+from pathfleet.agent._maps.device_names import DeviceNames, _current
+from pathfleet.api._client.client import Client
 from pathfleet.cli._lookup.describe import show
+from pathfleet.core._fabric.notes import port_name
 from pathfleet.core._logs.binding import device_number
 from pathfleet.core._lookup.answer import NameMatch, NameMatches, NodeDevice
 from pathfleet.core._lookup.names import read_name
-from pathfleet.core.fabric.notes import port_name
-from pathfleet.core.paths.health import Facts
-from pathfleet.core.paths.listing import MapRow
-from pathfleet.core.paths.maps import Daemon, Map, PathGroup
-from pathfleet.core.paths.maps import Path as MapPath
-from pathfleet.core.paths.ports import Port
-from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import GUEST, MOUNT, User
+from pathfleet.core._maps.health import Facts
+from pathfleet.core._maps.listing import MapRow
+from pathfleet.core._maps.maps import Daemon, Map, PathGroup
+from pathfleet.core._maps.maps import Path as MapPath
+from pathfleet.core._maps.ports import Port
+from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core._report.users import GUEST, MOUNT, User
 from pathfleet.errors import NotFound
-from pathfleet.lab.demo import Demo
-from pathfleet.lab.faults import inflict
-from pathfleet.lab.storage import Tools
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.lab._demo.demo import Demo
+from pathfleet.lab._fabric.faults import inflict
+from pathfleet.lab._storage.lvm import Tools
+from pathfleet.system._maps.sysfs import Sysfs
 from tests.cli.commands import run
 from tests.truth import timelapse
 from tests.truth.site import FC, ISCSI, NVME, topology
@@ -162,7 +162,7 @@ def test_the_search_has_the_device_of_each_node_that_it_asked(array, monkeypatch
 def test_tables_on_a_terminal_name_the_hba_port(monkeypatch):
     async def work(demo):
         assert "host-port:pve1/0x" in await output(demo, "top --once")
-        monkeypatch.setattr("pathfleet.cli.render.terminal_width", lambda **_: 200)
+        monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 200)
         assert "pve1 host1 " in await output(demo, "top --once")
         for line in "top --once --paths", "maps dm-0":
             assert "host1 (21:" in await output(demo, line)
@@ -188,7 +188,7 @@ def test_a_log_line_leads_to_the_latency_before_a_failure(monkeypatch):
         short_id = json.loads(await command("status -o json"))["problems"][0]["short-id"]
         assert re.search(f"(?s)VM 102.*pve2 host1.*explain {short_id}", await command(f"status {short_id}"))
         assert "down" not in await command("top pve2/host1 --once")
-        monkeypatch.setattr("pathfleet.cli.render.terminal_width", lambda **_: 200)
+        monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 200)
         assert re.search("pve2 host1 .* down", await command("top pve2/host1 --once"))
         assert "single point of failure" in await command("node pve2")
 

@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.capture.audit import Audited
-from pathfleet.cluster import live
-from pathfleet.lab import san_file
-from pathfleet.lab.demo import Demo
-from pathfleet.lab.faults import inflict, relieve
+from pathfleet.capture._audit.audit import Audited
+from pathfleet.cluster._view import live
+from pathfleet.lab._demo.demo import Demo
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.faults import inflict, relieve
 from pathfleet.store import open_store
 from tests.truth import timelapse
 from tests.truth.captured import captures_of

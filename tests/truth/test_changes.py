@@ -7,18 +7,21 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster import config, config_effects, config_revert, lun_preview, maintenance, proxmox_change
-from pathfleet.cluster.caution import cautions
-from pathfleet.cluster.nodes import Stopped
-from pathfleet.core.config import map_changes
-from pathfleet.core.fabric import windows
-from pathfleet.core.typed import in_order
+from pathfleet.cluster._config import config_files, effects, revert
+from pathfleet.cluster._fabric import maintenance
+from pathfleet.cluster._platform import proxmox_change
+from pathfleet.cluster._storage import lun_preview
+from pathfleet.cluster._storage.bad_time import cautions
+from pathfleet.cluster._view.node_tasks import Stopped
+from pathfleet.core._config.rollout import map_changes
+from pathfleet.core._fabric import windows
+from pathfleet.core._text.typed_names import in_order
 from pathfleet.errors import CannotTell, StoreUnavailable, Unreachable
-from pathfleet.executor.planned import PlannedLosses
-from pathfleet.executor.verify import Failed, Watch
-from pathfleet.lab import san_file
-from pathfleet.lab.faults import inflict
-from pathfleet.system.multipathd import Multipathd
+from pathfleet.executor._config.planned_losses import PlannedLosses
+from pathfleet.executor._config.verify import Failed, Watch
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.faults import inflict
+from pathfleet.system._maps.multipathd import Multipathd
 from tests.cluster.hosts import Host, San, Told
 from tests.fakes import MemoryStore
 from tests.proxmox.pvesh import Pvesh
@@ -89,12 +92,12 @@ class Site:
                 meanwhile()
 
         self.store.has_proxmox_multipath = True
-        plan = await config.plan_overrides(self.store, OVERRIDES)
+        plan = await config_files.plan_overrides(self.store, OVERRIDES)
         async with self.running():
             await proxmox_change.write(self.store, self.nodes, plan, tell, no_canary=True)
 
     async def overrides(self):
-        return (await config.read(self.store)).overrides
+        return (await config_files.read(self.store)).overrides
 
 
 def in_lab(test):
@@ -116,15 +119,15 @@ def in_lab(test):
 @in_lab
 async def test_each_preview_names_windows_and_lost_paths_in_one_line(site):
     store, nodes = site.store, site.nodes
-    plan = await config.plan_overrides(store, 'blacklist {\n\twwid "x"\n}\n')
-    assert (await config_effects.preview(store, nodes, plan)).review.cautions == ()
+    plan = await config_files.plan_overrides(store, 'blacklist {\n\twwid "x"\n}\n')
+    assert (await effects.preview(store, nodes, plan)).review.cautions == ()
     await site.announces("fabric:A")
     site.breaks("switch-a")
     await site.cluster.after(1, 10, 25)
     wwids = {lun.label: lun.wwid for lun in site.cluster.live.document().luns}
     one, two = in_order(wwids)
     line = f"in maintenance: fabric A (window 1); paths are down for {one}, {two} on pve1, pve2, pve3"
-    assert line in (await config_effects.preview(store, nodes, plan)).warnings
+    assert line in (await effects.preview(store, nodes, plan)).warnings
     assert (await lun_preview.of_retiring(store, nodes, wwids[one])).warnings == (line,)
     assert (await lun_preview.of_growing(store, nodes, wwids[one])).warnings == (line.replace(f", {two}", ""),)
 
@@ -174,7 +177,7 @@ async def test_another_loss_undoes_it_and_the_history_has_both_writes(site):
     with pytest.raises(Stopped, match="change was undone"):
         await site.changes(lambda: site.breaks("switch-a", A_PORT_OF_B))
     assert await site.overrides() == ""
-    assert [each.comment for each in await config_revert.changes(site.store)] == ["undid a change that failed", None]
+    assert [each.comment for each in await revert.changes(site.store)] == ["undid a change that failed", None]
 
 
 @in_lab

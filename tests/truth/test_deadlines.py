@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from pathfleet.core.alerts.record import Item, Message
+from pathfleet.core._alerts.record import Item, Message
 from tests.truth.deadlines import cases, judge
 from tests.truth.deadlines.fleet import Received
 from tests.truth.deadlines.impacts import Impact

@@ -2,10 +2,10 @@
 
 import json
 
-from pathfleet.agent.examination import PERIOD_SECONDS
-from pathfleet.core.report import examination
-from pathfleet.core.report.boot import BOOT_SECONDS
-from pathfleet.lab.faults import inflict, relieve
+from pathfleet.agent._report.examination import PERIOD_SECONDS
+from pathfleet.core._report import examination
+from pathfleet.core._report.boot import BOOT_SECONDS
+from pathfleet.lab._fabric.faults import inflict, relieve
 from tests.truth.captured import audit_of
 from tests.truth.examined import LUNS, SAN, in_demo
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from pathfleet.store import sqlite
+from pathfleet.store._sqlite import engine as sqlite
 from tests.truth.admin import FC, rehearse, site
 
 

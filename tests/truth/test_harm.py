@@ -2,12 +2,12 @@
 
 import time
 
-from pathfleet.core.alerts.length import shortened_to
-from pathfleet.core.fabric import notes
-from pathfleet.core.fabric._answers import edits
-from pathfleet.core.report import failed_io
-from pathfleet.core.report.users import Users
-from pathfleet.lab.faults import inflict, relieve
+from pathfleet.core._alerts.text.length import shortened_to
+from pathfleet.core._fabric import notes
+from pathfleet.core._fabric.answers import edits
+from pathfleet.core._report import failed_io
+from pathfleet.core._report.users import Users
+from pathfleet.lab._fabric.faults import inflict, relieve
 from tests.truth.sender import FAILS, QUEUES, RUNS_OUT, Reader, users_on
 from tests.truth.site import FC, ISCSI, NVME, in_lab
 

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import msgspec
 
-from pathfleet.core.fabric._causes.document import CausesDocument
-from pathfleet.core.history import Entry, History
-from pathfleet.lab import san_file
-from pathfleet.lab.demo import Demo
-from pathfleet.lab.faults import inflict, relieve
+from pathfleet.core._fabric.causes.document import CausesDocument
+from pathfleet.core._history.changes import Entry, History
+from pathfleet.lab._demo.demo import Demo
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.faults import inflict, relieve
 from tests.cli.commands import run
 from tests.truth import timelapse
 from tests.truth.timelapse import beside

@@ -5,13 +5,13 @@ import json
 
 import pytest
 
-from pathfleet.cli import render
-from pathfleet.core.lun_status import lun_status
-from pathfleet.core.paths.health import Facts, judge
-from pathfleet.core.paths.maps import Map
-from pathfleet.core.paths.nvme import Namespace
-from pathfleet.core.report import detail, nvme
-from pathfleet.lab.faults import inflict
+from pathfleet.cli._terminal import render
+from pathfleet.core._maps.health import Facts, judge
+from pathfleet.core._maps.maps import Map
+from pathfleet.core._maps.nvme import Namespace
+from pathfleet.core._report import detail, nvme
+from pathfleet.core._view.lun_status import lun_status
+from pathfleet.lab._fabric.faults import inflict
 from tests.truth import admin
 from tests.truth.site import FC, NVME, in_lab
 

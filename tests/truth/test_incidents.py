@@ -7,7 +7,7 @@ import time
 import pytest
 
 from pathfleet import member
-from pathfleet.cli import render
+from pathfleet.cli._terminal import render
 from tests.api.site import delivered
 from tests.truth.admin import rehearse, site
 
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.system
 @pytest.fixture(autouse=True)
 def _accepting_routes(monkeypatch):
     monkeypatch.setattr(member, "deliver_with", lambda _, *arguments, **_options: delivered(*arguments))
-    monkeypatch.setattr("pathfleet.cli.alerts.deliver", delivered)
+    monkeypatch.setattr("pathfleet.cli._alerts.alerts.deliver", delivered)
 
 
 def test_each_name_of_a_double_fault_leads_to_its_incident(monkeypatch):

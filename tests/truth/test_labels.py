@@ -5,22 +5,23 @@ import json
 
 import pytest
 
-from pathfleet.agent.connections import _number
-from pathfleet.cluster import config, luns
-from pathfleet.cluster.alert_conditions import Conditions
-from pathfleet.core.doctor.subjects import meant
-from pathfleet.core.fabric.notes import NO_NOTES, port_name
-from pathfleet.core.fabric.report import FabricReport, numbers_of, numbers_text
-from pathfleet.core.matrix import change
-from pathfleet.core.matrix.labels import Clues, clues_of, labels
-from pathfleet.core.matrix.matrix import LunHead, State
-from pathfleet.core.paths.maps import Map, Path, PathGroup
-from pathfleet.core.paths.ports import Port
-from pathfleet.core.problems._port_names import with_port_names
-from pathfleet.core.report import node, users
+from pathfleet.agent._fabric.connections import _number
+from pathfleet.cluster._alerts.conditions import Conditions
+from pathfleet.cluster._config import config_files
+from pathfleet.cluster._storage import lun_list
+from pathfleet.core._doctor.mute_subjects import meant
+from pathfleet.core._fabric.notes import NO_NOTES, port_name
+from pathfleet.core._fabric.report import FabricReport, numbers_of, numbers_text
+from pathfleet.core._maps.maps import Map, Path, PathGroup
+from pathfleet.core._maps.ports import Port
+from pathfleet.core._matrix import change
+from pathfleet.core._matrix.labels import Clues, clues_of, labels
+from pathfleet.core._matrix.matrix import LunHead, State
+from pathfleet.core._problems.port_names import with_port_names
+from pathfleet.core._report import node, users
 from pathfleet.errors import BadRequest, NotFound
-from pathfleet.lab import san_file
-from pathfleet.lab.faults import inflict
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.faults import inflict
 from tests.fakes import MemoryStore
 from tests.truth import admin as rehearsal
 from tests.truth import timelapse
@@ -107,10 +108,10 @@ async def test_a_lun_without_a_published_vendor_has_that_of_the_luns_at_its_port
 async def test_a_change_refuses_a_label_and_names_the_wwid(site):
     lun = site.live.document().luns[0]
     hint = f"does not work for changes; did you mean {lun.wwid}"
-    assert await luns.wwid_of(site.store, lun.label) != lun.wwid
-    assert hint in await luns.hint(site.store, lun.label)
+    assert await lun_list.wwid_of(site.store, lun.label) != lun.wwid
+    assert hint in await lun_list.hint(site.store, lun.label)
     with pytest.raises(NotFound, match=hint):
-        await config.plan_removal(site.store, lun.label)
+        await config_files.plan_removal(site.store, lun.label)
     with pytest.raises(NotFound, match=hint):
         await named(site, lun.label, "fast")
     with pytest.raises(BadRequest, match=hint):

@@ -7,16 +7,16 @@ import time
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster import alert_routes
+from pathfleet.cluster._alerts import routes
 from pathfleet.cluster.alerts import Alerts
-from pathfleet.core.alerts import record
-from pathfleet.core.alerts.conditions import for_rules
-from pathfleet.core.alerts.routes import Route
-from pathfleet.core.fabric import report
-from pathfleet.core.fabric._causes import settling
-from pathfleet.core.report.users import GUEST, MOUNT, User, Users
-from pathfleet.lab.faults import inflict, relieve
-from pathfleet.system.deliver import NotDelivered
+from pathfleet.core._alerts import record
+from pathfleet.core._alerts.conditions import for_rules
+from pathfleet.core._alerts.routes import Route
+from pathfleet.core._fabric import report
+from pathfleet.core._fabric.causes import settling
+from pathfleet.core._report.users import GUEST, MOUNT, User, Users
+from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.system._alerts.deliver import NotDelivered
 from tests.fakes import MemoryStore
 from tests.truth import timelapse
 from tests.truth.site import topology
@@ -98,7 +98,7 @@ def run(tmp_path):
         san = topology(hosts='[defaults]\nno_path_retry = "queue"')
         async with stepped(san, tmp_path, **options) as cluster, MemoryStore("pve1", cluster.store.memory) as store:
             night = Night(cluster, store)
-            await alert_routes.add(store, "ops", Route("recorded://ops"), night.deliver)
+            await routes.add(store, "ops", Route("recorded://ops"), night.deliver)
             await cluster.after(1, 60, 5)
             await story(night)
 
@@ -149,7 +149,7 @@ def test_a_delivery_is_recorded_although_another_node_wrote_the_record_meanwhile
     async def story(night):
         async def deliver(route, message):
             async with MemoryStore("pve2", night.cluster.store.memory) as store:
-                await alert_routes.change_record(store, lambda known: replace(known, outages=7))
+                await routes.change_record(store, lambda known: replace(known, outages=7))
             await night.deliver(route, message)
 
         night.alerts.deliver = deliver

@@ -6,7 +6,7 @@ from random import Random
 import msgspec
 import pytest
 
-from pathfleet.lab import san_file
+from pathfleet.lab._fabric import san_file
 from pathfleet.lab._use import plugin
 from tests.truth.deadlines.cases import Scene, simulate
 from tests.truth.deadlines.fleet import Fleet

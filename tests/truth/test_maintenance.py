@@ -11,17 +11,18 @@ from pathlib import Path
 import pytest
 from msgspec.structs import force_setattr, replace
 
-from pathfleet.cluster import fabric_notes, live, maintenance
-from pathfleet.cluster.alert_conditions import Conditions
-from pathfleet.core import wire
-from pathfleet.core.doctor import problems
-from pathfleet.core.fabric import report, windows
-from pathfleet.core.fabric._answers import edits
-from pathfleet.core.report import node, users
+from pathfleet.cluster._alerts.conditions import Conditions
+from pathfleet.cluster._fabric import maintenance, notes
+from pathfleet.cluster._view import live
+from pathfleet.core._doctor import problems
+from pathfleet.core._fabric import report, windows
+from pathfleet.core._fabric.answers import edits
+from pathfleet.core._report import node, users
+from pathfleet.core._store import wire
 from pathfleet.errors import Busy, Malformed
-from pathfleet.lab import identity
-from pathfleet.lab.demo import Demo
-from pathfleet.lab.faults import inflict, relieve
+from pathfleet.lab._demo.demo import Demo
+from pathfleet.lab._fabric import identity
+from pathfleet.lab._fabric.faults import inflict, relieve
 from pathfleet.store import open_store
 from tests.cli.commands import run
 from tests.fakes import MemoryStore
@@ -79,7 +80,7 @@ async def test_the_last_report_of_a_stopped_agent_clears_no_fabric(site):
 
 @in_lab()
 async def test_two_admins_cannot_take_both_fabrics_at_the_same_moment(site):
-    await fabric_notes.change(site.store, site.live.fabric)
+    await notes.change(site.store, site.live.fabric)
     swap, both = site.store.swap, asyncio.Barrier(2)
 
     async def together(*arguments):
@@ -207,7 +208,7 @@ async def test_nothing_changes_the_meaning_of_an_open_window(site):
     with pytest.raises(Busy, match="in maintenance already"):
         await site.start("fabric:A", force=True)
     with pytest.raises(Busy, match="ids cannot change"):
-        await fabric_notes.change(site.store, site.live.fabric, lambda graph: edits.lettered(graph, "A", "B"))
+        await notes.change(site.store, site.live.fabric, lambda graph: edits.lettered(graph, "A", "B"))
     await site.store.swap(windows.FILE, b"{", (await site.store.read(windows.FILE)).revision)
     with pytest.raises(Malformed):
         await site.start("fabric:B")

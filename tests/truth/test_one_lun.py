@@ -13,18 +13,18 @@ from pathlib import Path
 import pytest
 from msgspec.structs import asdict
 
-from pathfleet.api.client import Client
-from pathfleet.cluster.alert_conditions import Conditions
-from pathfleet.cluster.live import look
-from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.fabric import notes
-from pathfleet.core.fabric._answers.lookup import find_lun
-from pathfleet.core.fabric.notes import port_name
-from pathfleet.core.lun_status import is_of_other_protocol, lun_status
-from pathfleet.core.report import node, report, users
+from pathfleet.api._client.client import Client
+from pathfleet.cluster._alerts.conditions import Conditions
+from pathfleet.cluster._view.live import look
+from pathfleet.core._doctor.rules import BY_CODE
+from pathfleet.core._fabric import notes
+from pathfleet.core._fabric.answers.lookup import find_lun
+from pathfleet.core._fabric.notes import port_name
+from pathfleet.core._report import node, report, users
+from pathfleet.core._view.lun_status import is_of_other_protocol, lun_status
 from pathfleet.errors import BadRequest, NotFound
-from pathfleet.lab.demo import Demo
-from pathfleet.lab.faults import inflict, relieve
+from pathfleet.lab._demo.demo import Demo
+from pathfleet.lab._fabric.faults import inflict, relieve
 from pathfleet.store import open_store
 from tests.cli.commands import run
 from tests.truth import timelapse
@@ -186,7 +186,7 @@ sys.stdout.buffer.write(notes.encode(edits.unnamed(san, "left")))
 
 @pytest.mark.parametrize("array", [FC, NVME], ids=["fc", "nvme"])
 def test_the_commands_show_a_lun_by_its_name_and_the_ports_of_parts(array, monkeypatch):
-    monkeypatch.setattr("pathfleet.cli.render.terminal_width", lambda err=False: None if err else 80)
+    monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda err=False: None if err else 80)
     with tempfile.TemporaryDirectory() as directory:
         timelapse.run(_commands(Demo.prepared(topology(array), Path(directory))))
 

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from pathfleet.cluster.access import Role
-from pathfleet.core.storage import storagecfg
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.core._storage import storagecfg
 from pathfleet.core.storage.plugins import may_attach
 from tests.api.site import site as api_site
 from tests.truth.admin import FC, ISCSI, NVME, rehearse

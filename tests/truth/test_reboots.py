@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster.live import Live
-from pathfleet.lab import san_file
-from pathfleet.store import sqlite
+from pathfleet.cluster._view.live import Live
+from pathfleet.lab._fabric import san_file
+from pathfleet.store._sqlite import engine as sqlite
 from tests.truth import admin, timelapse
 from tests.truth.deadlines.fleet import Fleet
 from tests.truth.deadlines.store import Failure

@@ -7,12 +7,12 @@ import time
 import msgspec
 import pytest
 
-from pathfleet.agent import history_copy, history_outages
-from pathfleet.core.alerts.deliveries import of_message
-from pathfleet.core.episodes import Episodes
-from pathfleet.core.history import Copy
-from pathfleet.core.outages import Wanted
-from pathfleet.lab.faults import inflict
+from pathfleet.agent._history import continuation, faults
+from pathfleet.core._alerts.deliveries import of_message
+from pathfleet.core._history.changes import Copy
+from pathfleet.core._history.episodes import Episodes
+from pathfleet.core._history.faults import Wanted
+from pathfleet.lab._fabric.faults import inflict
 from pathfleet.library import maps_of
 from pathfleet.settings import load
 from tests.agent.outages import empty
@@ -241,10 +241,10 @@ async def test_errors_that_go_on_are_one_outage_which_is_copied_and_read_by_rele
         now = int(time.time())
         episodes.look(site.live.view.problems(now), site.live.view.examined(now), now)
     with empty() as own, empty() as peer:
-        history_outages.add(own, episodes.ended, [(now - 400, now)])
-        page = msgspec.json.encode(history_copy.page(own, 0, now))
-        history_copy.append(peer, msgspec.json.decode(page, type=Copy))
-        (outage,) = history_outages.find(peer, Wanted(0, now), is_recording=True).outages
+        faults.add(own, episodes.ended, [(now - 400, now)])
+        page = msgspec.json.encode(continuation.page(own, 0, now))
+        continuation.append(peer, msgspec.json.decode(page, type=Copy))
+        (outage,) = faults.find(peer, Wanted(0, now), is_recording=True).outages
         old_tables = released.old("0.5", "agent.history_outages")
         (old,) = old_tables.find(own, Wanted(0, now, node="pve1"), is_recording=True).outages
     assert any("(whatever uses the LUN)" in problem.title for problem in site.live.view.problems(now))

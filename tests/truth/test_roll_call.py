@@ -8,11 +8,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from pathfleet.api import _roll_call
-from pathfleet.cluster import maintenance
-from pathfleet.core.fabric._impact.answer import Impact
-from pathfleet.core.matrix.column import Column, Published
-from pathfleet.core.report.node import PublishedNodeInfo, Versions
+from pathfleet.api._client import roll_call
+from pathfleet.cluster._fabric import maintenance
+from pathfleet.core._fabric.impact.answer import Impact
+from pathfleet.core._matrix.column import Column, Published
+from pathfleet.core._report.node import PublishedNodeInfo, Versions
 from tests.fakes import MemoryStore
 from tests.truth import timelapse
 from tests.truth.site import topology
@@ -28,7 +28,7 @@ def test_the_store_decides_about_an_agent_that_does_not_respond(tmp_path, monkey
         return {"pve2": "suspect", "pve3": "unchecked"}
 
     async def start(store, live):
-        agents = await _roll_call.roll_call(store, live)
+        agents = await roll_call.roll_call(store, live)
         return await maintenance.start(store, live, ["fabric:A"], 60, "work", agents=agents)
 
     async def work():
@@ -43,7 +43,7 @@ def test_the_store_decides_about_an_agent_that_does_not_respond(tmp_path, monkey
                 await cluster.after(7)
             return starting.result()
 
-    monkeypatch.setattr(_roll_call, "_ask_all", blocked)
+    monkeypatch.setattr(roll_call, "_ask_all", blocked)
     started = timelapse.run(work())
     assert (started.impact.answer, started.window is not None) == (answer, runs)
     assert "could not check that the agent on pve3 still runs" in started.warnings[-1]
@@ -63,7 +63,7 @@ def test_a_firewall_in_a_large_cluster_causes_no_wait(monkeypatch, *, is_rejecte
 
     async def call():
         async with asyncio.timeout(4):
-            return await _roll_call.roll_call(None, SimpleNamespace(columns=columns))
+            return await roll_call.roll_call(None, SimpleNamespace(columns=columns))
 
     column = SimpleNamespace(published=SimpleNamespace(info=agent(1)), doubt=None, by_proxmox=False)
     columns = {f"n{number}": column for number in range(1000)}
@@ -80,30 +80,30 @@ async def test_any_response_is_a_sign_of_life(status):
 
     async with await asyncio.start_server(respond, "127.0.0.1") as server:
         agents = {"a": agent(server.sockets[0].getsockname()[1]), "no-api": agent(None)}
-        assert await _roll_call._ask_all(agents) == {"a": "runs"}
+        assert await roll_call._ask_all(agents) == {"a": "runs"}
 
 
 @pytest.mark.parametrize("hangs", [False, True])
 async def test_a_refused_or_unanswered_connection_is_evidence(monkeypatch, *, hangs):
-    monkeypatch.setattr(_roll_call, "_RESPONSE_SECONDS", 0)
+    monkeypatch.setattr(roll_call, "_RESPONSE_SECONDS", 0)
     with socket.socket() as port:
         port.bind(("127.0.0.1", 0))
         if hangs:
             port.listen()
-        assert await _roll_call._ask_all({"a": agent(port.getsockname()[1])}) == {"a": "suspect"}
+        assert await roll_call._ask_all({"a": agent(port.getsockname()[1])}) == {"a": "suspect"}
 
 
 @pytest.mark.parametrize(
     ("answer", "listens", "warns"), [("yes", False, True), ("yes", True, False), ("no", False, False)]
 )
 async def test_a_safe_impact_names_an_agent_whose_port_is_closed(monkeypatch, answer, listens, warns):
-    monkeypatch.setattr(_roll_call, "_REFUSAL_SECONDS", 60)
+    monkeypatch.setattr(roll_call, "_REFUSAL_SECONDS", 60)
     with socket.socket() as port:
         port.bind(("127.0.0.1", 0))
         if listens:
             port.listen()
         san = SimpleNamespace(columns={"a": Column("a", True, Published(info=agent(port.getsockname()[1])))})
-        impact = await _roll_call.with_refusing_agents(Impact((), answer), san)
+        impact = await roll_call.with_refusing_agents(Impact((), answer), san)
     assert (impact.answer, impact.conditional) == (answer, warns)
     for sentences in impact.cautions, impact.limits:
         assert ("The agent on a refuses connections" in "".join(sentences)) is warns

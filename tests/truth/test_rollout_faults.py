@@ -5,10 +5,10 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from pathfleet.cluster import rollout_state
-from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
-from pathfleet.executor.verify import Watch
-from pathfleet.lab.faults import inflict
+from pathfleet.cluster._config import rollout_state
+from pathfleet.core._config.configuration import FILE, OVERRIDES_FILE
+from pathfleet.executor._config.verify import Watch
+from pathfleet.lab._fabric.faults import inflict
 from tests.truth import admin
 from tests.truth.timelapse import in_simulated_time
 from tests.truth.two_hosts import output, running

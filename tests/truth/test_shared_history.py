@@ -8,9 +8,9 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet import member
-from pathfleet.agent.history import Recorder
+from pathfleet.agent._history.recorder import Recorder
 from pathfleet.errors import StoreUnavailable
-from pathfleet.store.sqlite import SQLiteStore
+from pathfleet.store._sqlite.engine import SQLiteStore
 from tests.api.site import delivered
 from tests.truth.admin import rehearse, site
 
@@ -21,7 +21,7 @@ ADD_PAGER = "alerts routes add pager json://127.0.0.1:1"
 @pytest.fixture(autouse=True)
 def _accepting_routes(monkeypatch):
     monkeypatch.setattr(member, "deliver_with", lambda _, *arguments, **_options: delivered(*arguments))
-    monkeypatch.setattr("pathfleet.cli.alerts.deliver", delivered)
+    monkeypatch.setattr("pathfleet.cli._alerts.alerts.deliver", delivered)
 
 
 async def outages(admin, options="", *, on="pve1"):

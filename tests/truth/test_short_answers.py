@@ -8,10 +8,10 @@ from collections import Counter
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cli import render
-from pathfleet.core.words import listed
-from pathfleet.lab import san_file
-from pathfleet.lab.faults import inflict
+from pathfleet.cli._terminal import render
+from pathfleet.core._text.words import listed
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.faults import inflict
 from tests.lab import shapes
 from tests.truth import admin, hardware, timelapse
 from tests.truth.stepped import stepped

@@ -7,16 +7,18 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.cluster import guests, live, maintenance
-from pathfleet.cluster.alert_conditions import Conditions
-from pathfleet.cluster.nodes import InUse
-from pathfleet.core.report import node, users
-from pathfleet.core.storage.tasks import MapUse, PathSeen
-from pathfleet.lab import san_file
-from pathfleet.lab.demo import Demo
-from pathfleet.lab.faults import inflict
+from pathfleet.cluster._alerts.conditions import Conditions
+from pathfleet.cluster._fabric import maintenance
+from pathfleet.cluster._platform import guest_changes
+from pathfleet.cluster._view import live
+from pathfleet.cluster._view.node_tasks import InUse
+from pathfleet.core._report import node, users
+from pathfleet.core._storage.tasks import MapUse, PathSeen
+from pathfleet.lab._demo.demo import Demo
+from pathfleet.lab._fabric import san_file
+from pathfleet.lab._fabric.faults import inflict
 from pathfleet.store import change_file, open_store
-from pathfleet.store.sqlite import SQLiteStore
+from pathfleet.store._sqlite.engine import SQLiteStore
 from tests.cli.commands import run
 from tests.truth import admin as admins
 from tests.truth import timelapse
@@ -169,14 +171,14 @@ async def _offered(directory, transport):
         text = {"iscsi": "iscsi: san\n\tportal 192.0.2.1\n\ttarget {}\n", "nvme": "nvmeof: san\n\tsubsysnqn {}\n"}
         await change_file(store, "storage.cfg", lambda _: text[transport].format(target).encode())
         with pytest.raises(InUse, match=r"storage san offers LUN .* `pvesm set san --content none`"):
-            await guests.refuse_lun(store, wwid, {})
-        await guests.refuse_lun(store, wwid, {}, force=True)
+            await guest_changes.refuse_lun(store, wwid, {})
+        await guest_changes.refuse_lun(store, wwid, {}, force=True)
         await change_file(store, "storage.cfg", lambda old: old + b"\tcontent none\n")
-        await guests.refuse_lun(store, wwid, {})
+        await guest_changes.refuse_lun(store, wwid, {})
         await change_file(store, "storage.cfg", lambda _: f"iscsidirect: direct\n\ttarget {target}\n".encode())
         files["nodes/x/qemu-server/100.conf"] = b"scsi0: direct:lun7\n"
         with pytest.raises(InUse, match="belongs to VM 100"):
-            await guests.refuse_lun(store, wwid, {"y": MapUse("dm-0", paths=(PathSeen("sda", "3:0:0:7", 1),))})
+            await guest_changes.refuse_lun(store, wwid, {"y": MapUse("dm-0", paths=(PathSeen("sda", "3:0:0:7", 1),))})
 
 
 def test_a_lun_that_is_mounted_without_a_map_is_not_retired():

@@ -22,7 +22,7 @@ from typing import Any, TypeVar
 
 import pytest
 
-from pathfleet.system import waiting
+from pathfleet.system._process import deadlines
 
 T = TypeVar("T")
 
@@ -148,7 +148,7 @@ def _simulated(loop: Loop) -> Iterator[None]:
             patch.setattr(time, real.__name__, simulated)
         patch.setattr(ThreadPoolExecutor, "submit", _submit)
         of_releases = (module for name, module in sys.modules.items() if name.endswith(".system.waiting"))
-        for module in {waiting, *of_releases}:
+        for module in {deadlines, *of_releases}:
             patch.setattr(module, "Thread", _Immediate)
         # loading the system's certificates takes longer than all requests
         patch.setattr(ssl, "create_default_context", functools.cache(ssl.create_default_context))

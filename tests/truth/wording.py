@@ -20,10 +20,10 @@ from pathlib import Path
 import pytest
 from tools.compare_outputs import differences
 
-from pathfleet.cluster import fabric_notes
-from pathfleet.core.fabric._answers import edits
-from pathfleet.lab import storage
-from pathfleet.lab.san import San
+from pathfleet.cluster._fabric import notes
+from pathfleet.core._fabric.answers import edits
+from pathfleet.lab._fabric.san import San
+from pathfleet.lab._storage import lvm
 from tests.fakes import MemoryStore
 from tests.truth.markers import unmarked
 from tests.truth.outputs import Recorded, outputs_of
@@ -91,7 +91,7 @@ class _Named(Recorded):
             for number, (part, phrase) in enumerate(zip(parts, cycle(self._phrases))):
                 if part.partition(":")[0] in edits._NAMEABLE_KINDS and part != edits.DIRECT_CABLES:
                     edit = partial(edits.named, component=part, text=f"{number} {phrase}", luns=luns)
-                    await fabric_notes.change(store, live.fabric, edit)
+                    await notes.change(store, live.fabric, edit)
         await super().run()
 
 
@@ -123,7 +123,7 @@ def _with_names(seed, spelled):
         return json.loads(re.sub(r"\w+", lambda word: new.get(word[0], word[0]), json.dumps(content | {"luns": luns})))
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(storage, "_GUEST_NAMES", phrases)
+        patch.setattr(lvm, "_GUEST_NAMES", phrases)
         patch.setattr(San, "components", lambda san: san.fabric.kinds)  # frees the name `store` for a host
         return recorded(seed, _untwinned, kind=partial(_Named, phrases), edited=renamed)
 

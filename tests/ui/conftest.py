@@ -15,8 +15,8 @@ import pytest
 from playwright.async_api import Browser, ConsoleMessage, Page, async_playwright, expect
 
 from pathfleet import web
-from pathfleet.cluster import alert_deliveries
-from pathfleet.core.alerts.record import Record
+from pathfleet.cluster._alerts import deliveries
+from pathfleet.core._alerts.record import Record
 from tests.agent import outages
 from tests.api.site import Site, site
 from tests.ui import scene
@@ -98,7 +98,7 @@ async def morning(page: Page) -> AsyncIterator[Site]:
             sent = file.write(lambda db: outages.night(db, midnight, now))
         memory = await scene.cluster({node: scene.Speech(scene.HEALTHY) for node in outages.NODES})
         async with site(name="pve1", memory=memory, directory=Path(directory)) as served:
-            await alert_deliveries.add(served.store, sent, None, Record(), now)
+            await deliveries.add(served.store, sent, None, Record(), now)
             yield served
 
 

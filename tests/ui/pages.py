@@ -10,7 +10,7 @@ from axe_playwright_python.async_playwright import Axe
 from axe_playwright_python.base import AxeResults
 from playwright.async_api import Page, expect
 
-from pathfleet.cluster.access import Role
+from pathfleet.cluster._store.tokens import Role
 from tests.api.site import Site
 
 CHROMIUM = shutil.which("chromium-headless-shell") or shutil.which("chromium")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from playwright.async_api import Locator, Page, expect
 
-from pathfleet.cluster.access import Role
-from pathfleet.core.alerts import routes
-from pathfleet.core.alerts.routes import Route
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.core._alerts import routes
+from pathfleet.core._alerts.routes import Route
 from tests.core.fabric.san import TOPOLOGIES, Fault
 from tests.patience import until
 from tests.ui.broken_san import LARGE, broken, causes

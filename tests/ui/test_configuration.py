@@ -8,12 +8,12 @@ from dataclasses import replace
 import pytest
 from playwright.async_api import Page, Route, expect
 
-from pathfleet.cluster import config
-from pathfleet.cluster.access import Role
-from pathfleet.core.config import configuration
-from pathfleet.core.config.drift import Effective
-from pathfleet.core.facts import Disk
-from pathfleet.core.report.detail import MapDetail
+from pathfleet.cluster._config import config_files
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.core._config import configuration
+from pathfleet.core._config.drift import Effective
+from pathfleet.core._facts.node_facts import Disk
+from pathfleet.core._report.detail import MapDetail
 from pathfleet.store import File
 from tests.api.site import Site, site
 from tests.ui import scene
@@ -62,13 +62,13 @@ async def as_admin(page: Page, here: Site, part: str) -> None:
 async def change_defaults(here: Site, **values: str) -> None:
     """Change the defaults in the store."""
     names = {name.replace("_", "-"): value for name, value in values.items()}
-    await config.write(
-        here.store, await config.plan(here.store, lambda text: configuration.set_defaults(text, names, ()))
+    await config_files.write(
+        here.store, await config_files.plan(here.store, lambda text: configuration.set_defaults(text, names, ()))
     )
 
 
 async def stored(here: Site) -> configuration.Configuration:
-    return (await config.read(here.store)).configuration
+    return (await config_files.read(here.store)).configuration
 
 
 async def save(page: Page) -> None:
@@ -141,7 +141,7 @@ async def test_a_change_is_reviewed_before_it_is_saved_and_rolled_out(here: Site
     assert (await stored(here)).defaults["verbosity"] == "2"
     progress = page.get_by_role("region", name="Rollout").get_by_role("status")
     await expect(progress).to_have_text("applied on 0 of 4 nodes")
-    digest = (await config.read(here.store)).combined_digest
+    digest = (await config_files.read(here.store)).combined_digest
     await scene.say(here.memory, "pve2", replace(scene.troubled()["pve2"], digest=digest))
     await expect(progress).to_have_text("applied on 1 of 4 nodes")
 
@@ -389,7 +389,7 @@ async def test_the_linter_marks_lines_while_typing(here: Site, page: Page) -> No
     await expect(page.get_by_text("The text has no errors.")).to_be_visible()
     await page.get_by_role("button", name="Review").click()
     await save(page)
-    assert (await config.read(here.store)).overrides == "overrides {\n\tfast_io_fail_tmo 10\n}\n"
+    assert (await config_files.read(here.store)).overrides == "overrides {\n\tfast_io_fail_tmo 10\n}\n"
     await expect(page.get_by_text("Saved", exact=True)).to_be_visible()
 
 
@@ -409,7 +409,7 @@ async def test_the_editor_works_with_the_keyboard_and_the_policy(page: Page, her
     await page.keyboard.press("Backspace")
     await page.get_by_role("button", name="Review").click()
     await save(page)
-    assert (await config.read(here.store)).overrides == "# mine\noverrides {\n\tfast_io_fail_tmo 1\n}\n"
+    assert (await config_files.read(here.store)).overrides == "# mine\noverrides {\n\tfast_io_fail_tmo 1\n}\n"
 
 
 async def test_a_conflict_of_overrides_shows_both_texts(here: Site, page: Page) -> None:
@@ -418,7 +418,7 @@ async def test_a_conflict_of_overrides_shows_both_texts(here: Site, page: Page) 
     mine = "overrides {\n\tfast_io_fail_tmo 10\n}\n"
     theirs = "overrides {\n\tfast_io_fail_tmo 5\n\tdev_loss_tmo 600\n}\n"
     await editor.fill(mine)
-    await config.write(here.store, await config.plan_overrides(here.store, theirs))
+    await config_files.write(here.store, await config_files.plan_overrides(here.store, theirs))
     await page.get_by_role("button", name="Review").click()
     await expect(page.get_by_role("region", name="Their changes")).to_contain_text("+\tdev_loss_tmo 600")
     await expect(page.get_by_role("region", name="From their text to yours")).to_contain_text("+\tfast_io_fail_tmo 10")
@@ -431,7 +431,7 @@ async def test_a_conflict_of_overrides_shows_both_texts(here: Site, page: Page) 
     await expect(editor).to_contain_text("fast_io_fail_tmo 10")
     await page.get_by_role("button", name="Review").click()
     await save(page)
-    assert (await config.read(here.store)).overrides == mine
+    assert (await config_files.read(here.store)).overrides == mine
 
 
 async def test_an_auditor_can_only_read_and_sees_the_reason(here: Site, page: Page) -> None:
@@ -449,7 +449,7 @@ async def test_text_from_nodes_and_administrators_is_escaped(page: Page, here: S
     evil = '<img src=x onerror="document.title=1">'
     details = {scene.wwid(8): MapDetail((), evil)}
     await scene.say(here.memory, "pve1", scene.Speech(details=details, digest=evil, error=evil))
-    await config.write(here.store, await config.plan_overrides(here.store, f"# {evil}\n"))
+    await config_files.write(here.store, await config_files.plan_overrides(here.store, f"# {evil}\n"))
     await as_admin(page, here, "luns")
     await expect(page.get_by_role("listitem").filter(has_text="pve1").filter(has_text="failed")).to_contain_text(evil)
     await page.goto(f"{here.url}/#/configuration/overrides")

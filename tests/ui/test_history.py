@@ -9,15 +9,16 @@ import time
 import pytest
 from playwright.async_api import Locator, Page, expect
 
-from pathfleet.agent import history_outages
-from pathfleet.cluster import alert_deliveries, config
-from pathfleet.cluster.access import Role
-from pathfleet.cluster.author import written_by
-from pathfleet.core.alerts.record import Record
-from pathfleet.core.config import configuration
-from pathfleet.core.doctor.problems import short_id_of
-from pathfleet.core.fabric import windows
-from pathfleet.core.history import Query
+from pathfleet.agent._history import faults
+from pathfleet.cluster._alerts import deliveries
+from pathfleet.cluster._config import config_files
+from pathfleet.cluster._config.author import written_by
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.core._alerts.record import Record
+from pathfleet.core._config import configuration
+from pathfleet.core._doctor.problems import short_id_of
+from pathfleet.core._fabric import windows
+from pathfleet.core._history.changes import Query
 from tests.agent import outages
 from tests.api.site import Site, site
 from tests.ui import scene
@@ -36,7 +37,7 @@ async def flapping(here: Site) -> Site:
             pass
     with written_by("ann", comment="less queueing"):
         edit = configuration.set_defaults("", {"no-path-retry": "5"})
-        await config.write(here.store, await config.plan(here.store, lambda _: edit))
+        await config_files.write(here.store, await config_files.plan(here.store, lambda _: edit))
     return here
 
 
@@ -145,7 +146,7 @@ async def test_a_change_of_the_configuration_can_be_reverted(flapping: Site, pag
     await picture(page, "configuration-revert")
     await page.get_by_role("dialog").get_by_role("button").last.click()
     await expect(page.get_by_text("too early")).to_be_visible()
-    assert (await config.read(flapping.store)).configuration.defaults == {}
+    assert (await config_files.read(flapping.store)).configuration.defaults == {}
 
 
 async def test_the_row_of_an_incident_counts_its_other_guests(page, tmp_path_factory):
@@ -153,7 +154,7 @@ async def test_the_row_of_an_incident_counts_its_other_guests(page, tmp_path_fac
     fewer = outages.episode("luns-failed", "LUNs lost paths", now - 900, now - 600)
     none = outages.episode("luns-failed", "LUNs lost paths", now - 600, now - 300, harm="no-path", nodes=["pve1"])
     with outages.opened(directory) as file:
-        file.write(lambda db: history_outages.add(db, [fewer.continued(none)], ()))
+        file.write(lambda db: faults.add(db, [fewer.continued(none)], ()))
     async with site(name="pve1", directory=directory) as served:
         await signed_in(page, served, "#/history")
         await expect(row(page, "LUNs lost paths")).to_contain_text("VM 101 (web) 5 more guests affected")
@@ -171,7 +172,7 @@ async def test_it_opens_on_the_latest_incident_and_copies_its_report(morning, pa
     async with morning.connected(Role.AUDITOR) as auditor:
         history = (await auditor.get("/cluster/multipath/history/outages?since=24h&id=host-port:1")).json()["data"]
     late = outages.delivery(history["outages"][0]["start"] + 120, "host-port:1", route="ops")
-    await alert_deliveries.add(morning.store, [late], None, Record(), int(time.time()))
+    await deliveries.add(morning.store, [late], None, Record(), int(time.time()))
     await page.context.grant_permissions(["clipboard-read", "clipboard-write"])
     await signed_in(page, morning, "#/history")
     await expect(page.get_by_label("From")).to_have_value(re.compile("T23:43"))

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, expect
 
-from pathfleet.cluster import config
-from pathfleet.cluster.access import Role
-from pathfleet.core.config import configuration, renames
-from pathfleet.executor.follow import Follower
-from pathfleet.lab.executor import counter
+from pathfleet.cluster._config import config_files
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.core._config import configuration, renames
+from pathfleet.executor._config.follow import Follower
+from pathfleet.lab._storage.executor import counter
 from tests.api.site import Site, site
 from tests.executor.apply_bench import FRAGILE, Host, lab, wwid
 from tests.fakes import Memory, MemoryStore
@@ -35,7 +35,7 @@ async def here(host: Host, tmp_path: Path) -> AsyncIterator[Site]:
     memory = Memory()
     async with MemoryStore("pve1", memory) as store:
         text = configuration.add_wwid("", wwid(host, "vm1"), {"alias": "db"})
-        await config.write(store, await config.plan(store, lambda _: text))
+        await config_files.write(store, await config_files.plan(store, lambda _: text))
     await Follower(MemoryStore("pve1", memory), host.applier).once()
     async with site(name="pve1", memory=memory, executor=tmp_path / "executor") as served:
         yield served

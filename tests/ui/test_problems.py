@@ -10,13 +10,13 @@ from datetime import datetime, timedelta
 import pytest
 from playwright.async_api import Locator, Page, expect
 
-from pathfleet.cli.problem_lines import problem_lines
-from pathfleet.cluster import doctor
-from pathfleet.cluster.access import Role
-from pathfleet.core.alerts import routes
-from pathfleet.core.doctor.mutes import FOREVER, Mute
-from pathfleet.core.facts import Disk, NodeFacts, Unexamined
-from pathfleet.core.paths.maps import Daemon
+from pathfleet.cli._doctor.problem_lines import problem_lines
+from pathfleet.cluster._doctor import diagnosis
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.core._alerts import routes
+from pathfleet.core._doctor.mutes import FOREVER, Mute
+from pathfleet.core._facts.node_facts import Disk, NodeFacts, Unexamined
+from pathfleet.core._maps.maps import Daemon
 from tests.api.site import Site, site
 from tests.core.examined import map_
 from tests.fakes import MemoryStore
@@ -65,7 +65,7 @@ def muted(page: Page) -> Locator:
 
 async def mute(here: Site, code: str, subject: str | None, reason: str, *, days: int = 3) -> None:
     now = int(time.time())
-    await doctor.mute(here.store, Mute(code, now + days * DAY, reason, subject), now)
+    await diagnosis.mute(here.store, Mute(code, now + days * DAY, reason, subject), now)
 
 
 async def examine(page: Page) -> None:
@@ -203,7 +203,7 @@ async def test_an_operator_accepts_an_error_until_a_date_and_undoes_that(page: P
     await dialog.get_by_label("Reason").fill(REASON)
     await dialog.get_by_role("button", name="Acknowledge problem").click()
     await expect(dialog.get_by_label("Last day")).to_be_focused()
-    assert await doctor.muted(here.store) == ()
+    assert await diagnosis.muted(here.store) == ()
     day = (datetime.now().astimezone() + timedelta(days=3)).date()
     await dialog.get_by_label("Last day").fill(day.isoformat())
     await picture(page, "problems-accept")
@@ -214,11 +214,11 @@ async def test_an_operator_accepts_an_error_until_a_date_and_undoes_that(page: P
     await expect(page.get_by_role("main")).to_be_focused()
     assert await muted(page).locator("code, img").count() == 0
     await counts(page, int(before) - 1)
-    (kept,) = await doctor.muted(here.store)
+    (kept,) = await diagnosis.muted(here.store)
     assert (kept.accepted, datetime.fromtimestamp(kept.until).astimezone().date()) == ("error", day)
     await muted(page).get_by_role("button", name="Undo").click()
     await counts(page, int(before))
-    assert await doctor.muted(here.store) == ()
+    assert await diagnosis.muted(here.store) == ()
 
 
 async def test_a_warning_is_accepted_without_a_date_from_the_header(page: Page, here: Site) -> None:
@@ -232,7 +232,7 @@ async def test_a_warning_is_accepted_without_a_date_from_the_header(page: Page, 
     await page.get_by_role("link", name="Open the page Problems").click()
     await expect(page.get_by_role("dialog")).to_have_count(0)
     await expect(muted(page)).to_contain_text(re.compile(r"Acknowledged by \S+: a new cable is ordered"))
-    assert [each.until for each in await doctor.muted(here.store)] == [FOREVER]
+    assert [each.until for each in await diagnosis.muted(here.store)] == [FOREVER]
 
 
 async def test_a_problem_that_ended_meanwhile_is_not_accepted(page: Page, here: Site) -> None:
@@ -244,7 +244,7 @@ async def test_a_problem_that_ended_meanwhile_is_not_accepted(page: Page, here: 
     await page.get_by_role("button", name="Acknowledge problem").click()
     await expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("no problem has the id")
     await expect(page.get_by_label("Reason")).to_have_value("later")
-    assert await doctor.muted(here.store) == ()
+    assert await diagnosis.muted(here.store) == ()
 
 
 async def test_a_muted_problem_has_its_end_scope_and_reason(page: Page, here: Site) -> None:
@@ -279,7 +279,7 @@ async def test_an_operator_mutes_a_code_on_a_node_and_undoes_that(page: Page, he
     await accessible(page)
     await dialog.get_by_role("button", name="Mute").click()
     await expect(page.get_by_role("table", name="Mutes")).to_contain_text("a small array")
-    (kept,) = await doctor.muted(here.store)
+    (kept,) = await diagnosis.muted(here.store)
     assert (kept.code, kept.subject, kept.accepted) == ("single-path", "pve1", None)
     assert abs(kept.until - time.time() - 3 * DAY) < 60
     await page.get_by_role("navigation").get_by_role("link", name="Problems").click()
@@ -293,7 +293,7 @@ async def test_a_mute_that_ended_meanwhile_is_an_error(page: Page, here: Site) -
     await mute(here, "single-path", None, "one cable")
     await signed_in(page, here, "#/problems", token=here.tokens[Role.OPERATOR])
     await examine(page)
-    await doctor.unmute(here.store, "single-path", None)
+    await diagnosis.unmute(here.store, "single-path", None)
     await page.get_by_role("button", name="Undo").click()
     await expect(page.get_by_role("alert")).to_contain_text("is not muted")
 

@@ -5,7 +5,7 @@ import re
 from playwright.async_api import expect
 
 from pathfleet.core._storage.luns import file
-from pathfleet.lab import san_file
+from pathfleet.lab._fabric import san_file
 from pathfleet.store import open_store
 from tests.ui.pages import accessible_in_both_themes, fits, picture
 from tests.ui.running_demo import all_are, opened

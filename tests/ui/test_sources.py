@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import re
+from graphlib import TopologicalSorter
 from pathlib import Path
 
 import msgspec
 import pytest
 
-from pathfleet.api import openapi
-from pathfleet.api.server import OPERATIONS
-from pathfleet.core.paths.health import WORST_FIRST
+from pathfleet.api._server import openapi
+from pathfleet.api._server.server import OPERATIONS
+from pathfleet.core._maps.health import WORST_FIRST
 
 UI = Path(__file__).parents[2] / "ui"
 COMPONENTS = sorted((UI / "src").rglob("*.svelte"))
@@ -20,6 +21,15 @@ def test_the_openapi_file_is_up_to_date() -> None:
     made = msgspec.json.decode(msgspec.json.encode(openapi.document(OPERATIONS)))
     kept = msgspec.json.decode((UI / "openapi.json").read_bytes())
     assert kept == made, "`.venv/bin/python tools/write_openapi.py` updates ui/openapi.json"
+
+
+def test_no_modules_import_each_other_even_only_for_types() -> None:
+    def imported(file):
+        return {f"{name}.ts" for name in re.findall(r'from "\./([^"]+)"', file.read_text("utf-8"))}
+
+    imports = {file.name: imported(file) for file in (UI / "src/lib").glob("*.ts")}
+    order = [*TopologicalSorter(imports).static_order()]
+    assert order.index("texts.ts") < order.index("api.ts") < order.index("status.svelte.ts")
 
 
 def test_states_have_the_order_of_the_api() -> None:

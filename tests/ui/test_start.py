@@ -8,11 +8,12 @@ from functools import partial
 import pytest
 from playwright.async_api import Page, expect
 
-from pathfleet.cluster import config, fabric_notes
-from pathfleet.cluster.access import Role
-from pathfleet.core.config import configuration
-from pathfleet.core.fabric._answers.edits import named
-from pathfleet.core.facts import ConfFile, NodeFacts, Unexamined
+from pathfleet.cluster._config import config_files
+from pathfleet.cluster._fabric import notes
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.core._config import configuration
+from pathfleet.core._fabric.answers.edits import named
+from pathfleet.core._facts.node_facts import ConfFile, NodeFacts, Unexamined
 from tests.api.site import LUN1, LUN2, Site, site
 from tests.core.fabric.san import Fault, stored
 from tests.patience import until
@@ -68,7 +69,7 @@ async def test_the_steps_show_what_they_found_and_lead_to_their_places(here: Sit
     await states(page, "to do", "to do", "to do")
     parts = [name for name, part in here.live.fabric.parts.items() if part.kind in ("switch", "array", "controller")]
     for number, part in enumerate(("cluster", *parts)):
-        await fabric_notes.change(here.store, here.live.fabric, partial(named, component=part, text=f"label-{number}"))
+        await notes.change(here.store, here.live.fabric, partial(named, component=part, text=f"label-{number}"))
     await until(lambda: len(here.live.fabric.own_names) == len(parts) + 1)
     await page.reload()
     await states(page, "to do", "done", "to do")
@@ -83,7 +84,9 @@ async def test_the_steps_show_what_they_found_and_lead_to_their_places(here: Sit
     await page.get_by_role("link", name="Cluster", exact=True).click()
     await expect(offer.get_by_role("link")).to_have_text("First steps: import the configuration")
     await offer.get_by_role("link").click()  # the offer disappears with the last step
-    await config.write(here.store, await config.plan(here.store, lambda _: configuration.add_wwid("", LUN1, {})))
+    await config_files.write(
+        here.store, await config_files.plan(here.store, lambda _: configuration.add_wwid("", LUN1, {}))
+    )
     await until(lambda: here.live.files.configuration.wwids)
     await page.reload()
     await states(page, "done", "done", "done")

@@ -9,15 +9,15 @@ from typing import Any
 import pytest
 from playwright.async_api import Locator, Page, Route, expect
 
-from pathfleet.cluster import config
-from pathfleet.cluster import storage as storages
-from pathfleet.cluster.access import Role
-from pathfleet.core.storage import tasks
-from pathfleet.core.storage.tasks import Holder, MapUse, Task
+from pathfleet.cluster._config import config_files
+from pathfleet.cluster._storage import storages
+from pathfleet.cluster._store.tokens import Role
+from pathfleet.core._storage import tasks
+from pathfleet.core._storage.tasks import Holder, MapUse, Task
 from pathfleet.errors import CannotTell
-from pathfleet.executor.service import TaskSocket
+from pathfleet.executor._server.service import TaskSocket
 from pathfleet.store import File
-from pathfleet.system import executor as client
+from pathfleet.system._services import executor as client
 from tests.api.executors import Node
 from tests.api.site import Site, site
 from tests.cluster.guests import WithGuests
@@ -317,7 +317,7 @@ async def test_a_storage_is_created_on_an_unused_lun(page: Page, here: Site, san
 
 async def test_the_first_storage_on_a_new_lun_gets_its_base(page: Page, tmp_path: Path) -> None:
     async with served(tmp_path, San({"pve1": Host()}), "pve1", text="") as here:
-        digest = (await config.read(here.store)).combined_digest
+        digest = (await config_files.read(here.store)).combined_digest
         await scene.say(here.memory, "pve1", scene.Speech(digest=digest))
         await signed_in(page, here, f"#/luns/add?added={scene.wwid(2)}", token=here.tokens[Role.ADMIN])
         await page.get_by_role("button", name="New storage").click()
@@ -369,7 +369,7 @@ async def test_retiring_a_lun_requires_its_wwid(page: Page, here: Site, san: San
     await expect(dialog.get_by_text("The LUN is removed from pve1. Unmap it on the array now.")).to_be_visible()
     await expect(dialog.get_by_text("Cluster: removed the LUN from the allowlist")).to_be_visible()
     assert san.hosts["pve1"].map is None
-    assert wwid not in (await config.read(here.store)).configuration.wwids
+    assert wwid not in (await config_files.read(here.store)).configuration.wwids
 
 
 async def test_a_lun_in_use_cannot_be_retired(page: Page, here: Site, san: San) -> None:

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, expect
 
-from pathfleet.agent import loop
-from pathfleet.lab import faults, san_file
-from pathfleet.lab.demo import Demo
+from pathfleet.agent._report import loop
+from pathfleet.lab._demo.demo import Demo
+from pathfleet.lab._fabric import faults, san_file
 from tests.truth.topology import san
 
 

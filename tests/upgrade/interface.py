@@ -129,20 +129,25 @@ def python_names(*, only_exported=False):
     return grouped(_python_names(only_exported))
 
 
+def _public_modules():
+    """Return the modules in their released places, and the old names of those that moved."""
+    names = [found.name for found in pkgutil.walk_packages(pathfleet.__path__, "pathfleet.")]
+    moved = getattr(getattr(pathfleet, "_released", None), "MODULES", ())
+    return [name for name in (*names, *(f"pathfleet.{old}" for old in moved)) if "._" not in name]
+
+
 def _python_names(only_exported):
-    for found in pkgutil.walk_packages(pathfleet.__path__, "pathfleet."):
-        if "._" in found.name:
-            continue
-        module = import_module(found.name)
-        body = ast.parse(inspect.getsource(module)).body
+    for public in _public_modules():
+        module = import_module(public)
+        body = ast.parse(inspect.getsource(module)).body if hasattr(module, "__file__") else []
         for name in vars(module).get("__all__", () if only_exported else [*_defined(body), *_moved(module)]):
-            yield found.name, name + _form(module, name)
+            yield public, name + _form(module, name)
         for node in () if only_exported else body:
             if isinstance(node, ast.ClassDef) and not node.name.startswith("_"):
                 owner = getattr(module, node.name)
                 parameters = re.findall(r"\w+", _form(module, node.name))
                 names = [name for name in _defined(node.body) if hasattr(owner, name) and name not in parameters]
-                yield from ((f"{found.name}:{node.name}", name + _form(owner, name)) for name in names)
+                yield from ((f"{public}:{node.name}", name + _form(owner, name)) for name in names)
 
 
 def _moved(module):

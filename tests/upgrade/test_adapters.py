@@ -36,10 +36,10 @@ def test_another_name_is_still_unknown():
 
 
 def test_an_adapter_loads_only_when_its_name_is_used():
-    loaded = "print([each for each in sys.modules if each.startswith('pathfleet._released.')])"
+    loaded = "print([each.split('.')[2] for each in sys.modules if each.startswith('pathfleet._released.')])"
     code = f"import sys, pathfleet.cli.remarks as old; {loaded}; old.Remark; {loaded}"
     printed = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout
-    assert printed.splitlines() == ["[]", "['pathfleet._released.matrix']"]
+    assert printed.splitlines() == ["['modules']", "['modules', 'matrix']"]
 
 
 def test_causes_become_conditions():

@@ -6,24 +6,25 @@ from contextlib import closing
 
 import pytest
 
-from pathfleet.agent import history_outages, history_tables
-from pathfleet.agent.baseline import Baseline
-from pathfleet.agent.known_maps import KnownMaps
-from pathfleet.cli.apply import follower_of
-from pathfleet.cluster import live
-from pathfleet.core.alerts import record, routes
-from pathfleet.core.config import applied, rollout
-from pathfleet.core.fabric import report as fabric
-from pathfleet.core.fabric.observation import Memory
-from pathfleet.core.history import Query
-from pathfleet.core.outages import Wanted
-from pathfleet.core.report import node
+from pathfleet.agent._history import faults
+from pathfleet.agent._history import tables as history_tables
+from pathfleet.agent._maps.baseline import Baseline
+from pathfleet.agent._maps.known_maps import KnownMaps
+from pathfleet.cli._config.apply import follower_of
+from pathfleet.cluster._view import live
+from pathfleet.core._alerts import record, routes
+from pathfleet.core._config.rollout import applied, stages
+from pathfleet.core._fabric import report as fabric
+from pathfleet.core._fabric.observation import Memory
+from pathfleet.core._history.changes import Query
+from pathfleet.core._history.faults import Wanted
+from pathfleet.core._report import node
 from pathfleet.settings import load
 from pathfleet.store import open_store
-from pathfleet.store.sqlite_file import SQLiteFile
-from pathfleet.system.dropins import Files
-from pathfleet.system.state_file import StateFile
-from pathfleet.system.wwids import Wwids
+from pathfleet.store._sqlite.database import SQLiteFile
+from pathfleet.system._maps.dropins import Files
+from pathfleet.system._maps.wwids import Wwids
+from pathfleet.system._process.state_file import StateFile
 from tests.upgrade import session
 from tests.upgrade.records import RELEASES, assert_whole, read, unpacked
 
@@ -67,11 +68,11 @@ async def test_reports_give_the_same_matrix(data):
 
 def test_other_values_and_files_of_the_store_are_decoded_whole(data):
     decoders = {each.KEY: each.decode for each in (node, applied, fabric)}
-    decoders |= {each.FILE: each.decode for each in (rollout, record)}
+    decoders |= {each.FILE: each.decode for each in (stages, record)}
     decoders[routes.FILE] = lambda content: {"routes": routes.decode(content)}
     with closing(sqlite3.connect(data / "store/cluster.db")) as db:
         rows = db.execute("SELECT key, value FROM node_value UNION SELECT name, content FROM file").fetchall()
-    assert {node.KEY, applied.KEY, rollout.FILE} <= dict(rows).keys()
+    assert {node.KEY, applied.KEY, stages.FILE} <= dict(rows).keys()
     for name, content in rows:
         if name in decoders:
             stored = json.loads(content)
@@ -106,8 +107,8 @@ def test_the_history_stays(data):
     )
     with closing(file):
         entries, _ = file.read(lambda db: tables.find(db, Query(0), shown["time"]))
-        past = file.read(lambda db: history_outages.find(db, Wanted(0, shown["time"]), is_recording=False))
-        has_harm = bool(file.read(history_outages.watched))  # from 0.5 on
+        past = file.read(lambda db: faults.find(db, Wanted(0, shown["time"]), is_recording=False))
+        has_harm = bool(file.read(faults.watched))  # from 0.5 on
     assert {(outage.id, outage.harm is not None) for outage in past.outages} == {
         (entry.cause, has_harm) for entry in entries if entry.cause
     }

@@ -4,11 +4,11 @@ import time
 
 import pytest
 
-from pathfleet.agent import users
-from pathfleet.core.doctor.mutes import FOREVER
-from pathfleet.core.doctor.problems import acceptance
-from pathfleet.core.report.users import GUEST, User, Users
-from pathfleet.lab.faults import inflict, relieve
+from pathfleet.agent._use import publisher
+from pathfleet.core._doctor.mutes import FOREVER
+from pathfleet.core._doctor.problems import acceptance
+from pathfleet.core._report.users import GUEST, User, Users
+from pathfleet.lab._fabric.faults import inflict, relieve
 from tests.truth.site import FC
 from tests.upgrade.mixed import run
 
@@ -23,7 +23,7 @@ async def passes(cluster, seconds, step=30):
         for name, host in cluster.hosts.items():
             guest = User(GUEST, f"VM {name}", frozenset(host.snapshot.devices), "first")
             async with host.store:
-                await users._publish(host.store, Users(users=(guest,)))
+                await publisher._publish(host.store, Users(users=(guest,)))
             if host.version is None:
                 columns, mutes = host.live.view.matrix.columns, host.live.files.mutes
                 host.collector.failures.unchecked.see_cluster(name, columns, mutes, time.time())

@@ -6,9 +6,9 @@ import sys
 
 import msgspec
 
-from pathfleet.agent import _history_gaps, history_copy, history_outages
-from pathfleet.core.history import Copy
-from pathfleet.core.outages import Wanted
+from pathfleet.agent._history import continuation, faults, gaps
+from pathfleet.core._history.changes import Copy
+from pathfleet.core._history.faults import Wanted
 from tests.agent.gaps import assert_complete, failures_of, write
 from tests.agent.outages import DAY, empty, night, opened
 from tests.upgrade import previous, released
@@ -31,16 +31,16 @@ sys.stdout.buffer.write(msgspec.json.encode(own.read(lambda db: history_copy.pag
 
 def test_causes_pass_through_an_older_holder_and_their_harm_is_then_not_recorded(tmp_path):
     def find(db):
-        return history_outages.find(db, Wanted(0, NOW), is_recording=True)
+        return faults.find(db, Wanted(0, NOW), is_recording=True)
 
     with opened(tmp_path) as file:
         file.write(lambda db: night(db, NOW - DAY // 3, NOW))
-        before, sent = file.read(find), msgspec.json.encode(file.read(lambda db: history_copy.page(db, 0, NOW)))
+        before, sent = file.read(find), msgspec.json.encode(file.read(lambda db: continuation.page(db, 0, NOW)))
     paths = os.pathsep.join((str(previous.source("b36002b4")), *sys.path))
     command = sys.executable, "-c", _COPY_AND_RETURN, tmp_path
     returned = subprocess.check_output(command, input=sent, env=os.environ | {"PYTHONPATH": paths})
     with opened(tmp_path / "other") as file:
-        file.write(lambda db: history_copy.append(db, msgspec.json.decode(returned, type=Copy)))
+        file.write(lambda db: continuation.append(db, msgspec.json.decode(returned, type=Copy)))
         after = file.read(find)
     causes = [(outage.id, outage.start, outage.end, None) for outage in before.outages if outage.kind == "cause"]
     assert [(outage.id, outage.start, outage.end, outage.harm) for outage in after.outages] == causes
@@ -52,7 +52,7 @@ def test_release_0_5_reads_the_file_of_this_one_and_its_page_fills_a_gap():
     with empty() as own, empty() as peer:
         write(own, failures, down=(3000, 5000))
         write(peer, failures)
-        now = history_copy.end(peer)
+        now = continuation.end(peer)
         sent = msgspec.json.encode(released.old("0.5", "agent.history_copy").page(peer, 2800, now))
-        assert _history_gaps.fill(own, _history_gaps.find(own)[0], msgspec.json.decode(sent, type=Copy), now)
-        assert_complete(history_outages.find(own, Wanted(1000, now), is_recording=True), failures)
+        assert gaps.fill(own, gaps.find(own)[0], msgspec.json.decode(sent, type=Copy), now)
+        assert_complete(faults.find(own, Wanted(1000, now), is_recording=True), failures)

@@ -7,23 +7,26 @@ import msgspec
 import pytest
 from tools.record_release import record_troubles
 
-from pathfleet.agent import _history_gaps, _impaired, _pathless, _storage_ports
-from pathfleet.agent._own_outages import OwnEpisodes
-from pathfleet.capture.model import Stop
-from pathfleet.cluster._own_state import OwnState
-from pathfleet.core import _own_outages
-from pathfleet.core.boot.facts import Login
-from pathfleet.core.fabric.report import FabricReport, Initiator
-from pathfleet.core.matrix import published
-from pathfleet.core.report import _outages, failed_io
-from pathfleet.core.report.detail import Detail
-from pathfleet.core.report.examination import EMPTY, RETIRED
-from pathfleet.core.report.users import FileSystem
-from pathfleet.core.traffic._rings import Rings
-from pathfleet.executor import _leftovers
+from pathfleet.agent._fabric import storage_ports
+from pathfleet.agent._history import gaps
+from pathfleet.agent._history.own_outages import OwnEpisodes
+from pathfleet.agent._maps import pathless
+from pathfleet.agent._traffic import kept_verdicts
+from pathfleet.capture._bundle.model import Stop
+from pathfleet.cluster._alerts.node_state import OwnState
+from pathfleet.core._boot.facts import Login
+from pathfleet.core._fabric.report import FabricReport, Initiator
+from pathfleet.core._history import own_outages
+from pathfleet.core._matrix import published
+from pathfleet.core._report import failed_io, outages
+from pathfleet.core._report.detail import Detail
+from pathfleet.core._report.examination import EMPTY, RETIRED
+from pathfleet.core._report.users import FileSystem
+from pathfleet.core._traffic.rings import Rings
+from pathfleet.executor._config import leftovers
 from pathfleet.store import open_store
-from pathfleet.system.dropins import Files
-from pathfleet.system.state_file import StateFile
+from pathfleet.system._maps.dropins import Files
+from pathfleet.system._process.state_file import StateFile
 from tests.upgrade import troubles
 from tests.upgrade.records import RELEASES, assert_whole, read, unpacked
 
@@ -44,12 +47,12 @@ def data(request, tmp_path_factory):
 @pytest.mark.parametrize(
     ("name", "kind", "fields"),
     [
-        ("impaired.json", _impaired._Content, ("slow", "lossy", "even")),
-        ("kernel-values.json", _leftovers._Record, ("traces",)),
+        ("impaired.json", kept_verdicts._Content, ("slow", "lossy", "even")),
+        ("kernel-values.json", leftovers._Record, ("traces",)),
         ("own-alerts.json", OwnState, ("routes", "files")),
         ("own-outages.json", OwnEpisodes, ("episodes",)),
-        ("pathless.json", _pathless._Content, ("boot", "devices")),
-        ("ports.json", _storage_ports._Content, ("layouts", "initiators", "targets")),
+        ("pathless.json", pathless._Content, ("boot", "devices")),
+        ("ports.json", storage_ports._Content, ("layouts", "initiators", "targets")),
     ],
 )
 def test_files_of_the_node_stay(data, name, kind, fields):
@@ -62,7 +65,7 @@ async def test_logged_events_and_outages_without_the_store_stay(data):
     async with open_store(f"sqlite://{data}/store/cluster.db", node="pve1") as store:
         values = await store.values("pve1")
     assert_whole(published.read(values).log, read(data / "shown.json")["published"]["pve1"]["log"])
-    assert_whole(_own_outages.decode(values[_outages.KEY]), msgspec.json.decode(values[_outages.KEY])["episodes"])
+    assert_whole(own_outages.decode(values[outages.KEY]), msgspec.json.decode(values[outages.KEY])["episodes"])
 
 
 async def test_further_fields_of_reports_stay(data):
@@ -96,7 +99,7 @@ def test_an_undone_trial_stays(data):
             id="iscsid.conf",
         ),
         pytest.param(
-            _impaired._Content,
+            kept_verdicts._Content,
             {
                 "boot": "a",
                 "stalls": {
@@ -136,7 +139,7 @@ def test_an_undone_trial_stays(data):
             id="a stalled map and disk",
         ),
         pytest.param(
-            _impaired._Content,
+            kept_verdicts._Content,
             {
                 "boot": "a",
                 "stalls": {
@@ -183,4 +186,4 @@ def test_the_samples_of_ports_stay(data, span):
 
 def test_what_was_copied_is_no_gap_again(data):
     with closing(sqlite3.connect(data / "pve1/history.db")) as db:
-        assert_whole(_history_gaps.find(db), read(data / "shown.json")["gaps"])
+        assert_whole(gaps.find(db), read(data / "shown.json")["gaps"])

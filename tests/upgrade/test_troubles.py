@@ -8,20 +8,23 @@ from contextlib import closing
 
 import pytest
 
-from pathfleet.agent import failed_io, history_outages, known_maps, namespaces, sessions
-from pathfleet.capture import bundle
-from pathfleet.cluster import ha
-from pathfleet.cluster.store_files import FORMS
-from pathfleet.core.doctor.lvm_scan import Scan
-from pathfleet.core.fabric.observation import Memory
-from pathfleet.core.matrix import published
-from pathfleet.core.outages import Outage, Wanted
-from pathfleet.core.report import etcd
+from pathfleet.agent._fabric import sessions
+from pathfleet.agent._history import faults
+from pathfleet.agent._io_errors import failed_io
+from pathfleet.agent._maps import known_maps, namespaces
+from pathfleet.capture._bundle import bundle
+from pathfleet.cluster._platform import ha
+from pathfleet.cluster._store.store_files import FORMS
+from pathfleet.core._doctor.lvm_scan import Scan
+from pathfleet.core._fabric.observation import Memory
+from pathfleet.core._history.faults import Outage, Wanted
+from pathfleet.core._matrix import published
+from pathfleet.core._report import etcd
 from pathfleet.decoding import decoded
-from pathfleet.lab import san_file
+from pathfleet.lab._fabric import san_file
 from pathfleet.store import open_store
-from pathfleet.system.dropins import Files
-from pathfleet.system.state_file import StateFile
+from pathfleet.system._maps.dropins import Files
+from pathfleet.system._process.state_file import StateFile
 from tests.upgrade import session, troubles
 from tests.upgrade.records import RELEASES, assert_whole, read, unpacked
 
@@ -97,10 +100,10 @@ def test_outages_keep_their_harm(since_0_5):
     with closing(sqlite3.connect(since_0_5 / "pve1/history.db")) as db:
         for row, brief, whole in db.execute("SELECT rowid, brief, whole FROM episode_1").fetchall():
             assert_whole(decoded(brief, Outage), json.loads(brief))
-            assert_whole(history_outages._whole(db, row), json.loads(zlib.decompress(whole), object_hook=in_order))
+            assert_whole(faults._whole(db, row), json.loads(zlib.decompress(whole), object_hook=in_order))
         watched = db.execute("SELECT start, end FROM watched_1 ORDER BY start").fetchall()
-        assert history_outages.watched(db) == watched
-        past = history_outages.find(db, Wanted(0, watched[-1][1]), is_recording=False)
+        assert faults.watched(db) == watched
+        past = faults.find(db, Wanted(0, watched[-1][1]), is_recording=False)
     assert any(harm.guests for outage in past.outages for harm in outage.harm or ())
 
 

@@ -8,14 +8,15 @@ from contextlib import closing
 
 import msgspec
 
-from pathfleet.agent import _history_gaps
-from pathfleet.cluster import ha
-from pathfleet.core import unfinished, wire
-from pathfleet.core.matrix import published
-from pathfleet.core.report import etcd
-from pathfleet.core.traffic._rings import Rings
+from pathfleet.agent._history import gaps
+from pathfleet.cluster._platform import ha
+from pathfleet.core._matrix import published
+from pathfleet.core._report import etcd
+from pathfleet.core._storage import unfinished_work
+from pathfleet.core._store import wire
+from pathfleet.core._traffic.rings import Rings
 from pathfleet.store import open_store
-from pathfleet.system.dropins import Files
+from pathfleet.system._maps.dropins import Files
 
 SAN = """
 name = "troubled"
@@ -109,9 +110,9 @@ async def _write_shown(admin):
     printed = {line: await admin.reads(line, code=0) for line in STORED}
     audit = await admin.reads(f"audit {admin.directory}/bundle.gz")
     async with open_store(f"sqlite://{admin.directory}/store/cluster.db", node="pve1") as store:
-        work = unfinished.Work("grow", {"WWID": admin.wwid("vm2")})
-        run = unfinished.Run("1", work, int(time.time()), "root", "pve1", stopped=True)
-        await store.swap(unfinished.FILE, unfinished.encode([run]), None)
+        work = unfinished_work.Work("grow", {"WWID": admin.wwid("vm2")})
+        run = unfinished_work.Run("1", work, int(time.time()), "root", "pve1", stopped=True)
+        await store.swap(unfinished_work.FILE, unfinished_work.encode([run]), None)
         # the lab has neither an HA manager nor etcd
         await store.swap(ha._FILE, msgspec.json.encode(ha.Claim("pve2", 2, int(time.time()))), None)
         of_etcd = etcd.Troubles({"pve2": "down"}, voters=3, is_own=True, percent=91, stays_down=True, needed_mib=900)
@@ -127,10 +128,10 @@ async def _write_shown(admin):
 def _copy_half_a_gap(history):
     """Mark a part of the store's failure as copied, and return the gaps. In the lab, no node keeps its store."""
     with closing(sqlite3.connect(history)) as db, db:
-        gap = next(gap for gap in _history_gaps.find(db) if gap.kind == "without-store")
-        db.execute(_history_gaps._SCHEMA)
+        gap = next(gap for gap in gaps.find(db) if gap.kind == "without-store")
+        db.execute(gaps._SCHEMA)
         db.execute("INSERT INTO copied_1 VALUES (?, ?)", (gap.start, (gap.start + gap.end) // 2))
-        return _history_gaps.find(db)
+        return gaps.find(db)
 
 
 async def _send_alerts(admin):

@@ -1,4 +1,4 @@
-"""The cluster store: open the configured engine, and change its files. `_contract.py` describes what a store does."""
+"""The cluster store: open the configured engine, and change its files. `_common/contract.py` describes a store."""
 
 from __future__ import annotations
 

@@ -3,20 +3,20 @@
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core._alerts import older
+from pathfleet.core._alerts.conditions import Condition
+from pathfleet.core._alerts.decision import OVER_SECONDS
+from pathfleet.core._alerts.overview import Overview
+from pathfleet.core._alerts.record import Item, Message, Record
+from pathfleet.core._alerts.routes import Route
+from pathfleet.core._alerts.text.length import Outline
 from pathfleet.core._alerts.until_0_6 import mixed
 from pathfleet.core._alerts.until_0_6.former import Former
-from pathfleet.core.alerts import older
-from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.follow import OVER_SECONDS
-from pathfleet.core.alerts.length import Outline
-from pathfleet.core.alerts.overview import Overview
-from pathfleet.core.alerts.record import Item, Message, Record
-from pathfleet.core.alerts.routes import Route
-from pathfleet.core.config import configuration
-from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.fabric.san import Fabric
+from pathfleet.core._config import configuration
+from pathfleet.core._doctor.findings import Examined
+from pathfleet.core._doctor.mutes import Mute
+from pathfleet.core._doctor.rules import BY_CODE
+from pathfleet.core._fabric.san import Fabric
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
 
 ERROR = replace(PORT, severity="error", delay=0, cause=PORT.id, down="", lost="", action="check it")

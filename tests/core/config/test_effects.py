@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core.config import effects, names
-from pathfleet.core.config.effects import Configured, Setup
-from pathfleet.core.config.hiding import Hiding, Paths
-from pathfleet.core.config.names import Kept, Seen
-from pathfleet.core.config.render import DropIns
+from pathfleet.core._config import effects, map_names
+from pathfleet.core._config.effects import Configured, Setup
+from pathfleet.core._config.hiding import Hiding, Paths
+from pathfleet.core._config.map_names import Kept, Seen
+from pathfleet.core._config.render import DropIns
 
 W1, W2 = "3600a098038314c6c6e3f4b6f4c6c5a30", "3600a098038314c6c6e3f4b6f4c6c5a31"
 NOTHING = Configured(DropIns(), frozenset())
@@ -168,7 +168,7 @@ def test_only_renames_of_this_change_or_of_the_named_lun_need_confirmation() -> 
 
 
 def test_unchanged_settings_have_no_effects() -> None:
-    pinned = DropIns(names=names.render({W1: "mpatha", W2: "mpathb"}))
+    pinned = DropIns(names=map_names.render({W1: "mpatha", W2: "mpathb"}))
     node = Setup(Seen({W1: "mpatha", W2: "mpathb"}, earlier=(FRIENDLY,), ours=pinned), listed=(W1, W2))
     assert effects.of(node, defaults("", W1), defaults("\tfailback manual\n", W1), confirmed={}).effects == ()
 

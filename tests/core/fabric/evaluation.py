@@ -11,11 +11,11 @@ import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from pathfleet.core.fabric._causes.causes import Cause, causes
-from pathfleet.core.fabric._model.graph import Graph
-from pathfleet.core.fabric.report import DOWN, UP
-from pathfleet.lab.fabric import Fabric, Nexus
-from pathfleet.lab.topology import Topology
+from pathfleet.core._fabric.causes.causes import Cause, causes
+from pathfleet.core._fabric.model.graph import Graph
+from pathfleet.core._fabric.report import DOWN, UP
+from pathfleet.lab._fabric.fabric import Fabric, Nexus
+from pathfleet.lab._fabric.topology import Topology
 from tests.core.fabric.san import TOPOLOGIES, Fault, San, pair_of, topology
 
 PAIRS = 300

@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.boot.left_out import NotLoggedIn
-from pathfleet.core.fabric._causes import entries, watch
-from pathfleet.core.fabric._model.building import build
-from pathfleet.core.fabric._model.naming import Names
+from pathfleet.core._boot.left_out import NotLoggedIn
+from pathfleet.core._fabric.causes import entries, watch
+from pathfleet.core._fabric.model.building import build
+from pathfleet.core._fabric.model.naming import Names
 from tests.core.fabric.reports import NOW, fc, node
 
 NAMES = Names({}.get, {})

@@ -1,12 +1,12 @@
 """Reports of nodes, written out port by port."""
 
-from pathfleet.core.fabric._answers.lookup import find
-from pathfleet.core.fabric._causes import entries, watch
-from pathfleet.core.fabric._causes.causes import causes
-from pathfleet.core.fabric._impact.impact import impact
-from pathfleet.core.fabric._model import building, graph
-from pathfleet.core.fabric._model.naming import Names
-from pathfleet.core.fabric.report import FabricReport, Initiator, Target
+from pathfleet.core._fabric.answers.lookup import find
+from pathfleet.core._fabric.causes import entries, watch
+from pathfleet.core._fabric.causes.causes import causes
+from pathfleet.core._fabric.impact.impact import impact
+from pathfleet.core._fabric.model import building, graph
+from pathfleet.core._fabric.model.naming import Names
+from pathfleet.core._fabric.report import FabricReport, Initiator, Target
 
 NOW = 1_751_546_766
 

@@ -4,12 +4,12 @@ from random import Random
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric._answers import components
-from pathfleet.core.fabric._causes.causes import causes
-from pathfleet.core.fabric._impact.impact import impact
-from pathfleet.core.fabric._model.building import build
-from pathfleet.core.fabric._model.naming import Names
-from pathfleet.core.fabric.report import BareDisk, Initiator, Omission, Outage, PhysicalPort, Target
+from pathfleet.core._fabric.answers import components
+from pathfleet.core._fabric.causes.causes import causes
+from pathfleet.core._fabric.impact.impact import impact
+from pathfleet.core._fabric.model.building import build
+from pathfleet.core._fabric.model.naming import Names
+from pathfleet.core._fabric.report import BareDisk, Initiator, Omission, Outage, PhysicalPort, Target
 from tests.core.fabric.reports import NOW, node, told
 
 

@@ -3,10 +3,10 @@
 import pytest
 
 from pathfleet._released.losses import losses, unsteady
-from pathfleet.core.fabric import observation
-from pathfleet.core.fabric.observation import Known, Losses, Observation, Pair, Session, observe
-from pathfleet.core.fabric.report import DOWN, GONE, NO_ROOM, UNTOLD, UP, Initiator, Omission, Target, decode
-from pathfleet.core.wire import stamp
+from pathfleet.core._fabric import observation
+from pathfleet.core._fabric.observation import Known, Losses, Observation, Pair, Session, observe
+from pathfleet.core._fabric.report import DOWN, GONE, NO_ROOM, UNTOLD, UP, Initiator, Omission, Target, decode
+from pathfleet.core._store.wire import stamp
 
 A, B = Initiator("a", "fc", UP, switch=1), Initiator("b", "fc", UP)
 X, Y = Target("x", node="array", group=1), Target("y", node="array", group=2)

@@ -3,7 +3,7 @@
 import pytest
 
 from pathfleet.core._fabric.replaced import Stages
-from pathfleet.core.fabric.report import Target
+from pathfleet.core._fabric.report import Target
 
 #: Each controller is a target port group. A port's name has its fabric, its controller, and maybe a number.
 TARGETS = {

@@ -5,8 +5,8 @@ import random
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.fabric import windows
-from pathfleet.core.fabric._maintenance import records
+from pathfleet.core._fabric import windows
+from pathfleet.core._fabric.maintenance import records
 from pathfleet.errors import Malformed, ValueTooBig
 from pathfleet.store import FILE_LIMIT
 

@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core.outages import of_episode
+from pathfleet.core._history.faults import of_episode
 from tests.agent.outages import episode
 
 

@@ -2,8 +2,8 @@
 
 import pytest
 
+from pathfleet.core._doctor.problems import short_id_of
 from pathfleet.core._incidents.finding import with_id
-from pathfleet.core.doctor.problems import short_id_of
 from tests.agent.outages import LUNS, delivery
 from tests.core.incidents.faults import failed_io, fault
 

@@ -10,14 +10,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from pathfleet.core import wire
-from pathfleet.core.fabric.report import Target
-from pathfleet.core.matrix import column
-from pathfleet.core.matrix.column import UNACCEPTED, Column, Published, WrongClock
-from pathfleet.core.report import report
-from pathfleet.core.report.detail import MapDetail
-from pathfleet.core.report.report import MapReport
-from pathfleet.core.report.users import Users
+from pathfleet.core._fabric.report import Target
+from pathfleet.core._matrix import column
+from pathfleet.core._matrix.column import UNACCEPTED, Column, Published, WrongClock
+from pathfleet.core._report import report
+from pathfleet.core._report.detail import MapDetail
+from pathfleet.core._report.report import MapReport
+from pathfleet.core._report.users import Users
+from pathfleet.core._store import wire
 from tests.core import hostile
 from tests.core.matrix.reports import DISKS, MAP, NAMESPACE, NVME, STALL, agent, cabled, host, pve
 

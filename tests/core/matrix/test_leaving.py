@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core.fabric.notes import Notes
-from pathfleet.core.matrix.expectation import Expected
-from pathfleet.core.matrix.leaving import Demand, Leaving, fate
+from pathfleet.core._fabric.notes import Notes
+from pathfleet.core._matrix.expectation import Expected
+from pathfleet.core._matrix.leaving import Demand, Leaving, fate
 
 
 @pytest.mark.parametrize(

@@ -2,10 +2,11 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core.matrix.expectation import Expected
-from pathfleet.core.matrix.reason import common_reason, expecting, of_absence, of_doubt, of_report, of_word, shortened
-from pathfleet.core.report.detail import MapDetail
-from pathfleet.core.report.report import MapReport
+from pathfleet.core._matrix.expectation import Expected
+from pathfleet.core._matrix.reason import expecting, of_absence, of_doubt, of_report, of_word, shortened
+from pathfleet.core._report.detail import MapDetail
+from pathfleet.core._report.report import MapReport
+from pathfleet.core.matrix.reason import common_reason
 
 
 def test_unknown_luns_of_a_node_have_one_cause() -> None:

@@ -3,20 +3,20 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.config.configuration import Configuration
-from pathfleet.core.disks import Disks
-from pathfleet.core.doctor.findings import Examined, Match, Rule, filled
-from pathfleet.core.doctor.problems import acceptance, of_matches, run
-from pathfleet.core.doctor.rules import BY_CODE, RULES
-from pathfleet.core.doctor.rules.disks import remedy_of_disk
-from pathfleet.core.matrix.matrix import Cell, State
-from pathfleet.core.problems._hazards import Hazard, of_node
-from pathfleet.core.problems._preconditions import Scope, with_conditions
-from pathfleet.core.problems.remedy import step, verbatim, worded
-from pathfleet.core.report.examination import VERSION, Examination
-from pathfleet.core.report.report import MapReport, Report
-from pathfleet.core.view import _advice_inputs
-from pathfleet.system.packages import distribution
+from pathfleet.core._config.configuration import Configuration
+from pathfleet.core._doctor.findings import Examined, Match, Rule, filled
+from pathfleet.core._doctor.problems import acceptance, of_matches, run
+from pathfleet.core._doctor.rules import BY_CODE, RULES
+from pathfleet.core._doctor.rules.disks import remedy_of_disk
+from pathfleet.core._facts.disks import Disks
+from pathfleet.core._matrix.matrix import Cell, State
+from pathfleet.core._problems.hazards import Hazard, of_node
+from pathfleet.core._problems.preconditions import Scope, with_conditions
+from pathfleet.core._problems.remedy import step, verbatim, worded
+from pathfleet.core._report.examination import VERSION, Examination
+from pathfleet.core._report.report import MapReport, Report
+from pathfleet.core._view.view import _advice_inputs
+from pathfleet.system._doctor.packages import distribution
 from tests.core.doctor.clusters import cluster, on_a
 from tests.core.examined import NOW, OTHER, WWID, column, disk, healthy, map_
 

@@ -5,13 +5,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster.doctor import _diagnosis
-from pathfleet.core.doctor import rules
-from pathfleet.core.doctor.findings import Examined, Match, Rule, per_lun
-from pathfleet.core.doctor.harm import _KINDS
-from pathfleet.core.doctor.problems import of_matches, run
-from pathfleet.core.problems import older_diagnosis
-from pathfleet.core.problems.remedy import step, verbatim, worded
+from pathfleet.cluster._doctor.diagnosis import _diagnosis
+from pathfleet.core._doctor import rules
+from pathfleet.core._doctor.findings import Examined, Match, Rule, per_lun
+from pathfleet.core._doctor.harm import _KINDS
+from pathfleet.core._doctor.problems import of_matches, run
+from pathfleet.core._problems import older_diagnosis
+from pathfleet.core._problems.remedy import step, verbatim, worded
 from tests.core.examined import OTHER, WWID, facts, healthy, map_, missed_by_shortcuts
 
 REMEDY = "On NODE, run `flush WWID`. Then run `pathfleet storage retire WWID --node NODE`."
@@ -36,7 +36,7 @@ def test_a_view_finds_a_lun_that_has_an_alias_on_one_node_only():
 
 
 def test_no_rule_reads_what_the_shortcuts_are_made_of():
-    assert not [file.name for file in Path(rules.__file__).parent.glob("*.py") if ".noticed" in file.read_text()]
+    assert not [file.name for file in Path(rules.__file__).parent.rglob("*.py") if ".noticed" in file.read_text()]
 
 
 def test_the_harm_of_each_rule_has_a_sentence():

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.doctor import local
-from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems import advice, problems
-from pathfleet.core.facts import Lvm, LvmDevice
+from pathfleet.core._doctor import local
+from pathfleet.core._doctor.mutes import Mute
+from pathfleet.core._doctor.problems import advice, problems
+from pathfleet.core._facts.node_facts import Lvm, LvmDevice
 from tests.core.doctor.clusters import alerts, beside_older_release, cluster, on_a
 from tests.core.examined import NOW, SIZE, disk, facts, healthy, map_
 

@@ -5,12 +5,12 @@ import re
 from pathlib import Path
 
 import pathfleet
-from pathfleet.core.problems._hazards import Hazard
-from pathfleet.core.problems._preconditions import _GUARDS
+from pathfleet.core._problems.hazards import Hazard
+from pathfleet.core._problems.preconditions import _GUARDS
 
 SOURCE = Path(pathfleet.__file__).parent
 #: Their texts get the preconditions. A leftover waits for its paths by itself.
-GUARDED = "core/doctor/rules/", "core/problems/", "core/config/vendors.py", "core/config/_leftover_texts.py"
+GUARDED = "core/_doctor/rules/", "core/_problems/", "core/_config/vendors.py", "core/_config/rollout/leftover_texts.py"
 CONDITIONS = {
     Hazard.STRANDED: "all maps have a path|has no disk left, first reconnect one",
     Hazard.BLOCKING: "no I/O is queued or stalled|while it has a usable path|repair failed paths; only then",

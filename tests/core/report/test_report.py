@@ -13,11 +13,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core import wire
-from pathfleet.core.paths.health import Health, Verdict
-from pathfleet.core.paths.maps import Map
-from pathfleet.core.report import report
-from pathfleet.core.report.report import (
+from pathfleet.core._maps.health import Health, Verdict
+from pathfleet.core._maps.maps import Map
+from pathfleet.core._report import report
+from pathfleet.core._report.report import (
     EXPECTED_KEY,
     KEY,
     MapReport,
@@ -30,6 +29,7 @@ from pathfleet.core.report.report import (
     summarise,
     unpack,
 )
+from pathfleet.core._store import wire
 from pathfleet.errors import Malformed, Torn
 
 TIME = 1751546766

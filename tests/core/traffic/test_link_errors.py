@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.core.traffic.link_errors import Errors, after, parse
+from pathfleet.core._traffic.link_errors import Errors, after, parse
 
 
 def lossy(**counters):

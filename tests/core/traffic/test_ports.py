@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from pathfleet.core.traffic.document import ConnectionIo, NodeIo, combined
-from pathfleet.core.traffic.rates import Rates
+from pathfleet.core._traffic.document import ConnectionIo, NodeIo, combined
+from pathfleet.core._traffic.rates import Rates
 
 
 @pytest.mark.parametrize(

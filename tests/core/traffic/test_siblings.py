@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.core.traffic.rates import Stat, growth, rates
-from pathfleet.core.traffic.siblings import Siblings, compare, follow
+from pathfleet.core._traffic.rates import Stat, growth, rates
+from pathfleet.core._traffic.siblings import Siblings, compare, follow
 
 A, B = ("host-a", "array-a"), ("host-b", "array-b")
 

@@ -3,7 +3,7 @@
 import asyncio
 from functools import partial
 
-from pathfleet.core.config.rollout import LOCK
+from pathfleet.core._config.rollout.stages import LOCK
 from tests.truth.deadlines.fleet import HANGING, REFUSING
 from tests.truth.deadlines.store import Failure
 from tests.truth.routine import acts

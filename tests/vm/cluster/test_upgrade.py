@@ -32,7 +32,7 @@ def restart_seconds(node):
     """Return the time from the last stop of the agent to its first report."""
     lines = node.guest.run("journalctl --unit pathfleet-agent --output short-unix").stdout.decode().splitlines()
     stop = max(float(line.split()[0]) for line in lines if "Stopping pathfleet-agent" in line)
-    reports = (float(line.split()[0]) for line in lines if "agent.loop maps" in line)
+    reports = (float(line.split()[0]) for line in lines if ".loop maps" in line)
     return min(report for report in reports if report > stop) - stop
 
 

@@ -12,21 +12,21 @@ import signal
 import sys
 import time
 
-from pathfleet.cluster import config
-from pathfleet.core.config.render import Wanted, wanted
-from pathfleet.executor.apply import Applier
+from pathfleet.cluster._config import config_files
+from pathfleet.core._config.render import Wanted, wanted
+from pathfleet.executor._config.apply import Applier
 from pathfleet.settings import load
 from pathfleet.store import open_store
-from pathfleet.system.dropins import Files
-from pathfleet.system.multipathd import Multipathd
-from pathfleet.system.multipathd_unit import MultipathdUnit
-from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.wwids import Wwids
+from pathfleet.system._maps.dropins import Files
+from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system._maps.multipathd_unit import MultipathdUnit
+from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system._maps.wwids import Wwids
 
 
 async def plan() -> Wanted:
     async with open_store(load().store_url) as store:
-        current = await config.read(store)
+        current = await config_files.read(store)
     return wanted(current.content, current.overrides_content, version=await Multipathd().version())
 
 

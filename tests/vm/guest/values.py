@@ -15,7 +15,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from pathfleet.cluster import config
+from pathfleet.cluster._config import config_files
 from pathfleet.errors import StoreUnavailable
 from pathfleet.settings import Settings, load
 from pathfleet.store import open_store
@@ -30,7 +30,7 @@ async def stored(settings: Settings) -> tuple[dict[str, str], str | None]:
     try:
         async with open_store(settings.store_url) as store:
             values = {key: value.decode() for key, value in (await store.values(settings.node)).items()}
-            return values, (await config.read(store)).wanted_digest
+            return values, (await config_files.read(store)).wanted_digest
     except StoreUnavailable:
         return {}, None  # the store was deleted
 

@@ -6,9 +6,10 @@ from collections import Counter
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture import ssh, texts
-from pathfleet.core.disks import Disks
-from pathfleet.core.facts import ConfFile
+from pathfleet.capture._sources import ssh
+from pathfleet.capture._text import recognition
+from pathfleet.core._facts.disks import Disks
+from pathfleet.core._facts.node_facts import ConfFile
 from tests.vm import image, installation, machine
 
 SETS, CONFIGURATIONS = 10, 30
@@ -118,7 +119,7 @@ def test_the_same_disks_become_paths(suite):
         guest.run(PREPARE, deadline=600)
         built_in = guest.run("multipath -t").stdout.decode()
         for _ in range(SETS):
-            (capture,) = texts.read(guest.run("sh -s", stdin=ssh.script()).stdout, "guest")
+            (capture,) = recognition.read(guest.run("sh -s", stdin=ssh.script()).stdout, "guest")
             facts = replace(capture.facts, effective=built_in)
             luns = sorted(Disks(facts).luns)
             cases = [

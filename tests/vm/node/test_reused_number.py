@@ -13,8 +13,8 @@ WWID = lun(2)
 MAP = f"/dev/mapper/{WWID}"
 CREATE_GROUP = f"""import asyncio, pathlib, sys
 sys.path.insert(0, "{installation.HOME}")
-from pathfleet.core.storage.tasks import CreateGroup
-from pathfleet.system.executor import Executor
+from pathfleet.core._storage.tasks import CreateGroup
+from pathfleet.system._services.executor import Executor
 executor = Executor(pathlib.Path("/run/pathfleet-executor/executor.sock"))
 asyncio.run(executor.do(CreateGroup(wwid="{WWID}", vgname="data")))
 """

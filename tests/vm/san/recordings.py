@@ -1,4 +1,4 @@
-"""What sysfs and multipathd show during each fault. tests/lab/test_kernel_recordings.py compares the lab with it.
+"""What sysfs and multipathd show during each fault. tests/lab/host/test_kernel_recordings.py compares the lab with it.
 
 A recording is an archive with the output of the audit's script for each case and moment. `record.py` makes it.
 """
@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
-from pathfleet.lab.san import Applied
+from pathfleet.lab._fabric.san import Applied
 from tests.vm.san.sans import LOSS_SECONDS, fault
 
 DIRECTORY = Path(__file__).parents[2] / "data/kernel"

@@ -1,5 +1,7 @@
 /** All texts of the web UI. State words are those of the API, the command line and the metrics. */
-import type { State } from "./status.svelte";
+import type { components } from "./schema";
+
+type State = components["schemas"]["State"];
 
 /** A list has up to this number of names. */
 export const NAMED = 16;

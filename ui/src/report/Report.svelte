@@ -13,7 +13,7 @@
   import Logs, { type Log } from "./Logs.svelte";
   import PrintedMatrix from "./PrintedMatrix.svelte";
 
-  /** What capture/audit.py adds to the status. */
+  /** What capture/_audit/audit.py adds to the status. */
   interface Audit {
     result: keyof typeof SIGNS;
     captures: { node: string; kind: string; time: number | null }[];

@@ -27,7 +27,7 @@ _CLOCK_OFFSET_SECONDS: Final = 30
 
 
 class GapFiller:
-    """Fills gaps from peers. `find` and `fill` are as in `_history_gaps`, and `fill` also gets the peer's name.
+    """Fills gaps from peers. `find` and `fill` are as in `gaps.py`, and `fill` also gets the peer's name.
 
     `is_waiting`: a peer has changes that this node is about to copy.
     """

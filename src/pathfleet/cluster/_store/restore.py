@@ -213,7 +213,7 @@ def _configuration(backup: Backup, current: Current) -> tuple[record.Files, list
 
 
 async def write(store: Store, nodes: Nodes, planned: Restoration, tell: Tell, *, no_canary: bool = False) -> None:
-    """Write a plan, which confirms its renames of maps. Raises what `config_write.write` does."""
+    """Write a plan, which confirms its renames of maps. Raises what `cluster._config.write.write` does."""
     for each in planned.others:
         if await store.read(each.name) != each.before:
             raise Conflict(f"{each.name} has changed meanwhile, and nothing was restored; run the command again")

@@ -77,7 +77,7 @@ class Condition(Struct, frozen=True):
 
     `impact`: only an outage has one. `appeared`: since when its cause is visible, which a larger one may have hidden.
     `lag`: the seconds by which the view can be behind the state of some node.
-    `_deadline.scheduled` sets the rest. `is_overdue`: it is sent now, whatever its delay. `is_provisional`: its cause
+    `deadline.scheduled` sets the rest. `is_overdue`: it is sent now, whatever its delay. `is_provisional`: its cause
     has not settled by then. `not_before`: the earliest time for its message. `is_postponed`: it is routine work.
 
     These are for its message. `is_background`: that of its cause. `beside_harm`: what its `evidence` adds to its

@@ -1,7 +1,7 @@
 """The NVMe driver of a simulated host, with the kernel's own multipath.
 
 As in the kernel, a lost connection raises no uevent and keeps its ANA states, and after `ctrl_loss_tmo` only a new
-connect brings it back. tests/lab/test_nvme.py compares it with recordings.
+connect brings it back. tests/lab/host/test_nvme.py compares it with recordings.
 """
 
 from __future__ import annotations

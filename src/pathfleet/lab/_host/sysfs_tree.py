@@ -1,4 +1,4 @@
-"""A simulated host's sysfs as files for other processes. `system.sysfs.Sysfs(root)` reads it.
+"""A simulated host's sysfs as files for other processes. `system._maps.sysfs.Sysfs(root)` reads it.
 
 After a change, `Tree` writes only what differs, because a whole tree takes seconds on a busy disk.
 """

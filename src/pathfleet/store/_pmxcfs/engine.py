@@ -1,6 +1,6 @@
 """The store in pmxcfs, the cluster file system of Proxmox VE, with its keys and formats.
 
-Node values live in the memory of pmxcfs (`pmxcfs_status`, over `libqb`), files below its mount (`pmxcfs_files`). Each
+Node values live in the memory of pmxcfs (`status.py`, over `libqb.py`), files below its mount (`files.py`). Each
 part has its own thread, because both can block.
 """
 

@@ -1,7 +1,7 @@
 """Keep the program that sends messages loaded.
 
 During an outage, a node can be too busy to start Python and Apprise within the deadline of a delivery, or its system
-disk can hang. So a process loads them beforehand, and forks for each letter. See `_standby_process`.
+disk can hang. So a process loads them beforehand, and forks for each letter. See `standby_process.py`.
 """
 
 from __future__ import annotations

@@ -1,0 +1,188 @@
+"""Outages in a range: their filters, what is unknown, their alerts, and their way to another node."""
+
+import random
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.agent._history import continuation, faults, tables
+from pathfleet.core._alerts import deliveries
+from pathfleet.core._alerts.deliveries import Deliveries
+from pathfleet.core._alerts.record import Alert, Item, Message, Record
+from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._history.changes import Change, Copy
+from pathfleet.core._history.faults import Outages, Wanted, of_episode, with_deliveries
+from pathfleet.core._history.hits import Hit
+from tests.agent.outages import DAY, LUNS, delivery, empty, episode, night, record
+
+NOW = 200 * DAY
+
+
+@pytest.fixture
+def db():
+    with empty() as opened:
+        yield opened
+
+
+def find(db, since=0, until=NOW, **filters):
+    return faults.find(db, Wanted(since, until, **filters), is_recording=True)
+
+
+def ids(db, *times, **filters):
+    return "".join(sorted(outage.id for outage in find(db, *times, **filters).outages))
+
+
+@pytest.mark.parametrize("harm", ["fewer", None])
+def test_a_range_has_all_that_reach_into_it_and_a_cut_keeps_those_that_last(db, harm):
+    for name, start, end in (("a", 100, 200), ("b", 100, 900), ("c", 100, None), ("d", 450, 480), ("e", 700, 800)):
+        record(db, name, "", start, end, harm=harm)
+    assert [(outage.start, outage.end) for outage in find(db, 400, 500).outages] == [
+        (450, 480),
+        (100, None),
+        (100, 900),
+    ]
+    assert (ids(db, limit=2), find(db, limit=2).cut, find(db, limit=5).cut) == ("bc", 800, None)
+
+
+def test_filters_use_the_guests_of_that_time_and_keep_what_is_not_recorded(db):
+    record(db, "a", "", 100, 200, nodes=("pve1",), luns=LUNS[:1])
+    record(db, "b", "", 300, 400, nodes=("pve2",), guests=[("VM 101 (web)", "pve2")])
+    record(db, "c", "", 500, 600, nodes=("pve1",), guests=[])
+    record(db, "d", "", 700, 800, harm=None)
+    assert [ids(db, guest="101"), ids(db, node="pve1"), ids(db, lun=LUNS[1]), ids(db, any_of=("b",))] == [
+        "abd",
+        "acd",
+        "bcd",
+        "b",
+    ]
+
+
+def test_filters_state_only_their_own_harm_and_the_row_of_a_large_cluster_is_small(db):
+    chance = random.Random(1)
+    luns = [chance.randbytes(16).hex() for _ in range(1000)]
+    nodes = {f"n{number}": chance.sample(luns, 300) for number in range(1000)}
+    guests = {(f"{node}-{at}", node): frozenset(own[at : at + 2]) for node, own in nodes.items() for at in range(10)}
+    hit = Hit.of(100, None, {node: frozenset(own) for node, own in nodes.items()}, guests)
+    later = episode("a", "", 150, 200, nodes=("n1", "n2"), luns=["scratch"])
+    faults.add(db, [replace(later, end=None, hits={"fewer": hit}), later], ())
+    asked = {"guest": "n1-0"}, {"node": "n1"}, {"lun": "scratch"}, {"node": "n1", "lun": nodes["n1"][0]}
+    harms = [find(db, **filters).outages[0].harm[0] for filters in asked]
+    counts = [(harm.lun_count, len(harm.nodes), harm.guest_count) for harm in harms]
+    assert counts == [(2, 1, 1), (301, 1, 10), (1, 2, 0), (1, 1, 1)]
+    assert db.execute("SELECT length(whole) + length(brief) FROM episode_1").fetchone()[0] < 400_000
+
+
+def test_a_cause_that_returns_with_its_first_time_begins_after_its_recorded_end(db):
+    record(db, "a", "", 100, 200, harm=None)
+    tables.record_causes(db, 300, [CauseEntry("a", "switch", "down", True, "warning", "", "", "", 100)], {}.get)
+    assert [(outage.start, outage.end) for outage in find(db).outages] == [(200, None), (100, 200)]
+
+
+def test_times_without_a_record_are_unknown_also_in_an_older_file(db):
+    assert find(db).gaps == ((0, NOW),)
+    record(db, "a", "", 100, 200, harm=None)
+    tables.add(tables.Ids(db), 1000, Change("gap", "not recorded for up to 5 min"), (), (), ("(gap)",))
+    tables.alive(db, 2000)
+    found = faults.find(db, Wanted(0, 3000), is_recording=False)
+    assert found.gaps == ((0, 100), (641, 1000), (2000, 3000))
+    assert found.only_causes == ((100, 641), (1000, 2000))
+
+
+def test_after_a_restart_a_problem_goes_on_or_has_an_unseen_end(db):
+    faults.add(db, [episode(name, "", 100, None, harm="no-path") for name in "ab"], [(50, 200)])
+    faults.close_others(db, {"a"})
+    faults.add(db, [episode("a", "", 300, None)], [(300, 310)])
+    lasting, gone = find(db).outages
+    assert (lasting.start, lasting.end, lasting.harm[0].kind) == (100, None, "no-path")
+    assert (gone.end, gone.unresolved) == (200, "unseen")
+
+
+def test_an_error_of_seconds_is_an_outage_unless_a_cause_came_or_went(db):
+    brief = episode("a", "", 100, 103, harm="no-path")
+    faults.add(db, [brief, replace(brief, id="b", is_near_cause=True), episode("c", "", 100, 103)], ())
+    assert ids(db) == "a"
+
+
+@pytest.mark.parametrize("damage", [b"\xff\x00", "text", None])
+@pytest.mark.parametrize(("column", "has_harm"), [("whole", False), ("brief", True)])
+def test_a_damaged_episode_costs_only_its_own_harm(db, damage, column, has_harm):
+    faults.add(db, [episode("a", "first", 100, None), episode("b", "second", 300, 400)], ())
+    db.execute(f"UPDATE episode_1 SET {column} = ? WHERE id = 'a'", (damage,))
+    assert ids(db) == ids(db, guest="web") == ids(db, lun=LUNS[0]) == "ab"
+    faults.add(db, [episode("a", "first", 150, 200)], ())
+    listed = [(outage.title, outage.end, bool(outage.harm)) for outage in find(db, named=100).outages]
+    assert listed == [("second", 400, True), ("first", 200, has_harm)]
+
+
+@pytest.mark.parametrize("is_over", [False, True])
+def test_a_cause_that_took_an_alert_over_was_announced_with_it(db, is_over):
+    def sent(event, name, time):
+        message = Message("", event, "error", time, "", "", (), alerts=(Item("key", name, "switch", "error", ""),))
+        return message.alerts, deliveries.of_message(message, "pager", "sent", time)
+
+    record(db, "better", "", 1200, 1300 if is_over else None)
+    (_, beginning), (items, ending) = sent("begin", "provisional", 1025), sent("end", "better", 1360)
+    alerts = {} if is_over else {"better": Alert("", "switch", "error", 1000, message="1", to=("pager",), items=items)}
+    content = deliveries.added(None, [beginning, ending] if is_over else [beginning], None, Record(), 1400)
+    past = with_deliveries(find(db), deliveries.decode(content, Record(alerts), 1400), 1400, only_theirs=True)
+    assert (past.outages[0].told, past.deliveries[0].time) == ("sent", 1025)
+
+
+def test_only_outages_that_ended_expire(db):
+    record(db, "a", "", 100, 200)
+    record(db, "b", "", 100, None)
+    faults.trim(db, tables.trim(db, NOW, size_limit=tables.SIZE_LIMIT))
+    assert ids(db) == "b"
+
+
+def test_a_copy_in_pages_has_the_same_outages(db, monkeypatch):
+    monkeypatch.setattr(continuation, "_NAMES", 40)
+    night(db, NOW - DAY // 3, NOW)
+    with empty() as other:
+        while (end := continuation.end(other)) < NOW:
+            sent = msgspec.json.encode(continuation.page(db, end, NOW))
+            continuation.append(other, msgspec.json.decode(sent, type=Copy))
+        assert find(other) == find(db)
+
+
+@pytest.mark.parametrize(
+    ("sent", "gaps", "told"),
+    [
+        ([], (), "none"),
+        ([], ((0, 1050),), "not-recorded"),
+        ([delivery(1020, "a")], ((0, 1050),), "sent"),
+        ([delivery(1020, "a:wwid")], (), "sent"),
+        ([delivery(1020, "b")], (), "none"),
+        ([replace(delivery(1020, "b"), more=1)], (), "not-recorded"),
+        ([delivery(1020, "a", outcome="unconfirmed")], (), "unconfirmed"),
+        ([delivery(1020, "a", outcome="given-up"), delivery(1160, "a", event="end")], (), "given-up"),
+        ([delivery(500, "a"), delivery(700, "a", event="end"), delivery(1500, "a")], (), "none"),
+        ([delivery(500, "a"), delivery(1002, "a", event="end")], (), "none"),
+        ([delivery(500, "a"), delivery(1160, "a", event="end")], (), "sent"),
+    ],
+)
+def test_who_was_told_needs_evidence(db, sent, gaps, told):
+    record(db, "a", "", 1000, 1100)
+    assert with_deliveries(find(db), Deliveries(tuple(sent), gaps), NOW, only_theirs=True).outages[0].told == told
+
+
+@pytest.mark.parametrize("whole", [False, True])
+def test_a_failed_switch_takes_few_statements_however_many_luns_it_has(db, whole):
+    def cells(facts):
+        return [(100, lun, node, facts) for lun in luns for node in "ab"]
+
+    luns, statements = tuple(map(str, range(1000))), []
+    db.set_trace_callback(statements.append)
+    tables.record(db, 50, cells(b'["optimal",4,4]'), whole=True)
+    tables.record(db, 100, cells(b'["degraded",2,4]'), whole=whole)
+    record(db, "switch:A/1", "", 100, None, luns=luns)
+    assert len(statements) < 100
+
+
+@pytest.mark.parametrize(("failed", "told"), [(("a",), "sent"), (("b",), "none"), ((), "sent")])
+def test_an_alert_about_another_lun_does_not_announce_failed_io(failed, told):
+    failure = episode("io-failed:cluster", "", NOW - 90, NOW - 80, harm="io-failed", luns=["a"])
+    past = Outages(0, NOW, (of_episode(replace(failure, over=NOW - 80, first_over=NOW - 80)),))
+    sent = replace(delivery(NOW - 50, failure.id), failed=failed)
+    assert with_deliveries(past, Deliveries((sent,), ()), NOW, only_theirs=True).outages[0].told == told

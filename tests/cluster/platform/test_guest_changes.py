@@ -1,0 +1,278 @@
+"""Guests count by their configurations, so also while they are stopped."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.cluster._config import config_files, effects, map_users
+from pathfleet.cluster._platform import guest_changes
+from pathfleet.cluster._storage import lun_preview
+from pathfleet.cluster._storage import storages as storage
+from pathfleet.cluster._storage.retire import retire
+from pathfleet.cluster._storage.volumes import Volumes
+from pathfleet.cluster._view.node_tasks import InUse
+from pathfleet.core._config.effects import Setup
+from pathfleet.core._config.map_names import Kept
+from pathfleet.core._config.renames import Rename
+from pathfleet.core._guests import configs
+from pathfleet.core._guests.references import ADDRESS, NAME, marks, serving_images
+from pathfleet.core._storage import storagecfg
+from pathfleet.core._storage.tasks import MapUse, ZeroVolume
+from pathfleet.errors import CannotTell, Malformed, StoreUnavailable
+from pathfleet.store._pmxcfs.engine import PmxcfsStore
+from tests.cluster.guests import ISCSI, LVM, cluster
+from tests.cluster.hosts import GIB, WWID, Host, San, Told
+from tests.store.needs import require_libqb
+from tests.store.pmxcfs_cluster import Pmxcfs
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "scsi1: /dev/mapper/db,backup=0",
+        "scsi1: /dev/mapper/db-part2",
+        f"virtio0: /dev/mapper/{WWID}",
+        f"scsi1: /dev/disk/by-id/dm-uuid-mpath-{WWID}",
+        f"scsi1: /dev/disk/by-id/dm-uuid-part1-mpath-{WWID}",
+        f"scsi1: /dev/disk/by-id/scsi-{WWID}-part1",
+        f"scsi1: /dev/disk/by-id/wwn-0x{WWID[1:]}",
+        "scsi1: /dev/disk/by-id/dm-name-db",
+        "scsi1: /dev/sdb1",
+        "scsi1: /dev/dm-3",
+        f"unused0: san:0.0.1.scsi-{WWID}",
+        f"unused0: removed:0.0.1.scsi-{WWID}",
+        f"[before]\nscsi1: san:0.0.1.dm-uuid-mpath-{WWID}",
+        "[PENDING]\nscsi1: /dev/mapper/db",
+    ],
+)
+async def test_the_lun_of_a_stopped_guest_is_neither_retired_nor_taken(line: str, tmp_path: Path) -> None:
+    san, said = San(disk=None), rf"LUN {WWID} belongs to VM 100 \(erp\) on b as .*`qm config 100` on b"
+    async with cluster(san, tmp_path, line) as store:
+        with pytest.raises(InUse, match=said):
+            await retire(store, san, WWID, Told(), force=True)
+        with pytest.raises(InUse, match=said):
+            await storage.make(store, san, storage.Plan("new", WWID, "new", "a"))
+        assert "belongs to VM 100" in (await lun_preview.of_retiring(store, san, WWID)).against[0]
+    assert {task for _, task in san.told} == {"Holders"}
+
+
+@pytest.mark.parametrize(
+    "line", ["scsi1: /dev/mapper/db2", f"scsi1: san:0.0.1.scsi-{WWID}b", "scsi1: /dev/sdc", "#scsi1: /dev/mapper/db"]
+)
+async def test_other_disks_are_no_reason(line: str, tmp_path: Path) -> None:
+    san = San(disk=None)
+    async with cluster(san, tmp_path, line) as store:
+        assert (await retire(store, san, WWID, Told())).paths
+
+
+async def test_force_keeps_no_guest_from_its_volume(tmp_path: Path) -> None:
+    san = San()
+    async with cluster(san, tmp_path, "scsi0: vms:vm-100-disk-0", LVM) as store:
+        with pytest.raises(InUse, match="belongs to VM 100"):
+            await retire(store, san, WWID, Told(), force=True)
+
+
+async def test_the_disk_of_a_guest_counts_after_its_storage_was_removed(tmp_path: Path) -> None:
+    san = San()
+    async with cluster(san, tmp_path, "scsi0: vms:vm-100-disk-0") as store:
+        with pytest.raises(InUse, match="belongs to VM 100"):
+            await retire(store, san, WWID, Told(), force=True)
+
+
+async def test_a_storage_adopts_a_group_with_disks_of_guests(tmp_path: Path) -> None:
+    san = San()
+    async with cluster(san, tmp_path, "scsi0: /dev/vms/data") as store:
+        assert await storage.make(store, san, storage.Plan("vms", WWID, "vms", "a"))
+
+
+@pytest.mark.parametrize(
+    "line", ["unused0: vms:a-b", "scsi0: /dev/vms/a-b", "scsi0: /dev/mapper/vms-a--b", "[old]\nvmstate: vms:a-b"]
+)
+async def test_only_a_volume_that_no_guest_has_is_freed(line: str, tmp_path: Path) -> None:
+    san = San(volumes={"a-b": GIB, "vm-100-disk-0": GIB})
+    async with cluster(san, tmp_path, line, LVM) as store:
+        here = Volumes(store, san, "a")
+        for refused in (here.free("vms:a-b", Told()), here.freeing("vms:a-b")):
+            with pytest.raises(InUse, match="volume vms:a-b belongs to VM 100"):
+                await refused
+        await here.free("vms:vm-100-disk-0", Told())
+    assert [*san.volumes] == ["a-b"]
+
+
+async def test_a_configuration_that_cannot_be_read_may_have_the_lun(tmp_path: Path) -> None:
+    san = San(disk=None)
+    async with cluster(san, tmp_path, "scsi1 /dev/mapper/db") as store:
+        (tmp_path / "nodes/b/qemu-server/101.conf").mkdir()
+        with pytest.raises(
+            CannotTell, match=r"100\.conf has an invalid line 2 and .*101\.conf cannot be read; correct"
+        ):
+            await retire(store, san, WWID, Told(), force=True)
+
+
+STORAGES = storagecfg.parse(
+    f"{ISCSI}iscsi: open\n\tportal 192.0.2.1\n\ttarget iqn.b\n\niscsidirect: direct\n\ttarget iqn.c\n\n"
+    "nvmeof: fast\n\tsubsysnqn nqn.a\n\tcontent images\n\n"
+).storages
+
+
+@pytest.mark.parametrize(
+    ("source", "mark"),
+    [
+        ("direct:lun3", (ADDRESS, "iqn.c/3")),
+        ("/dev/disk/by-path/ip-192.0.2.1:3260-iscsi-iqn.c-lun-3-part1", (ADDRESS, "iqn.c/3")),
+        ("fast:nvme-eui.01", (NAME, "eui.01")),
+    ],
+)
+def test_a_volume_can_be_a_whole_lun(source: str, mark: tuple[str, str]) -> None:
+    assert mark in marks(configs.Disk(source, "scsi0", is_needed=True), STORAGES)
+
+
+def test_a_storage_offers_its_luns_unless_its_content_is_none() -> None:
+    assert serving_images(STORAGES, {"iqn.a", "iqn.b", "iqn.c"}, ["fast"]) == ["open", "direct", "fast"]
+    assert serving_images(STORAGES, {"iqn.d"}, ["san"]) == []
+
+
+async def test_any_link_of_udev_leads_to_the_lun(tmp_path: Path) -> None:
+    link = "/dev/disk/by-label/data"
+    async with cluster(San(), tmp_path, f"mp0: {link},mp=/data", kind="lxc") as store:
+        with pytest.raises(InUse, match=r"belongs to CT 100 on b as mp0.*`pct config 100`"):
+            await guest_changes.refuse_lun(store, WWID, {"a": MapUse("dm-3", links=(link,))})
+
+
+@pytest.mark.parametrize(
+    ("kind", "line", "size", "command"),
+    [
+        ("qemu-server", "scsi2: vms:disk,size=1G", 64 * GIB, "qm disk resize 100 scsi2 64G"),
+        ("lxc", "rootfs: vms:disk,size=1G", GIB * 3 // 2, "pct resize 100 rootfs 1536M"),
+        ("qemu-server", "unused0: vms:disk", 64 * GIB, None),
+        ("qemu-server", "scsi2: vms:disk,size=1G", GIB, None),
+    ],
+)
+async def test_the_disk_of_a_guest_grows_with_proxmox_ve(
+    kind: str, line: str, size: int, command: str | None, tmp_path: Path
+) -> None:
+    san = San(volumes={"disk": GIB})
+    async with cluster(san, tmp_path, line, LVM, kind) as store:
+        _, warnings = await Volumes(store, san, "a").resizing("vms:disk", size)
+    assert [each.partition("run ")[2] for each in warnings] == ([f"`{command}` on b"] if command else [])
+
+
+@pytest.mark.parametrize(
+    ("value", "rate"), [("", 10 << 20), ("-1048576", 1 << 20), ("2m", 2 << 20), ("2M", 2_000_000)]
+)
+async def test_wiping_keeps_the_limit_of_proxmox_ve(value: str, rate: int, tmp_path: Path) -> None:
+    rates = []
+    san = San(volumes={"disk": GIB})
+    san.before = lambda _, task: rates.append(task.rate) if isinstance(task, ZeroVolume) else None
+    storages = f"{LVM.rstrip()}\n\tsaferemove 1\n" + (value and f"\tsaferemove_throughput {value}\n")
+    async with cluster(san, tmp_path, "", storages) as store:
+        await Volumes(store, san, "a").free("vms:disk", Told())
+    assert rates == [rate]
+
+
+async def test_the_other_nodes_notice_a_new_group(tmp_path: Path) -> None:
+    san = San({"a": Host(), "b": Host(), "c": Host()})
+    san.fails["c", "NoticeGroup"] = Malformed("unknown task")
+    async with cluster(san, tmp_path, "") as store:
+        made = await storage.make(store, san, storage.Plan("vms", WWID, "vms", "a"))
+    assert san.steps("NoticeGroup") == [("b", "NoticeGroup"), ("c", "NoticeGroup")]
+    assert made.warnings == (
+        "node c may not see group vms yet: unknown task; run `pvscan --cache` there while no I/O is queued or stalled",
+    )
+
+
+async def test_without_pmxcfs_there_is_no_answer_instead_of_no_guest(tmp_path: Path) -> None:
+    require_libqb()
+    with closing(Pmxcfs(tmp_path)) as pve:
+        pve.join("a")
+        file = pve.mount / "nodes/b/lxc/101.conf"
+        file.parent.mkdir(parents=True)
+        file.write_text("hostname: mail\n")
+        file.with_name("101.conf.tmp.77").touch()
+        async with PmxcfsStore(pve.mount, service=pve.service("a")) as store:
+            assert [each.title for each in (await guest_changes.read(store)).guests] == ["CT 101 (mail)"]
+            (pve.mount / "local").unlink()
+            with pytest.raises(StoreUnavailable, match="not mounted"):
+                await guest_changes.read(store)
+
+
+@pytest.mark.parametrize(
+    ("line", "name", "said"),
+    [
+        ("scsi0: /dev/mapper/db,size=1G", "db", "VM 100 (erp) needs the old name for scsi0"),
+        ("scsi0: /dev/disk/by-id/dm-name-db-part1", "db", "VM 100 (erp) needs the old name for scsi0"),
+        (f"[old]\nide0: /dev/mapper/{WWID}", WWID, "VM 100 (erp) needs the old name for ide0 of snapshot old"),
+        (f"scsi0: /dev/disk/by-id/dm-uuid-mpath-{WWID}", WWID, ""),
+        ("scsi0: /dev/mapper/db2", "db", ""),
+        ("?", "db", "unknown: /etc/pve/nodes/b/qemu-server/100.conf has an invalid line 2"),
+    ],
+)
+async def test_a_rename_names_the_guests_that_need_the_name(line: str, name: str, said: str, tmp_path: Path) -> None:
+    async with cluster(San(), tmp_path, line) as store:
+        found = await effects.with_guests(store, [Rename(node, WWID, name, "new") for node in "ab"])
+        (guarded,) = await map_users.of_renamed(store, San(), {"b": [Kept(WWID, name, "new")]})
+    assert ["; ".join(each.used_by) for each in found] == ["", said]
+    assert "; ".join(guarded.used_by) == said
+
+
+async def test_a_guest_is_named_among_more_maps_than_nodes_are_queried_about(tmp_path: Path) -> None:
+    async with cluster(San(), tmp_path, "scsi0: /dev/mapper/m39") as store:
+        found = await map_users.of_renamed(store, San(), {"b": [Kept(f"36{n}", f"m{n}", "x") for n in range(40)]})
+    guest, doubt = found[-1].used_by
+    assert guest == "VM 100 (erp) needs the old name for scsi0"
+    assert doubt == "unknown: the change affects too many maps"
+
+
+async def test_users_that_were_not_looked_up_are_unknown() -> None:
+    found = await effects.with_users(San(), {"a": [Kept(f"36{n}", f"m{n}", f"n{n}") for n in range(33)]})
+    assert {each.used_by for each in found} == {("unknown: more than 32 renames",)}
+
+
+@pytest.mark.parametrize(
+    ("values", "is_lost"),
+    [
+        ({"nodes": "a"}, True),
+        ({"disable": "1"}, True),
+        ({"content": "rootdir"}, True),
+        ({"nodes": "b"}, False),
+        ({"content": "images"}, False),
+        ({"saferemove": "1"}, False),
+    ],
+)
+async def test_a_change_of_a_storage_names_its_victims(values: dict[str, str], is_lost: bool, tmp_path: Path) -> None:
+    async with cluster(San(), tmp_path, "scsi0: vms:vm-100-disk-0\nscsi1: other:a", LVM) as store:
+        found = await storage.losses(store, "vms", lambda text: storagecfg.change(text, "vms", values))
+    assert [*map(str, found)] == ["b: VM 100 (erp) loses access to scsi0 and can no longer start or migrate"] * is_lost
+
+
+async def test_the_removal_of_a_storage_names_its_guests_and_what_is_unknown(tmp_path: Path) -> None:
+    san = San()
+    async with cluster(san, tmp_path, "unused0: vms:vm-100-disk-0\n?", LVM) as store:
+        _, guest, unknown = map(str, await storage.removal(store, san, "vms"))
+    assert guest == "b: VM 100 (erp) loses access to unused0"
+    assert "cannot check whether more guests have a disk in vms" in unknown
+
+
+@pytest.mark.parametrize("is_owned", [False, True])
+async def test_a_lun_that_leaves_the_allowlist_names_its_guests(is_owned: bool, tmp_path: Path) -> None:
+    class Owning(San):
+        def answer(self, node: str, task: object) -> object:
+            found = super().answer(node, task)
+            return replace(found, owned=(WWID,)) if isinstance(found, Setup) and is_owned else found
+
+    san = Owning()
+    async with cluster(san, tmp_path, f"scsi0: /dev/disk/by-id/dm-uuid-mpath-{WWID}") as store:
+        seen = await effects.review(store, san, await config_files.plan_removal(store, WWID))
+    assert ("is in use: VM 100 (erp) on b as scsi0" in " ".join(seen.warnings)) is is_owned
+
+
+@pytest.mark.parametrize("line", ["[PENDING]\nscsi1: vms:disk", "[old]\nvmstate: vms:disk", "scsi1: /dev/vms/disk"])
+async def test_a_volume_that_proxmox_ve_cannot_grow_still_names_its_guest(line: str, tmp_path: Path) -> None:
+    san = San(volumes={"disk": GIB})
+    async with cluster(san, tmp_path, line, LVM) as store:
+        _, (warning,) = await Volumes(store, san, "a").resizing("vms:disk", 2 * GIB)
+    assert warning.startswith("this volume belongs to VM 100 (erp) on b as ")

@@ -1,0 +1,67 @@
+from __future__ import annotations
+
+import pytest
+
+from pathfleet.cluster._storage.discover import Found, discover, planned
+from pathfleet.cluster._view.node_tasks import Step, Stopped
+from pathfleet.core._storage.tasks import Discovered
+from pathfleet.errors import Malformed, Unreachable
+from tests.cluster.hosts import GIB, WWID, Host, San, Told, goes_down, opened
+
+
+def three() -> San:
+    return San({name: Host() for name in "abc"})
+
+
+async def test_a_new_lun_is_listed_with_the_nodes_that_do_not_see_it() -> None:
+    san, told = three(), Told()
+    san.hosts["a"].mapped = san.hosts["b"].mapped = ("3600b", WWID)
+    san.hosts["b"].luns = {WWID: True}
+    async with opened(san) as store:
+        found = await discover(store, san, told)
+    assert found.luns == (
+        Found(WWID, GIB, ("a", "b"), ("c",), allowed=True),
+        Found("3600b", GIB, ("a", "b"), ("c",), allowed=False),
+    )
+    assert Step("c", "found no LUN that it had not seen before") in told.steps
+
+
+async def test_a_repeated_scan_still_lists_the_luns_that_several_nodes_do_not_use() -> None:
+    san = three()
+    san.hosts["a"].mapped = san.hosts["b"].mapped = ("3600b",)
+    san.hosts["c"].luns = {"3600own": False}
+    async with opened(san) as store:
+        first = await discover(store, san, Told())
+        assert (await discover(store, san, Told())).luns == first.luns
+        san.hosts["a"].luns["3600b"] = True
+        assert (await discover(store, san, Told())).luns == ()
+
+
+async def test_a_node_that_fails_does_not_stop_the_others() -> None:
+    san, told = three(), Told()
+    san.hosts["c"].mapped = ("3600b",)
+    san.fails["a", "Discover"] = Unreachable("no response")
+    san.fails["b", "Discover"] = Malformed("invalid task")
+    async with opened(san) as store:
+        with pytest.raises(Stopped, match=r"no response.*upgrade it"):
+            await discover(store, san, told)
+        assert [step.failed for step in await planned(store, san)] == [False, True, True]
+    assert told.steps[0] == Step("c", "found LUN 3600b with 2 paths")
+    assert told.failed == ["a", "b"]
+
+
+async def test_an_adapter_that_does_not_respond_is_a_failure(monkeypatch: pytest.MonkeyPatch) -> None:
+    san = three()
+    monkeypatch.setattr(san, "_discovered", lambda *_: Discovered(("host3 (fc)",), remarks=("host3 is blocked",)))
+    async with opened(san) as store:
+        with pytest.raises(Stopped, match="host3 is blocked"):
+            await discover(store, san, Told())
+
+
+async def test_offline_nodes_are_left_out() -> None:
+    san, told = three(), Told()
+    async with opened(san) as store:
+        goes_down(store.memory, "b")
+        found = await discover(store, san, told)
+    assert (found.nodes, found.offline) == (("a", "c"), ("b",))
+    assert any(step.node == "b" and step.what.startswith("is not scanned") for step in told.steps)

@@ -1,0 +1,248 @@
+from __future__ import annotations
+
+import asyncio
+import math
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.cluster._storage import storages as storage
+from pathfleet.cluster._storage.storages import Plan
+from pathfleet.cluster._store import locks
+from pathfleet.cluster._view.node_tasks import InUse, Stopped
+from pathfleet.core._storage import storagecfg
+from pathfleet.core._storage.storagecfg import Unfit
+from pathfleet.core._storage.tasks import CreateGroup, Holder, Task
+from pathfleet.core._storage.volumes import Disk, map_path
+from pathfleet.errors import BadRequest, Busy, Conflict, LockBusy, Refused, Unreachable
+from pathfleet.store import File
+from tests.cluster.hosts import CONFIGURATION, GIB, STORAGES, WWID, San, goes_down, opened
+from tests.fakes import MemoryStore
+from tests.proxmox.pvesh import Pvesh
+
+SAN = "multipath: san\n\tnodes a,b\n\tcontent images\n\n"
+PLAN = Plan("vms", f"san:{WWID}", "vms", "a")
+
+
+async def test_an_lvm_storage_is_added_after_its_group() -> None:
+    san = San()
+    async with opened(san, storages=SAN) as store:
+        await storage.make(store, san, PLAN)
+        assert san.told == [("a", "Holders"), ("b", "Holders")] * 2 + [("a", "CreateGroup"), ("b", "NoticeGroup")]
+        found = (await storage.read(store)).storages.storages["vms"]
+    assert found.properties == {
+        "vgname": "vms",
+        "base": f"san:{WWID}",
+        "content": "images,rootdir",
+        "shared": "1",
+    }
+
+
+@pytest.mark.parametrize(("nodes", "warned"), [(None, ["node b"]), ("a,b", ["node b"]), ("a", [])])
+async def test_a_node_of_the_storage_without_a_map_is_named(nodes, warned) -> None:
+    san = San()
+    san.hosts["b"].map = None
+    async with opened(san, storages=SAN) as store:
+        planned = await storage.making(store, san, replace(PLAN, nodes=nodes))
+        made = await storage.make(store, san, replace(PLAN, nodes=nodes))
+    assert [step.what for step in planned[2:]] == [f"warning: {warning}" for warning in made.warnings]
+    assert all("`pathfleet storage rescan`" in warning for warning in made.warnings)
+    assert [each.partition(" has no map of LUN")[0] for each in made.warnings] == warned
+
+
+async def test_on_proxmox_ve_an_lvm_storage_uses_a_lun_directly() -> None:
+    san = San()
+    async with opened(san, storages="dir: local\n\tpath /var/lib/vz\n\n") as store:
+        store.is_proxmox = True
+        await storage.make(store, san, Plan("vms", WWID, "vms", "a"))
+        found = (await storage.read(store)).storages.storages["vms"]
+        assert found.properties == {"vgname": "vms", "content": "images,rootdir", "shared": "1"}
+        assert await storage.lun_named(store, san, "vms", "a") == WWID
+
+
+async def test_on_proxmox_ve_a_multipath_storage_is_refused() -> None:
+    async with opened(San(), storages="") as store:
+        store.is_proxmox = True
+        with pytest.raises(Refused, match="storage add lvm ID --base WWID"):
+            await storage.add(store, San(), "multipath", "san", {})
+        assert (await storage.read(store)).content == b""
+
+
+async def test_without_its_group_no_storage_is_added() -> None:
+    san = San()
+    san.fails["a", "CreateGroup"] = Busy("LUN 3600a holds a signature (xfs)")
+    async with opened(san, storages=SAN) as store:
+        with pytest.raises(Busy, match="xfs"):
+            await storage.make(store, san, PLAN)
+        assert (await storage.read(store)).text == SAN
+
+
+@pytest.mark.parametrize(
+    ("plan", "configuration", "kind", "why"),
+    [
+        (PLAN, "", Refused, "pathfleet config lun add"),
+        (Plan("vms", f"san:{WWID}", "vms", "c"), CONFIGURATION, BadRequest, "not available on node c"),
+        (Plan("vms", f"san:{WWID}", "vms", "a", nodes="b"), CONFIGURATION, BadRequest, "not available on node a"),
+        (Plan("san", f"san:{WWID}", "vms", "a"), CONFIGURATION, Unfit, "storage san of type multipath exists"),
+        (Plan("vms", "other:x", "vms", "a"), CONFIGURATION, Unfit, "not a LUN of a multipath storage"),
+        (Plan("foo bar", f"san:{WWID}", "vms", "a"), CONFIGURATION, BadRequest, "foo bar"),
+        (Plan("vms", f"san:{WWID}", "taken", "a"), CONFIGURATION, Unfit, "storage other uses group taken"),
+    ],
+)
+async def test_an_invalid_storage_creates_no_group(
+    plan: Plan, configuration: str, kind: type[Exception], why: str
+) -> None:
+    san = San()
+    storages = f"{SAN}lvm: other\n\tvgname taken\n\n"
+    async with opened(san, storages=storages, configuration=configuration) as store:
+        with pytest.raises(kind, match=why):
+            await storage.make(store, san, plan)
+    assert san.told == []
+
+
+async def test_a_blank_lun_in_use_on_another_node_is_refused() -> None:
+    san = San()
+    san.hosts["b"].holders = (Holder("process", "qemu (12)", "dm-3"),)
+    async with opened(san, storages=SAN) as store:
+        with pytest.raises(InUse, match=r"nothing was changed: node b: process qemu \(12\)"):
+            await storage.make(store, san, PLAN)
+    assert san.steps("CreateGroup") == []
+
+
+async def test_an_existing_group_is_adopted_with_volumes_in_use() -> None:
+    san = San(volumes={"vm-100-disk-0": GIB})
+    san.hosts["b"].active.add("vm-100-disk-0")
+    san.hosts["b"].holders = (Holder("group", "vms (1 volumes)", "dm-3"),)
+    async with opened(san, storages=SAN) as store:
+        with pytest.raises(InUse):
+            await storage.make(store, san, Plan("vms", f"san:{WWID}", "others", "a"))
+        await storage.make(store, san, PLAN)
+    assert san.steps("CreateGroup") == [("a", "CreateGroup")]
+
+
+async def test_a_node_that_is_down_can_be_left_out() -> None:
+    san = San()
+    san.fails["b", "Holders"] = Unreachable("node b is offline")
+    async with opened(san, storages=SAN) as store:
+        with pytest.raises(Unreachable, match=r"LUN 3600a is in use.*node b is offline.*--without"):
+            await storage.make(store, san, PLAN)
+        with pytest.raises(Unfit, match="leave out node b"):
+            await storage.make(store, san, PLAN, without=("b",))
+        assert san.steps("CreateGroup") == []
+        goes_down(store.memory, "b")
+        await storage.make(store, san, PLAN, without=("b",))
+
+
+async def test_of_two_concurrent_storages_on_a_lun_one_is_created() -> None:
+    san = San()
+    async with opened(san, storages=SAN) as store, MemoryStore("b", store.memory) as other:
+        ended = await asyncio.gather(
+            storage.make(store, san, PLAN),
+            storage.make(other, san, Plan("more", f"san:{WWID}", "vms", "b")),
+            return_exceptions=True,
+        )
+    assert sorted(type(each).__name__ for each in ended) == ["MadeGroup", "Unfit"]
+    assert len(san.steps("CreateGroup")) == 1
+
+
+async def test_a_locked_lun_gets_no_group(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(locks, "_TURN_SECONDS", 0.0)
+    san = San()
+    async with opened(san, storages=SAN) as store:
+        store.memory.locks[f"lun-{WWID}"] = ("b", math.inf)
+        with pytest.raises(LockBusy):
+            await storage.make(store, san, PLAN)
+    assert san.steps("CreateGroup") == []
+
+
+async def test_an_outdated_digest_creates_no_group() -> None:
+    san = San()
+    async with opened(san, storages=SAN) as store:
+        with pytest.raises(Conflict, match="read it again"):
+            await storage.make(store, san, PLAN, digest="0" * 40)
+    assert san.told == []
+
+
+async def test_a_group_without_its_storage_is_reported() -> None:
+    san = San()
+    async with opened(san, storages=SAN) as store:
+
+        def meanwhile(_: str, task: Task[Any]) -> None:
+            if isinstance(task, CreateGroup):
+                store.memory.files["storage.cfg"] = File(SAN.replace("a,b", "a").encode(), "2")
+
+        san.before = meanwhile
+        digest = (await storage.read(store)).digest
+        with pytest.raises(Stopped, match=r"created group vms on LUN 3600a, but .* run the same command again"):
+            await storage.make(store, san, PLAN, digest=digest)
+        san.before = lambda _, __: None
+        await storage.make(store, san, PLAN)
+
+
+@pytest.mark.parametrize("base", ["", "\tbase arr:0.0.0.scsi-3600b\n", f"\tbase san:{WWID}\n"])
+async def test_the_lun_of_a_storage_is_its_base_or_the_disk_of_its_group(base: str) -> None:
+    san = San()
+    async with opened(san, storages=f"{SAN}lvm: vms\n\tvgname vms\n{base}\n") as store:
+        assert await storage.lun_named(store, san, "vms", "a") == WWID
+        assert await storage.lun_named(store, san, "3600c", "a") == "3600c"
+
+
+async def test_a_storage_on_several_luns_needs_the_wwid() -> None:
+    san = San(more_disks=(Disk(map_path("3600b"), "3600b", "vms", GIB, GIB),))
+    async with opened(san, storages="lvm: vms\n\tvgname vms\n\n") as store:
+        with pytest.raises(Refused, match=r"\(3600a, 3600b\); give the WWID"):
+            await storage.lun_named(store, san, "vms", "a")
+
+
+async def test_a_change_with_an_outdated_digest_is_a_conflict() -> None:
+    async with opened(San(), storages=SAN) as store:
+        digest = (await storage.read(store)).digest
+        await storage.change(store, San(), lambda text: storagecfg.remove(text, "san"), digest=digest)
+        assert (await storage.read(store)).content == b""
+        with pytest.raises(Conflict, match="read it again"):
+            await storage.add(store, San(), "multipath", "more", {}, digest=digest)
+
+
+async def test_a_volume_has_the_same_path_on_every_node() -> None:
+    async with opened(San(), storages=STORAGES) as store:
+        known = (await storage.read(store)).storages.storages
+    assert storage.path_of(known, f"san:{WWID}") == f"/dev/disk/by-id/dm-uuid-mpath-{WWID}"
+    assert storage.path_of(known, "vms:vm-100-disk-0") == "/dev/vms/vm-100-disk-0"
+
+
+async def test_on_proxmox_ve_9_3_its_own_command_changes_the_storages() -> None:
+    san = San()
+    async with opened(san, storages="dir: local\n\tpath /var/lib/vz\n\n") as store:
+        store.is_proxmox = store.has_proxmox_multipath = True
+        san.pvesh = Pvesh(store)
+        await storage.make(store, san, Plan("vms", WWID, "vms", "a"))
+        known = (await storage.read(store)).storages.storages
+        assert known["vms"].properties == {"vgname": "vms", "content": "rootdir,images", "shared": "1"}
+        same = {"content": "images,rootdir", "disable": "0"}
+        await storage.change(store, san, lambda text: storagecfg.change(text, "vms", same))
+        await storage.change(store, san, lambda text: storagecfg.change(text, "vms", {"nodes": "a"}, ["content"]))
+        changed = (await storage.read(store)).storages.storages["vms"]
+        assert (changed.nodes, changed.content) == (frozenset({"a"}), frozenset())
+        await storage.change(store, san, lambda text: storagecfg.remove(text, "vms"))
+        assert [*(await storage.read(store)).storages.storages] == ["local"]
+    assert san.pvesh.calls == ["create /storage", "set /storage/vms", "delete /storage/vms"]
+
+
+@pytest.mark.parametrize(
+    "odd",
+    [
+        {"vgname": "a+b"},
+        {"vgname": "v"},
+        {"content": "none"},
+        {"nodes": "a,b-"},
+        *({"name": each} for each in ("a", "1a", "local")),
+    ],
+)
+async def test_no_group_is_created_for_a_storage_that_proxmox_ve_rejects(odd: dict[str, str]) -> None:
+    san = San()
+    async with opened(san, storages="") as store:
+        store.is_proxmox = True
+        with pytest.raises(BadRequest, match="storage" if "name" in odd else next(iter(odd))):
+            await storage.make(store, san, replace(Plan("vms", WWID, "vms", "a"), **odd))
+    assert san.steps("CreateGroup") == []

@@ -1,0 +1,60 @@
+"""When further failures of I/O, and further guests without a path, get their message."""
+
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.core._alerts.conditions import Condition
+from pathfleet.core._alerts.failed_io_timing import due_at, waiting
+from pathfleet.core._alerts.record import Alert
+
+SENT = Alert("", "io-failed", "error", 900, ("a",), "sent", ("mail",), marks=("first",), marked=1000)
+UNMARKED = replace(SENT, marks=(), marked=None)
+AGAIN = Condition("io-failed:cluster", "io-failed", "error", "", "", "", nodes=("a",), delay=25, marks=("second",))
+WIDER = replace(AGAIN, nodes=("a", "b"))
+
+
+@pytest.mark.parametrize(
+    ("condition", "alert", "since"),
+    [
+        pytest.param(replace(AGAIN, marks=("first",)), SENT, None, id="the same failure"),
+        pytest.param(AGAIN, SENT, 1100, id="a further failure"),
+        pytest.param(AGAIN, replace(SENT, waits=1050), 1050, id="one that already waits"),
+        pytest.param(AGAIN, UNMARKED, None, id="an older release dropped the marks"),
+        pytest.param(WIDER, UNMARKED, 1100, id="it dropped them but a node is new"),
+    ],
+)
+def test_news_waits_from_its_first_sighting(condition, alert, since):
+    assert waiting(condition, alert, 1100).waits == since
+
+
+@pytest.mark.parametrize(
+    ("condition", "changes", "time"),
+    [
+        pytest.param(AGAIN, {}, 925, id="the first failure has its delay"),
+        pytest.param(AGAIN, {"waits": 1010}, 1300, id="five minutes for the same node"),
+        pytest.param(WIDER, {"waits": 1010}, 1060, id="a minute for a further node"),
+        pytest.param(AGAIN, {"waits": 1010, "to": ()}, 1060, id="a minute if no route got the first"),
+        pytest.param(
+            replace(AGAIN, kind="switch"), {"waits": 1010, "kind": "switch"}, 1060, id="a minute for other errors"
+        ),
+        pytest.param(AGAIN, {"waits": 2000}, 2025, id="a much later failure has its delay"),
+        pytest.param(AGAIN, {"waits": 1010, "marked": None}, 1035, id="the last message is unknown"),
+    ],
+)
+def test_news_keeps_its_distance_from_the_last_message(condition, changes, time):
+    assert due_at(condition, replace(SENT, **changes)) == time
+
+
+@pytest.mark.parametrize(
+    ("condition", "changes", "since", "due"),
+    [
+        pytest.param(AGAIN, {}, 900, 1300, id="the error is open"),
+        pytest.param(AGAIN, {"muted": 1050}, 1100, 1125, id="it was acknowledged"),
+        pytest.param(AGAIN, {"severity": "warning"}, 1100, 1125, id="it became a warning"),
+        pytest.param(replace(AGAIN, marks=("first",)), {"muted": 1050}, 900, 925, id="an undone acknowledgment"),
+    ],
+)
+def test_the_record_has_the_start_and_deadline_of_a_new_failure(condition, changes, since, due):
+    stored = waiting(condition, replace(SENT, **changes), 1100)
+    after_restart = waiting(condition, stored, 1120)
+    assert (after_restart.since, due_at(condition, after_restart)) == (since, due)

@@ -1,0 +1,117 @@
+"""The end of an outage says that no I/O failed only with evidence, and is the only message about that for people."""
+
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.core._alerts.aftermath import Aftermath, aftermath_of
+from pathfleet.core._alerts.impact import Impact
+from pathfleet.core._alerts.record import Interruption
+from pathfleet.core._alerts.routes import Route
+from pathfleet.core._doctor.harm import ProblemImpact
+from pathfleet.core._report.examination import mark
+from pathfleet.core._report.failed_io import FailedIo
+from pathfleet.core._report.log import NodeLog
+from pathfleet.core._report.users import GUEST, User
+from pathfleet.core._view.view import View
+from tests.cluster.alert_node import ERP, NOW, values
+from tests.core.alerts.story import PORT, SWITCH, Story
+
+USERS = frozenset([mark("a VM 102")])
+IMPACT = Impact(frozenset([mark("a")]), USERS, USERS, frozenset("a"), frozenset(["VM 102"]), frozenset("x"))
+LOST_PORT, LOST_SWITCH = (
+    replace(part, severity="error", delay=0, nodes=("a",), cause=part.id, impact=IMPACT) for part in (PORT, SWITCH)
+)
+QUEUED = ProblemImpact("", (), queued_indefinitely=True)
+FAILED = FailedIo(NOW, NOW, 1, (User(GUEST, "VM 102", frozenset("x")),))
+INTERRUPTED = "I/O of VM 102 was interrupted for about 61 s."
+UNKNOWN = "It is unknown whether I/O failed on a. Check the guests and mounts there."
+
+
+@pytest.mark.parametrize(
+    ("queue", "meanwhile_unknown", "aftermath", "lines"),
+    [
+        (QUEUED, "", Aftermath(), ["I/O of VM 102 was queued for about 61 s. None failed on the host."]),
+        (QUEUED, "", Aftermath({"a": FAILED}), [INTERRUPTED, "Some of it failed. Check VM 102 on a."]),
+        (QUEUED, "", Aftermath(unwatched=("a",)), [INTERRUPTED, UNKNOWN]),
+        (QUEUED, "a", Aftermath(), [INTERRUPTED, UNKNOWN]),
+        (ProblemImpact("", ()), "", Aftermath(), [INTERRUPTED, UNKNOWN]),
+        (ProblemImpact("", (), queued_until=Story().time + 20), "", Aftermath(), [INTERRUPTED, UNKNOWN]),
+        (replace(QUEUED, io_fails=True), "", Aftermath(), [INTERRUPTED, UNKNOWN]),
+    ],
+)
+def test_what_the_end_says_about_io(queue, meanwhile_unknown, aftermath, lines):
+    story = Story()
+    story.at(0, LOST_PORT, queue=lambda _: queue)
+    story.at(30, LOST_PORT, unknown=frozenset(meanwhile_unknown))
+    story.at(31)
+    (title,) = story.at(60, aftermath=lambda _: aftermath)
+    assert story.messages[-1].text.splitlines()[: len(lines)] == lines
+    assert title.endswith("I/O failed: check the guests and mounts") == bool(aftermath.failed)
+
+
+def test_a_repair_gives_no_relief_while_another_cause_keeps_the_outage():
+    story = Story()
+    story.at(0, LOST_PORT)
+    story.at(600, LOST_SWITCH)
+    (title,) = story.at(60, LOST_SWITCH)
+    assert title == "Resolved: Port 1 on a is down. There is still an outage on a"
+    assert "I/O" not in story.messages[-1].text
+
+
+def test_an_outage_that_goes_on_under_another_cause_keeps_its_start():
+    story, known = Story(), {"queue": lambda _: QUEUED, "aftermath": lambda _: Aftermath()}
+    story.at(0, LOST_SWITCH, **known)
+    for seconds in (200, 60, 30):
+        story.at(seconds, LOST_PORT, **known)
+    story.at(5, **known)
+    story.at(60, **known)
+    assert story.messages[-1].text.startswith("I/O of VM 102 was queued for about 295 s.")
+
+
+def test_people_get_one_message_although_a_cause_goes_on_as_a_warning():
+    story = Story({"mail": Route("mailto://x"), "hook": Route("json://x")})
+    story.at(0, LOST_PORT, LOST_SWITCH)
+    for seconds in (45, 60):
+        story.at(seconds, SWITCH)
+    _, end, downgrade = story.messages
+    assert (end.to, [item.id for item in end.alerts]) == (("mail", "hook"), [PORT.id])
+    assert "Switch 1 is down.\nThis goes on" in end.text
+    assert (downgrade.to, downgrade.is_quiet, downgrade.severity) == (("hook",), True, "warning")
+
+
+def test_a_downgrade_has_the_outcome_if_no_end_has_it_and_the_later_end_does_not_repeat_it():
+    story = Story()
+    story.at(0, LOST_SWITCH)
+    for conditions in ([SWITCH], [SWITCH], [], []):
+        story.at(61, *conditions)
+    _, downgrade, end = story.messages
+    assert (downgrade.text.splitlines()[0], downgrade.is_quiet) == (INTERRUPTED, False)
+    assert "I/O" not in end.text
+
+
+def column(*, lost=(), agent_start=NOW - 100, is_online=True, **published):
+    view = View("b")
+    view.online = {"a": is_online}
+    view.take({"a": values(NOW, lost)})
+    view.update(NOW)
+    found = view.matrix.columns["a"]
+    info = replace(found.published.info, start=agent_start)
+    return replace(found, published=replace(found.published, info=info, **published))
+
+
+@pytest.mark.parametrize(
+    ("state", "offset", "failed", "unwatched"),
+    [
+        pytest.param({}, 0, "", "", id="watched all the time"),
+        pytest.param({"failed_io": FAILED}, 0, "a", "", id="failed"),
+        pytest.param({"failed_io": replace(FAILED, end=NOW - 600)}, 0, "", "", id="failed before"),
+        pytest.param({"failed_io": replace(FAILED, end=NOW - 600)}, -600, "a", "", id="its clock is behind"),
+        pytest.param({"agent_start": NOW - 10}, 0, "", "a", id="its agent restarted"),
+        pytest.param({"lost": [ERP]}, 0, "", "a", id="the LUN is given up without a path"),
+        pytest.param({"is_online": False}, 0, "", "a", id="offline"),
+        pytest.param({"log": NodeLog(1, unread="no executor")}, 0, "", "a", id="its journal is not read"),
+    ],
+)
+def test_what_a_node_knows_of_its_io(state, offset, failed, unwatched):
+    aftermath = aftermath_of(Interruption(NOW - 50, ("a",), luns=(ERP,)), {"a": column(**state)}, {"a": offset})
+    assert ("".join(aftermath.failed), "".join(aftermath.unwatched)) == (failed, unwatched)

@@ -1,0 +1,25 @@
+import threading
+
+import pytest
+
+from pathfleet.errors import CannotTell
+from pathfleet.system._maps.queueing import may_queue
+
+
+@pytest.fixture
+def completes_io():
+    released = threading.Event()
+    yield lambda device: released.wait() if device == "silent" else device == "ready"
+    released.set()
+
+
+async def test_a_silent_path_concerns_only_a_map_without_another(completes_io):
+    paths = {"a": ["silent", "ready"], "b": ["silent"], "c": ["denied"], "d": [], "e": ["ready", "silent"]}
+    assert await may_queue(paths, completes_io) == ["b", "c", "d"]
+
+
+async def test_a_silent_fabric_does_not_take_all_threads(completes_io):
+    before = threading.active_count()
+    with pytest.raises(CannotTell, match="do not respond"):
+        await may_queue({str(number): ["silent"] for number in range(1000)}, completes_io, 0.05)
+    assert threading.active_count() - before < 16
