@@ -64,6 +64,18 @@ def test_every_link_leads_to_a_file_and_its_heading(document: Path) -> None:
             assert anchor in {re.sub(r"[^\w -]", "", each).replace(" ", "-") for each in headings}, link
 
 
+def test_the_map_of_subjects_shows_the_folders() -> None:
+    page = (DOCS / "development/architecture.md").read_text()
+    layers = re.search(r"^\| subject \| about \|(.*)\|$", page, re.MULTILINE)[1].replace(" ", "").split("|")
+    rows = re.findall(r"^\| `(_\w+)` \|.*?\|(.*)\|$", page, re.MULTILINE)
+    shown = {
+        (layer, subject) for subject, row in rows for layer, x in zip(layers, row.split("|"), strict=True) if "x" in x
+    }
+    folders = {file.parts[-3:-1] for layer in layers for file in ROOT.glob(f"src/pathfleet/{layer}/_*/__init__.py")}
+    assert shown <= folders
+    assert {subject for _, subject in folders - shown} & dict(rows).keys() == set()
+
+
 def test_the_modules_of_the_architecture_exist() -> None:
     for module in re.findall(r"`([a-z_/]+(?:\.py|/))`", (DOCS / "development/architecture.md").read_text()):
         assert (ROOT / "src/pathfleet" / module).exists() or (DOCS / "development" / module).exists(), module

@@ -14,7 +14,7 @@ import pytest
 
 import pathfleet
 from pathfleet._released import MODULES
-from pathfleet.core._config.language.syntax import Severity
+from pathfleet.core._matrix.matrix import State
 from pathfleet.core._view import view
 from tests.patience import until
 from tests.system.receivers import webhook
@@ -57,7 +57,7 @@ def test_an_old_name_works_as_the_first_import(code):
 
 
 def test_a_pickle_of_a_release_opens():
-    assert pickle.loads(b"cpathfleet.core.config.syntax\nSeverity\n(Verror\ntR.") is Severity.ERROR
+    assert pickle.loads(b"cpathfleet.core.matrix.matrix\nState\n(Vfailed\ntR.") is State.FAILED
 
 
 def test_a_patch_through_an_old_name_reaches_the_code(monkeypatch):

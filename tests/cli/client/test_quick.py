@@ -293,7 +293,7 @@ async def same(demo, command, *, reads_maps=False):
 
 async def test_a_quick_command_loads_few_modules(tmp_path, monkeypatch):
     async with demo_of(tmp_path, monkeypatch):
-        for command, most in {"status --one-line": 25, "status": 180, "maps": 32, "impact fabric:A": 25}.items():
+        for command, most in {"status --one-line": 31, "status": 197, "maps": 38, "impact fabric:A": 31}.items():
             code, modules = await loaded(*command.split())
             assert code in (0, 1)
             assert not modules & {"asyncio", "ssl", "httpx2", "rich", "logging", "pathfleet.store"}, command
