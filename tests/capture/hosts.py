@@ -9,8 +9,8 @@ import tarfile
 import msgspec
 
 from pathfleet.capture._audit.audit import Audited
+from pathfleet.capture._outputs import recognition
 from pathfleet.capture._sources import ssh
-from pathfleet.capture._text import recognition
 from pathfleet.lab._host.sysfs_tree import Tree
 from pathfleet.system._maps.multipathd import Multipathd
 from tests.cli.commands import run

@@ -6,8 +6,8 @@ from collections import Counter
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.capture._outputs import recognition
 from pathfleet.capture._sources import ssh
-from pathfleet.capture._text import recognition
 from pathfleet.core._facts.disks import Disks
 from pathfleet.core._facts.node_facts import ConfFile
 from tests.vm import image, installation, machine

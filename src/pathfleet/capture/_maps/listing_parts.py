@@ -10,7 +10,7 @@ from typing import Final, Literal
 
 from msgspec import Struct
 
-from pathfleet.capture._text.wrapped_search import omission, run, unwrapped, word
+from pathfleet.capture._outputs.wrapped_search import omission, run, unwrapped, word
 from pathfleet.core._maps import nvme
 
 #: What the mark of the tree says of a group or path. Without a mark it is the last, because Markdown drops backticks.

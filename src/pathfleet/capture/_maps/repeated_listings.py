@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from pathfleet.capture._bundle.model import Doubt, Output, paths
 from pathfleet.capture._maps.topology import Topology
-from pathfleet.capture._text.commands import Scope
+from pathfleet.capture._outputs.commands import Scope
 from pathfleet.core._maps.maps import Map
 
 _DIFFER: Final = "several replies that differ; save each in a file of its own"

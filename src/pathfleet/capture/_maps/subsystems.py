@@ -12,8 +12,8 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from pathfleet.capture._bundle.model import OBJECTS_LIMIT, Doubt, Output, paths
+from pathfleet.capture._outputs.wrapped_search import PAGER, Pasted, omission, run, unwrapped, word
 from pathfleet.capture._sysfs.tree import Tree
-from pathfleet.capture._text.wrapped_search import PAGER, Pasted, omission, run, unwrapped, word
 from pathfleet.core._maps import nvme
 from pathfleet.core._maps.maps import Map, PathGroup
 from pathfleet.decoding import decoded

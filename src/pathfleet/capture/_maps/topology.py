@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from pathfleet.capture._bundle.model import MAPS_LIMIT, OBJECTS_LIMIT, Doubt, Output, paths
 from pathfleet.capture._maps import listing_parts
 from pathfleet.capture._maps.listing_parts import Head, Mark
-from pathfleet.capture._text.wrapped_search import PAGER, Pasted, unwrapped
+from pathfleet.capture._outputs.wrapped_search import PAGER, Pasted, unwrapped
 from pathfleet.core._maps.maps import Map, Path, PathGroup
 
 _UNITS: Final = "KMGTP"

@@ -22,12 +22,12 @@ from pathfleet.capture._bundle import bundle
 from pathfleet.capture._bundle.assemble import assemble
 from pathfleet.capture._bundle.model import CAPTURES_LIMIT, ONLY_LOG, SIZE_LIMIT, Capture, Kind, Output
 from pathfleet.capture._logs.pasted import blocks, sieve
+from pathfleet.capture._outputs import recognition
 from pathfleet.capture._sources import archive_members, file_names, streams, support_reports
 from pathfleet.capture._sources.archive_members import HEAD, Member
 from pathfleet.capture._sources.inputs import shows_luns
 from pathfleet.capture._sources.streams import DEPTH_LIMIT, ERRORS, Budget, Stream
 from pathfleet.capture._sources.support_reports import HOST_DIRECTORY, KEPT_LIMIT
-from pathfleet.capture._text import recognition
 from pathfleet.core._problems.evidence import Grounds
 from pathfleet.errors import CannotTell
 

@@ -9,8 +9,8 @@ from itertools import takewhile
 from typing import Final
 
 from pathfleet.capture._bundle.model import Output
+from pathfleet.capture._outputs import prompts
 from pathfleet.capture._sources.inputs import FILE, shows_luns
-from pathfleet.capture._text import prompts
 
 _COMMANDS: Final = {
     "maps": r"(?:multipath|mpath)(?>[-_. ]*(?:ll?|out|list|topology))*+"

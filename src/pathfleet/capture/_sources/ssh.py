@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from pathfleet import saved
 from pathfleet.capture._bundle.model import SIZE_LIMIT, Capture
-from pathfleet.capture._text import recognition
+from pathfleet.capture._outputs import recognition
 from pathfleet.errors import BadRequest, CannotTell
 
 SCHEME: Final = "ssh://"

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from pathfleet.capture._text.pieces import lines_like
+from pathfleet.capture._outputs.pieces import lines_like
 
 #: The host did not answer, or not to the end. The last group is its address, if the line has it.
 ERROR: Final = lines_like(

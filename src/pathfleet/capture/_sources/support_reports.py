@@ -10,9 +10,9 @@ from typing import Final
 from pathfleet import saved
 from pathfleet.capture._bundle.model import SIZE_LIMIT, Kind, Output
 from pathfleet.capture._logs.report_logs import SOS_FILES, excerpted
+from pathfleet.capture._outputs import recognition
 from pathfleet.capture._sources.inputs import BOOT, BOOT_FILES, FILES, TIMEOUTS, subject_of, subject_of_file
 from pathfleet.capture._sources.streams import BLOCK
-from pathfleet.capture._text import recognition
 from pathfleet.errors import CannotTell
 
 #: In bytes: the part of an archive or of an unpacked report that is held in memory.

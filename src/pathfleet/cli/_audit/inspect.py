@@ -11,7 +11,7 @@ from pathfleet import saved
 from pathfleet.agent._maps.collector import Snapshot
 from pathfleet.capture._audit import replay
 from pathfleet.capture._bundle.model import LACKS, MAPS_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture
-from pathfleet.capture._text import recognition
+from pathfleet.capture._outputs import recognition
 from pathfleet.cli._maps.maps import exit_code, print_maps, warn_unchecked
 from pathfleet.cli._terminal import render
 from pathfleet.core._maps.maps import Daemon

@@ -9,10 +9,10 @@ from typing import Final
 from pathfleet.capture._bundle.model import CAPTURES_LIMIT, LINES_LIMIT, SIZE_LIMIT
 from pathfleet.capture._logs.pasted.excerpt import Excerpt
 from pathfleet.capture._logs.pasted.wrapping import unwrapped
+from pathfleet.capture._outputs import headings, host_outputs, prompts
+from pathfleet.capture._outputs.wrapped_search import PAGER, omission
 from pathfleet.capture._sources import ssh_messages
 from pathfleet.capture._sources.inputs import subject_of
-from pathfleet.capture._text import headings, host_outputs, prompts
-from pathfleet.capture._text.wrapped_search import PAGER, omission
 from pathfleet.core._logs.clock import Moment, moment_of
 from pathfleet.core._logs.lines import LineReader
 from pathfleet.core._logs.reader import Message, event_of

@@ -10,8 +10,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.capture._bundle.model import CAPTURES_LIMIT
+from pathfleet.capture._outputs.pieces import Budget
 from pathfleet.capture._sources.inputs import subject_of
-from pathfleet.capture._text.pieces import Budget
 from pathfleet.errors import CannotTell
 
 #: What an output covers: `all` maps, the `named` or `changed` ones, `some` unknown part, or what a filter left.

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._text import commands
-from pathfleet.capture._text.pieces import Budget
+from pathfleet.capture._outputs import commands
+from pathfleet.capture._outputs.pieces import Budget
 from pathfleet.lab._fabric import san_file
 from pathfleet.lab._fabric.faults import inflict
 from pathfleet.system._maps.multipathd import Multipathd

@@ -11,11 +11,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.capture._bundle.model import Output
+from pathfleet.capture._outputs import ansible, headings
+from pathfleet.capture._outputs.commands import NAME, NAMES, Command, expanded
+from pathfleet.capture._outputs.pieces import Budget, lines_like, pieces
 from pathfleet.capture._sources import ssh_messages
 from pathfleet.capture._sources.inputs import shows_luns
-from pathfleet.capture._text import ansible, headings
-from pathfleet.capture._text.commands import NAME, NAMES, Command, expanded
-from pathfleet.capture._text.pieces import Budget, lines_like, pieces
 
 
 class Answer(Struct, frozen=True):

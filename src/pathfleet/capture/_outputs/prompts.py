@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from pathfleet.capture._bundle.model import Output
 from pathfleet.capture._maps.subsystems import CONTROLLER
-from pathfleet.capture._text.pieces import COMMANDS_LIMIT, lines_like, pieces
-from pathfleet.capture._text.wrapped_search import omission
+from pathfleet.capture._outputs.pieces import COMMANDS_LIMIT, lines_like, pieces
+from pathfleet.capture._outputs.wrapped_search import omission
 from pathfleet.errors import CannotTell
 
 _HOST: Final = r"[\w.-]{1,253}+"

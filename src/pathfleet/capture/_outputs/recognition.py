@@ -14,10 +14,10 @@ from pathfleet.capture._bundle.assemble import assemble
 from pathfleet.capture._bundle.model import CAPTURES_LIMIT, LINES_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture, Output
 from pathfleet.capture._logs.pasted import blocks, joining, sieve
 from pathfleet.capture._logs.report_logs import SUPPORTCONFIG_TITLE, Excerpter
+from pathfleet.capture._outputs import ansible, mail, terminal
+from pathfleet.capture._outputs.pieces import COMMANDS_LIMIT as COMMANDS_LIMIT  # noqa: PLC0414 - a public name of this module
+from pathfleet.capture._outputs.pieces import lines_like, pieces
 from pathfleet.capture._sources.inputs import BOOT, FILE, shows_luns, subject_of, subject_of_file
-from pathfleet.capture._text import ansible, mail, terminal
-from pathfleet.capture._text.pieces import COMMANDS_LIMIT as COMMANDS_LIMIT  # noqa: PLC0414 - a public name of this module
-from pathfleet.capture._text.pieces import lines_like, pieces
 from pathfleet.errors import CannotTell
 
 SCRIPT_START: Final = "#pathfleet script "

@@ -11,11 +11,11 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from pathfleet.capture._bundle.model import CAPTURES_LIMIT, Output
+from pathfleet.capture._outputs.commands import NAME, Command
+from pathfleet.capture._outputs.pieces import Budget, lines_like, pieces
+from pathfleet.capture._outputs.wrapped_search import unwrapped
 from pathfleet.capture._sources import ssh_messages
 from pathfleet.capture._sources.inputs import shows_luns
-from pathfleet.capture._text.commands import NAME, Command
-from pathfleet.capture._text.pieces import Budget, lines_like, pieces
-from pathfleet.capture._text.wrapped_search import unwrapped
 
 _STYLES_LIMIT: Final = 4
 _RULE: Final = r"[-=#*~_+<>]"

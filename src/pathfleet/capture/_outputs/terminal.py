@@ -14,11 +14,11 @@ from pathfleet.capture._bundle.assemble import assemble
 from pathfleet.capture._bundle.model import CAPTURES_LIMIT, Capture, Doubt, Output, paths
 from pathfleet.capture._maps import repeated_listings, subsystems
 from pathfleet.capture._maps.repeated_listings import Listed
+from pathfleet.capture._outputs import commands, headings, host_outputs, prompts
+from pathfleet.capture._outputs.commands import LISTINGS, Command, Scope
+from pathfleet.capture._outputs.host_outputs import Answer
+from pathfleet.capture._outputs.pieces import Budget
 from pathfleet.capture._sources.inputs import shows_luns
-from pathfleet.capture._text import commands, headings, host_outputs, prompts
-from pathfleet.capture._text.commands import LISTINGS, Command, Scope
-from pathfleet.capture._text.host_outputs import Answer
-from pathfleet.capture._text.pieces import Budget
 from pathfleet.core._maps.health import usable
 from pathfleet.core._problems.evidence import Grounds
 from pathfleet.errors import CannotTell
