@@ -18,7 +18,7 @@ import msgspec
 from bench import release
 from bench.row import Row
 from bench.services_idle import TOPOLOGY, Services
-from pathfleet.agent._report.examination import PERIOD_SECONDS
+from pathfleet.agent._doctor.examination import PERIOD_SECONDS
 from pathfleet.core._report import examination, users
 from pathfleet.lab._fabric import san_file
 from pathfleet.lab._fabric.san import San

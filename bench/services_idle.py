@@ -17,7 +17,7 @@ from statistics import fmean
 from bench import node_exporter, process, release
 from bench.node_exporter import NodeExporter
 from bench.row import Row
-from pathfleet.agent._report.examination import PERIOD_SECONDS
+from pathfleet.agent._doctor.examination import PERIOD_SECONDS
 from pathfleet.core._report import examination
 from pathfleet.core._report import node as node_info
 from pathfleet.lab._fabric import san_file

@@ -27,8 +27,8 @@ compile_the_rest() {
     "$python" -I -m compileall -q -j 0 /usr/lib/pathfleet
 }
 
-# An agent up to release 0.6 loads parts of core/ only in an outage, and they are elsewhere now. Until its restart, it
-# finds them as bytecode in their old places. Later releases never look there.
+# An agent up to release 0.6 loads parts of core/ late, such as those for failed I/O and `impact`. They have moved, so
+# until its restart it finds them as bytecode in their old places. Later releases never look there.
 keep_modules_of_running_agent() {
     [ -e /usr/lib/pathfleet/pathfleet/core/wire.py ] || return 0
     (umask 022 && "$python" -I -m compileall -q -b -j 0 /usr/lib/pathfleet/pathfleet/core) || true

@@ -13,6 +13,8 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from pathfleet.agent._boot.clock_steps import ClockSteps
+from pathfleet.agent._doctor.examination import Examiner, context
+from pathfleet.agent._doctor.last_lvm_scan import LastScan
 from pathfleet.agent._fabric.node_ports import PortReader
 from pathfleet.agent._fabric.sessions import KnownSessions
 from pathfleet.agent._history.own_outages import OwnOutages
@@ -25,8 +27,6 @@ from pathfleet.agent._maps.device_names import DeviceNames
 from pathfleet.agent._maps.on_demand import OnDemand
 from pathfleet.agent._maps.open_maps import watch_open_maps
 from pathfleet.agent._maps.own_maps import read_for_command
-from pathfleet.agent._report.examination import Examiner, context
-from pathfleet.agent._report.last_lvm_scan import LastScan
 from pathfleet.agent._report.loop import NOT_COLLECTING, Agent, UeventSource
 from pathfleet.agent._report.without_store import OwnReport
 from pathfleet.agent._storage.plugin_disks import PluginDisks
@@ -86,7 +86,7 @@ from pathfleet.store import Store, open_store
 from pathfleet.store._common.extras import LargeStore, extras
 from pathfleet.system._alerts.deliver import deliver_with
 from pathfleet.system._alerts.standby import Standby
-from pathfleet.system._doctor.examine import examine, signs
+from pathfleet.system._facts.examine import examine, signs
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._process import memory

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from pathfleet.cluster._view.node_tasks import Step
+from pathfleet.cluster._client.node_tasks import Step
 from pathfleet.core._config.effects import Setup
 from pathfleet.core._config.map_names import Seen
 from pathfleet.core._report.node_luns import ExpectedLun

@@ -9,8 +9,8 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import TypeVar
 
+from pathfleet.cluster._client.node_tasks import Step
 from pathfleet.cluster._platform.proxmox_change import Timing
-from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core._report.node_luns import ExpectedLun
 from pathfleet.core._storage.tasks import Holders, MapUse, ReadSetup, Task
 from pathfleet.errors import Unreachable

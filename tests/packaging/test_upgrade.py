@@ -8,6 +8,7 @@ import os
 import shutil
 from contextlib import asynccontextmanager
 
+import httpx2
 import pytest
 
 from pathfleet.lab._fabric import faults, san_file
@@ -95,6 +96,7 @@ async def test_an_outage_between_unpacking_and_restart_is_sent_and_ends(package,
             async with host.agent(log):
                 await until(lambda: "alert-standby-ready" in log.read_text(), seconds=SECONDS)
                 await host.dpkg("--unpack", package)
+                assert await status_of_impact(member) == 200  # the agent loads its code only now
                 for hba in HBAS:
                     faults.inflict(san, "break", hba)
                 member.tree.write()
@@ -110,6 +112,13 @@ async def test_an_outage_between_unpacking_and_restart_is_sent_and_ends(package,
 
             await host.dpkg("--purge", "pathfleet")
             assert await host.run("test", "-e", "/usr/lib/pathfleet") == (1, "")
+
+
+async def status_of_impact(member):
+    transport = httpx2.AsyncHTTPTransport(uds=member.environment["PATHFLEET_API_SOCKET"])
+    async with httpx2.AsyncClient(transport=transport, timeout=SECONDS) as client:
+        response = await client.get("http://localhost/api2/json/cluster/multipath/impact?component=fabric:A")
+    return response.status_code
 
 
 def is_page(message):

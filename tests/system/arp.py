@@ -14,7 +14,7 @@ from pathlib import Path
 from pathfleet.core._doctor.findings import Examined
 from pathfleet.core._doctor.rules import BY_CODE
 from pathfleet.core._facts.node_facts import NodeFacts
-from pathfleet.system._doctor import failover, failover_files
+from pathfleet.system._facts import failover, failover_files
 from pathfleet.system._maps.sysfs import Sysfs
 
 SETUP = """set -e

@@ -11,8 +11,8 @@ from pathfleet.core._doctor.findings import Examined
 from pathfleet.core._doctor.problems import advice
 from pathfleet.core._storage import storagecfg
 from pathfleet.system._boot import files as boot_files
-from pathfleet.system._doctor.examine import with_files
-from pathfleet.system._doctor.facts import Outputs, facts_of
+from pathfleet.system._facts.examine import with_files
+from pathfleet.system._facts.facts import Outputs, facts_of
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._storage.stack import mounts_below
 

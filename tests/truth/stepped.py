@@ -7,9 +7,9 @@ import time
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 
+from pathfleet.agent._doctor.examination import Examiner, context
 from pathfleet.agent._logs.watch import LogWatch
 from pathfleet.agent._maps.on_demand import OnDemand
-from pathfleet.agent._report.examination import Examiner, context
 from pathfleet.agent._report.loop import Agent
 from pathfleet.agent._use import publisher
 from pathfleet.cluster._view.live import Live

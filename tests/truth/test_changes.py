@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from pathfleet.cluster._client.node_tasks import Stopped
 from pathfleet.cluster._config import config_files, effects, revert
 from pathfleet.cluster._fabric import maintenance
 from pathfleet.cluster._platform import proxmox_change
 from pathfleet.cluster._storage import lun_preview
 from pathfleet.cluster._storage.bad_time import cautions
-from pathfleet.cluster._view.node_tasks import Stopped
 from pathfleet.core._config.rollout import map_changes
 from pathfleet.core._fabric import windows
 from pathfleet.core._text.typed_names import in_order

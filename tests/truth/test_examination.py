@@ -2,7 +2,7 @@
 
 import json
 
-from pathfleet.agent._report.examination import PERIOD_SECONDS
+from pathfleet.agent._doctor.examination import PERIOD_SECONDS
 from pathfleet.core._report import examination
 from pathfleet.core._report.boot import BOOT_SECONDS
 from pathfleet.lab._fabric.faults import inflict, relieve

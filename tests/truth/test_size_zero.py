@@ -20,7 +20,7 @@ from pathfleet.core._report.users import GUEST, User, Users
 from pathfleet.core._view.guest_table import GuestFilter, guest_table
 from pathfleet.lab._fabric.faults import inflict
 from pathfleet.lab._host.node import facts_of
-from pathfleet.system._doctor.examine import signs
+from pathfleet.system._facts.examine import signs
 from tests.truth.site import FC, ISCSI, in_lab, named
 
 pytestmark = pytest.mark.quick

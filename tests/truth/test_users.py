@@ -8,10 +8,10 @@ import msgspec
 import pytest
 
 from pathfleet.cluster._alerts.conditions import Conditions
+from pathfleet.cluster._client.node_tasks import InUse
 from pathfleet.cluster._fabric import maintenance
 from pathfleet.cluster._platform import guest_changes
 from pathfleet.cluster._view import live
-from pathfleet.cluster._view.node_tasks import InUse
 from pathfleet.core._report import node, users
 from pathfleet.core._storage.tasks import MapUse, PathSeen
 from pathfleet.lab._demo.demo import Demo
@@ -80,7 +80,7 @@ async def test_the_guests_of_an_old_release_are_unknown(site):
 
 def test_the_demo_has_guests_on_a_namespace():
     async def names(directory):
-        shipped = san_file.load(Path(san_file.__file__).with_name("topologies").joinpath("nvme.toml").read_text())
+        shipped = san_file.find("nvme")
         async with Demo.prepared(shipped, directory).running():
             await asyncio.sleep(10)
             async with open_store(f"sqlite://{directory}/store/cluster.db") as store:

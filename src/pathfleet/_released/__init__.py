@@ -100,6 +100,7 @@ MOVED: Final = {
     "core.doctor.rules:NOW": "core._doctor.rules",
     "core.doctor.rules:OF_STORE": "core._doctor.rules",
     "core.doctor.rules:RULES": "core._doctor.rules",
+    "core.doctor.rules:Rule": "core._doctor.findings",
     "core.doctor.rules:rule_of": "core._doctor.rules",
     "core.doctor.rules.luns:alias_conflict": "core._doctor.rules.map_names",
     "core.doctor.rules.luns:alias_differs": "core._doctor.rules.map_names",

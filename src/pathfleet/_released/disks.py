@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathfleet.core._facts.node_facts import Disk
-from pathfleet.system._doctor.examine_disks import DiskReader
+from pathfleet.system._facts.examine_disks import DiskReader
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._storage.stack import Mounts
 

@@ -8,8 +8,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import Nodes
 from pathfleet.cluster._platform.guest_changes import _unread, read
-from pathfleet.cluster._view.node_tasks import Nodes
 from pathfleet.core._config.map_names import Kept
 from pathfleet.core._config.renames import Rename
 from pathfleet.core._guests.configs import Guests

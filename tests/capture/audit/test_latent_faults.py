@@ -7,8 +7,8 @@ from functools import partial
 
 import pytest
 
-from pathfleet.system._doctor.examine import signs
-from pathfleet.system._doctor.facts import Outputs, facts_of
+from pathfleet.system._facts.examine import signs
+from pathfleet.system._facts.facts import Outputs, facts_of
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._storage.guest_groups import opened_by_guests
 from pathfleet.system._storage.stack import mounts_below

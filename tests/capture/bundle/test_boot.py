@@ -22,7 +22,7 @@ from pathfleet.lab._host.node import facts_of
 from pathfleet.lab._host.startup import SECRET, UNITS, iface_of, portal_of
 from pathfleet.lab._host.sysfs_tree import Tree
 from pathfleet.system._boot import files as boot_files
-from pathfleet.system._doctor import facts
+from pathfleet.system._facts import facts
 from pathfleet.system._maps.sysfs import Sysfs
 from tests.capture.hosts import UP, archive, captured, listing, scripted
 from tests.lab.bench import Bench

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from pathfleet.agent._report.examination import PERIOD_SECONDS
+from pathfleet.agent._doctor.examination import PERIOD_SECONDS
 from pathfleet.cli._doctor.diagnosis import _lines
 from pathfleet.cli._doctor.doctor import exit_code
 from pathfleet.cluster._doctor.diagnosis import Diagnosis

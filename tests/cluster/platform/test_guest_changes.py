@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import InUse
 from pathfleet.cluster._config import config_files, effects, map_users
 from pathfleet.cluster._platform import guest_changes
 from pathfleet.cluster._storage import lun_preview
 from pathfleet.cluster._storage import storages as storage
 from pathfleet.cluster._storage.retire import retire
 from pathfleet.cluster._storage.volumes import Volumes
-from pathfleet.cluster._view.node_tasks import InUse
 from pathfleet.core._config.effects import Setup
 from pathfleet.core._config.map_names import Kept
 from pathfleet.core._config.renames import Rename

@@ -12,13 +12,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import Step, Stopped
 from pathfleet.cluster._config import config_files, effects, progress
 from pathfleet.cluster._config import write as config_write
 from pathfleet.cluster._config.plan import Plan
 from pathfleet.cluster._fabric import maintenance
 from pathfleet.cluster._platform.proxmox_change import Timing, Unwatched, write
 from pathfleet.cluster._view import live
-from pathfleet.cluster._view.node_tasks import Step, Stopped
 from pathfleet.core._config import configuration
 from pathfleet.core._config.renames import Rename
 from pathfleet.core._fabric import windows

@@ -2,8 +2,8 @@ from __future__ import annotations
 
 import pytest
 
+from pathfleet.cluster._client.node_tasks import Step, Stopped
 from pathfleet.cluster._storage.discover import Found, discover, planned
-from pathfleet.cluster._view.node_tasks import Step, Stopped
 from pathfleet.core._storage.tasks import Discovered
 from pathfleet.errors import Malformed, Unreachable
 from tests.cluster.hosts import GIB, WWID, Host, San, Told, goes_down, opened

@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
+from pathfleet.cluster._client.node_tasks import Stopped
 from pathfleet.cluster._storage import lun_preview
 from pathfleet.cluster._storage.grow import Grown, grow
 from pathfleet.cluster._store import locks
-from pathfleet.cluster._view.node_tasks import Stopped
 from pathfleet.core._storage import tasks
 from pathfleet.core._storage.storagecfg import Unfit
 from pathfleet.core._storage.tasks import Task

@@ -8,6 +8,7 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import InUse
 from pathfleet.cluster._storage import lun_preview
 from pathfleet.cluster._storage import storages as storage
 from pathfleet.cluster._storage.guard import refuse_offered, refuse_unread, refuse_users, who_may_use
@@ -15,7 +16,6 @@ from pathfleet.cluster._storage.retire import retire, scope_of, warnings_of
 from pathfleet.cluster._storage.volumes import Volumes
 from pathfleet.cluster._store import locks
 from pathfleet.cluster._view import forgotten
-from pathfleet.cluster._view.node_tasks import InUse
 from pathfleet.core._guests import last_known
 from pathfleet.core._guests.usage import LastSeen, Target, Usage
 from pathfleet.core._report import users

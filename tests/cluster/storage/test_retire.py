@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
+from pathfleet.cluster._client.node_tasks import InUse, Stopped
 from pathfleet.cluster._config import config_files, progress
 from pathfleet.cluster._storage import lun_preview
 from pathfleet.cluster._storage.retire import retire
-from pathfleet.cluster._view.node_tasks import InUse, Stopped
 from pathfleet.core._storage.storagecfg import Unfit
 from pathfleet.core._storage.tasks import Holder
 from pathfleet.errors import CannotTell, Malformed, NotFound, Refused, Unreachable

@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import InUse, Stopped
 from pathfleet.cluster._storage import storages as storage
 from pathfleet.cluster._storage.storages import Plan
 from pathfleet.cluster._store import locks
-from pathfleet.cluster._view.node_tasks import InUse, Stopped
 from pathfleet.core._storage import storagecfg
 from pathfleet.core._storage.storagecfg import Unfit
 from pathfleet.core._storage.tasks import CreateGroup, Holder, Task

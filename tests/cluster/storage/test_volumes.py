@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
+from pathfleet.cluster._client.node_tasks import InUse, Silent, Stopped
 from pathfleet.cluster._storage import storages
 from pathfleet.cluster._storage.volumes import Volumes, Wanted
 from pathfleet.cluster._store import locks
-from pathfleet.cluster._view.node_tasks import InUse, Silent, Stopped
 from pathfleet.core._storage.storagecfg import Unfit
 from pathfleet.core._storage.tasks import TASK_SECONDS, ActivateMap, Holder, Task
 from pathfleet.core._storage.volumes import Disk

@@ -11,10 +11,11 @@ from pathlib import Path
 import pytest
 
 from pathfleet.api._client.forward import Peers
+from pathfleet.cluster._client import node_tasks
 from pathfleet.cluster._config import drift
 from pathfleet.cluster._fabric import maintenance
 from pathfleet.cluster._view import forgotten as forgetting
-from pathfleet.cluster._view import live, node_tasks
+from pathfleet.cluster._view import live
 from pathfleet.core._report import report
 from pathfleet.core._store.wire import STALE
 from pathfleet.core._view import forgotten

@@ -519,6 +519,6 @@ def test_a_disk_of_longhorn_has_one_path():
 
 def test_each_rule_of_the_package_is_in_the_catalog():
     package = pkgutil.resolve_name("pathfleet.core._doctor.rules")
-    for module in pkgutil.iter_modules(package.__path__, f"{package.__name__}."):
+    for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
         values = vars(pkgutil.resolve_name(module.name)).values()
         assert {value.code for value in values if isinstance(value, package.Rule)} <= package.BY_CODE.keys()

@@ -16,7 +16,7 @@ from pathfleet.core._problems.remedy import step, verbatim, worded
 from pathfleet.core._report.examination import VERSION, Examination
 from pathfleet.core._report.report import MapReport, Report
 from pathfleet.core._view.view import _advice_inputs
-from pathfleet.system._doctor.packages import distribution
+from pathfleet.system._facts.packages import distribution
 from tests.core.doctor.clusters import cluster, on_a
 from tests.core.examined import NOW, OTHER, WWID, column, disk, healthy, map_
 

@@ -26,7 +26,7 @@ from pathfleet.core._report.report import MapReport, Report
 from pathfleet.core._text import words
 from pathfleet.system._boot import logins
 from pathfleet.system._boot.files import CONFIG, DATABASES, DISCOVERY
-from pathfleet.system._doctor import examine
+from pathfleet.system._facts import examine
 from pathfleet.system._maps.sysfs import Sysfs
 from tests.core.fabric.published import NOW, PORT, columns, values
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from pathfleet.lab._host.node import facts_of
 from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.system._doctor import facts
+from pathfleet.system._facts import facts
 from pathfleet.system._maps.sysfs import Sysfs
 from tests.lab.bench import SMALL, Bench
 

@@ -22,7 +22,7 @@ from pathfleet.lab._host.node import Node
 from pathfleet.lab._host.sysfs_tree import Tree
 from pathfleet.lab._host.uevents import Channel, LabUevents
 from pathfleet.store import Store, open_store
-from pathfleet.system._doctor import examine_disks
+from pathfleet.system._facts import examine_disks
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._maps.uevents import LOST, Uevent

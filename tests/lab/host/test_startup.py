@@ -13,7 +13,7 @@ from pathfleet.lab._host.node import facts_of
 from pathfleet.lab._host.startup import SECRET
 from pathfleet.lab._host.sysfs_tree import Tree
 from pathfleet.system._boot import files
-from pathfleet.system._doctor import facts
+from pathfleet.system._facts import facts
 from pathfleet.system._maps.sysfs import Sysfs
 from tests.lab import shapes
 from tests.lab.bench import SMALL, Bench

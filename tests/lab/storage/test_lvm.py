@@ -19,7 +19,7 @@ from pathfleet.errors import PathfleetError
 from pathfleet.lab._demo.demo import Demo
 from pathfleet.lab._fabric.faults import inflict, relieve
 from pathfleet.settings import load
-from pathfleet.system._doctor.examine import signs
+from pathfleet.system._facts.examine import signs
 from tests.cli.commands import Ran, run_beside
 from tests.lab.bench import SMALL
 from tests.lab.demos import running

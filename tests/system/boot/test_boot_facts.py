@@ -14,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from pathfleet.agent._report.last_lvm_scan import LastScan
+from pathfleet.agent._doctor.last_lvm_scan import LastScan
 from pathfleet.core._boot import left_out
 from pathfleet.core._boot.facts import ENTRIES, RECORDS, BootFacts, Session
 from pathfleet.core._boot.forecast import Maps, forecast
@@ -31,8 +31,8 @@ from pathfleet.executor._doctor.private_files import watching
 from pathfleet.system._boot import files as boot_files
 from pathfleet.system._boot import logins
 from pathfleet.system._boot.initramfs import with_initramfs
-from pathfleet.system._doctor.examine import signs
-from pathfleet.system._doctor.facts import Outputs
+from pathfleet.system._facts.examine import signs
+from pathfleet.system._facts.facts import Outputs
 from pathfleet.system._maps.sysfs import Sysfs
 from tests.system.boot_host import EUI, IQN, NQN, SECRET, WHOLE, WWID, A, B, Host, cpio
 

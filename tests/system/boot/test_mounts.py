@@ -6,7 +6,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent._report.last_lvm_scan import LastScan
+from pathfleet.agent._doctor.last_lvm_scan import LastScan
 from pathfleet.core._boot.forecast import forecast
 from pathfleet.core._boot.outlook import Fault, NextBoot
 from pathfleet.core._doctor.findings import Examined
@@ -14,7 +14,7 @@ from pathfleet.core._doctor.problems import advice
 from pathfleet.core._fabric.impact.answer import Impact
 from pathfleet.core._fabric.impact.reboot import RebootingNode, with_reboots
 from pathfleet.core._facts.node_facts import Lvm
-from pathfleet.system._doctor import examine_lvm
+from pathfleet.system._facts import examine_lvm
 from tests.capture.hosts import captured, scripted
 from tests.system.boot_host import SECRET, WWID, A, B, Host
 from tests.system.lvm_runner import LVM, FakeRunner

@@ -11,7 +11,7 @@ import pytest
 from pathfleet.core._facts.node_facts import NodeFacts
 from pathfleet.errors import CannotTell
 from pathfleet.system._disks.disk_reader import DiskReader
-from pathfleet.system._doctor.examine import with_lvm
+from pathfleet.system._facts.examine import with_lvm
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._process.program import NotDone
 from pathfleet.system._storage.lvm import LVM

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from pathfleet.core._facts.node_facts import NodeFacts
 from pathfleet.core._storage.identity import Stray, answer, designators, strays
 from pathfleet.system._disks.inquiry import Inquirer, identification
-from pathfleet.system._doctor.facts import Outputs, facts_of
+from pathfleet.system._facts.facts import Outputs, facts_of
 from pathfleet.system._maps.sysfs import Sysfs
 from tests.patience import until
 from tests.system.san import write

@@ -11,7 +11,7 @@ import pytest
 
 from pathfleet.core._storage.volumes import map_path
 from pathfleet.errors import Busy, CannotTell, NotFound, Refused
-from pathfleet.system._doctor import examine_lvm
+from pathfleet.system._facts import examine_lvm
 from pathfleet.system._process import deadlines, program
 from pathfleet.system._process.program import Ended, NotDone, StillRunning
 from pathfleet.system._storage import lvm

@@ -10,7 +10,7 @@ from pathfleet.core._fabric.report import UNREADABLE
 from pathfleet.errors import CannotTell
 from pathfleet.system._disks.lun_devices import Lun
 from pathfleet.system._disks.unmapped import UnmappedDisks
-from pathfleet.system._doctor import examine_disks
+from pathfleet.system._facts import examine_disks
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._use.users import LunUsers
 from tests.system.san import write

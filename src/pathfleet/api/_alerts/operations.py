@@ -15,9 +15,9 @@ from pathfleet.api._server.operation import Call, operation
 from pathfleet.cluster._alerts import routes as alert_routes
 from pathfleet.cluster._alerts.routes import Sent
 from pathfleet.cluster._alerts.store_failure import Elsewhere
+from pathfleet.cluster._client.node_tasks import Step
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.live import Live
-from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core._alerts import routes
 from pathfleet.core._alerts.overview import Overview
 from pathfleet.core._alerts.routes import Route

@@ -16,7 +16,7 @@ from pathfleet.core._storage import messages
 from pathfleet.core._storage.messages import Reply, TaskRequest
 from pathfleet.core._storage.tasks import GROWING, Task
 from pathfleet.errors import Forbidden, Malformed
-from pathfleet.system._doctor.examine import LIMIT_SECONDS
+from pathfleet.system._facts.examine import LIMIT_SECONDS
 
 R = TypeVar("R")
 
@@ -47,7 +47,7 @@ async def run_task(call: Call, node: str, body: TaskRequest) -> Reply:
 
 
 class Executors:
-    """The executors of all nodes (`cluster._view.node_tasks.Nodes`), used with the role of a request's client."""
+    """The executors of all nodes (`cluster._client.node_tasks.Nodes`), used with the role of a request's client."""
 
     def __init__(self, call: Call) -> None:
         self._call = call

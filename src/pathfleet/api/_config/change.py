@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from pathfleet.api._client.tasks import Executors
 from pathfleet.api._server.operation import Call, operation
 from pathfleet.api._view.nodes import disks
+from pathfleet.cluster._client.node_tasks import Step
 from pathfleet.cluster._config import config_files, write
 from pathfleet.cluster._config.allowlist import plan_addition
 from pathfleet.cluster._config.author import COMMENT_LIMIT, written_by
@@ -25,7 +26,6 @@ from pathfleet.cluster._config.effects import Changed
 from pathfleet.cluster._config.node_lists import resolved
 from pathfleet.cluster._config.plan import Plan, check
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core._config import configuration, renames
 from pathfleet.core._config.language.syntax import Diagnostic
 from pathfleet.core._config.properties import BY_NAME, PROPERTIES, Property

@@ -12,8 +12,8 @@ from pathfleet.api._server.operation import Call, operation
 from pathfleet.api._traffic.current import polling_interval
 from pathfleet.api._view.matrix import ready
 from pathfleet.api._view.nodes import forwarded
+from pathfleet.cluster._client.node_tasks import asked
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.cluster._view.node_tasks import asked
 from pathfleet.core._config.lun_settings import LunSettings, SettingsOnNodes, grouped, settings_of
 from pathfleet.core._config.map_names import Seen
 from pathfleet.core._maps.timers import Stall

@@ -15,6 +15,7 @@ from msgspec import Meta, Struct
 
 from pathfleet.api._client.tasks import Executors
 from pathfleet.api._server.operation import Call, operation
+from pathfleet.cluster._client.node_tasks import Step, Tell
 from pathfleet.cluster._storage import discover, lun_list, lun_preview
 from pathfleet.cluster._storage.bad_time import cautions
 from pathfleet.cluster._storage.discover import Scanned
@@ -23,7 +24,6 @@ from pathfleet.cluster._storage.lun_preview import Outlook
 from pathfleet.cluster._storage.retire import Retired, retire
 from pathfleet.cluster._storage.silent_nodes import unchecked
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.cluster._view.node_tasks import Step, Tell
 from pathfleet.core._storage.volumes import Wwid
 from pathfleet.errors import Busy, PathfleetError
 

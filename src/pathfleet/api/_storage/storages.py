@@ -14,13 +14,13 @@ from pathfleet.api._config.change import DryRun
 from pathfleet.api._server.operation import Call, operation
 from pathfleet.api._storage.luns import Names
 from pathfleet.api._view.nodes import NoMapsKnown, forwarded, own_maps
+from pathfleet.cluster._client.node_tasks import Step
 from pathfleet.cluster._config.node_lists import resolved
 from pathfleet.cluster._storage import storages as storages_
 from pathfleet.cluster._storage.silent_nodes import unchecked
 from pathfleet.cluster._storage.storages import Plan
 from pathfleet.cluster._storage.volumes import StorageStatus, Volume, Volumes, Wanted
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core._maps.listing import MapRow
 from pathfleet.core._storage import storagecfg
 from pathfleet.core._storage.storagecfg import Content, Id, NodeNames, Storage, Unfit

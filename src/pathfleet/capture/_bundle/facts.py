@@ -24,10 +24,10 @@ from pathfleet.core._maps.maps import Daemon
 from pathfleet.core._maps.siblings import unscanned
 from pathfleet.core._problems.reasons import Unread
 from pathfleet.system._boot.boot_facts import with_boot
-from pathfleet.system._doctor.examine_disks import Mounts
-from pathfleet.system._doctor.facts import Outputs, facts_of
-from pathfleet.system._doctor.failover_files import FailoverFiles
 from pathfleet.system._fabric.logins import with_pathless
+from pathfleet.system._facts.examine_disks import Mounts
+from pathfleet.system._facts.facts import Outputs, facts_of
+from pathfleet.system._facts.failover_files import FailoverFiles
 from pathfleet.system._storage.zfs import POOLS, unclaimed
 
 _WWIDS: Final = f"{FILE}/etc/multipath/wwids"

@@ -23,9 +23,9 @@ from pathfleet.core._maps.maps import Daemon
 from pathfleet.core._problems.reasons import Unread
 from pathfleet.errors import CannotTell
 from pathfleet.settings import Settings
-from pathfleet.system._doctor.examine import examine, of_daemon
-from pathfleet.system._doctor.examine_disks import mounts_below
-from pathfleet.system._doctor.facts import Outputs
+from pathfleet.system._facts.examine import examine, of_daemon
+from pathfleet.system._facts.examine_disks import mounts_below
+from pathfleet.system._facts.facts import Outputs
 from pathfleet.system._maps import devicemapper
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._maps.sysfs import Sysfs

@@ -19,10 +19,10 @@ from pathfleet.core._maps.health import KernelMap
 from pathfleet.core._maps.maps import Daemon, Map
 from pathfleet.core._maps.ports import Port
 from pathfleet.system._disks.unmapped import UnmappedDisks
-from pathfleet.system._doctor.examine_disks import Mounts
 from pathfleet.system._fabric.connections import Connections, fc_host_of
 from pathfleet.system._fabric.nvme import Namespaces
 from pathfleet.system._fabric.ports import completed, pci_function
+from pathfleet.system._facts.examine_disks import Mounts
 from pathfleet.system._maps.sysfs import Sysfs
 
 _CHANGED: Final = "the maps changed during the capture"

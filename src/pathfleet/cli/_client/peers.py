@@ -23,7 +23,7 @@ from pathfleet.core._storage.messages import Reply
 from pathfleet.core._storage.tasks import Examine, Task
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
-from pathfleet.system._doctor.examine import LIMIT_SECONDS, SYSFS, examine
+from pathfleet.system._facts.examine import LIMIT_SECONDS, SYSFS, examine
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._services.executor import Executor
 

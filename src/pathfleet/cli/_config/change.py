@@ -17,6 +17,7 @@ from pathfleet.cli._maps.maps import complete_wwid
 from pathfleet.cli._terminal import confirm, render
 from pathfleet.cli._terminal.arguments import Comment
 from pathfleet.cli._terminal.confirm import confirmed as confirmed  # noqa: PLC0414 - a released name
+from pathfleet.cluster._client.node_tasks import Step
 from pathfleet.cluster._config import config_files, drift, write
 from pathfleet.cluster._config.allowlist import plan_addition
 from pathfleet.cluster._config.author import written_by
@@ -24,7 +25,6 @@ from pathfleet.cluster._config.config_files import Edit
 from pathfleet.cluster._config.effects import Changed, Review
 from pathfleet.cluster._config.node_lists import resolved
 from pathfleet.cluster._config.plan import Plan
-from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core._config import configuration, editing, properties
 from pathfleet.core._config.renames import Rename
 from pathfleet.core._config.rollout.map_changes import some

@@ -33,7 +33,7 @@ from pathfleet.core._view.view import Status
 from pathfleet.errors import NotFound, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
-from pathfleet.system._doctor.examine import LIMIT_SECONDS
+from pathfleet.system._facts.examine import LIMIT_SECONDS
 
 _DAY_SECONDS = 86400
 #: A holder of an earlier release asks every node.

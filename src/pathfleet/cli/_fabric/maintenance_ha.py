@@ -13,13 +13,13 @@ from msgspec.structs import asdict, replace
 
 from pathfleet.api._client.roll_call import roll_call
 from pathfleet.cli._terminal import render
+from pathfleet.cluster._client.node_tasks import Nodes
 from pathfleet.cluster._config import progress
 from pathfleet.cluster._fabric import maintenance as windows
 from pathfleet.cluster._fabric.maintenance import Started
 from pathfleet.cluster._platform import ha
 from pathfleet.cluster._storage import in_use
 from pathfleet.cluster._view.live import Live
-from pathfleet.cluster._view.node_tasks import Nodes
 from pathfleet.core._fabric.impact.answer import Impact
 from pathfleet.core._fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core._fabric.model.ids import node_id, nodes_among

@@ -24,7 +24,7 @@ from pathfleet.core._text.words import listed
 from pathfleet.core._view.lun_status import LunStatus
 from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
-from pathfleet.system._doctor.examine import SYSFS, examine
+from pathfleet.system._facts.examine import SYSFS, examine
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._services.executor import Executor

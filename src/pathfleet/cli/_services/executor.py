@@ -32,7 +32,7 @@ from pathfleet.store import open_store
 from pathfleet.store._pmxcfs.engine import PmxcfsStore
 from pathfleet.system._alerts.proxmox import Notifications
 from pathfleet.system._disks.disk_reader import DISK_READER
-from pathfleet.system._doctor.examine import examine
+from pathfleet.system._facts.examine import examine
 from pathfleet.system._logs.journalctl import Journalctl
 from pathfleet.system._maps.dropins import ROOT, Files
 from pathfleet.system._maps.multipathd import Multipathd

@@ -17,6 +17,7 @@ from pathfleet.cli._config import rollout as _rollout
 from pathfleet.cli._config.change import How, carry_out_step, warn, with_members
 from pathfleet.cli._storage.luns import Follower
 from pathfleet.cli._terminal import confirm, render
+from pathfleet.cluster._client.node_tasks import Step
 from pathfleet.cluster._config import config_files, namespaces
 from pathfleet.cluster._config.allowlist import Unseen, plan_addition
 from pathfleet.cluster._config.drift import ClusterDrift, Standing
@@ -25,7 +26,6 @@ from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._storage import discover, lun_list, storages
 from pathfleet.cluster._storage.discover import Found
 from pathfleet.cluster._storage.storages import Plan
-from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core._config.configuration import add_wwid
 from pathfleet.core._storage import storagecfg
 from pathfleet.core._storage.tasks import ActivateMap, MadeGroup

@@ -17,6 +17,7 @@ from pathfleet.cli._client.peers import Peers
 from pathfleet.cli._config.change import confirmed, heed
 from pathfleet.cli._maps.maps import complete_wwid
 from pathfleet.cli._terminal import confirm, render
+from pathfleet.cluster._client.node_tasks import Step, Tell
 from pathfleet.cluster._storage import discover, lun_list, lun_preview, storages
 from pathfleet.cluster._storage import grow as growing
 from pathfleet.cluster._storage import retire as retiring
@@ -26,7 +27,6 @@ from pathfleet.cluster._storage.grow import Grown
 from pathfleet.cluster._storage.lun_preview import Outlook
 from pathfleet.cluster._storage.retire import Retired
 from pathfleet.cluster._storage.silent_nodes import unchecked
-from pathfleet.cluster._view.node_tasks import Step, Tell
 from pathfleet.core._text import typed_names
 from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.store import Store

@@ -16,10 +16,10 @@ from pathfleet.cli._storage import add_lun
 from pathfleet.cli._storage.luns import Follower, grow, rescan, retire, without_option
 from pathfleet.cli._storage.volumes import activate, allocate, content, deactivate, free, path, resize, status
 from pathfleet.cli._terminal import confirm, render
+from pathfleet.cluster._client.node_tasks import Step
 from pathfleet.cluster._storage import lun_list
 from pathfleet.cluster._storage import storages as cluster_storage
 from pathfleet.cluster._storage.storages import Current, Plan
-from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core._storage import storagecfg
 from pathfleet.core._storage.storagecfg import Storage
 from pathfleet.core._storage.tasks import MadeGroup

@@ -11,10 +11,10 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import asked
 from pathfleet.cluster._config import config_files, record, rollout_state
 from pathfleet.cluster._config.plan import Current
 from pathfleet.cluster._view import forgotten
-from pathfleet.cluster._view.node_tasks import asked
 from pathfleet.core._config import drift
 from pathfleet.core._config.drift import Difference, Effective
 from pathfleet.core._config.language.effective import model_of

@@ -10,12 +10,12 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import Nodes, ask
 from pathfleet.cluster._config import map_users
 from pathfleet.cluster._config.plan import Current, Plan
 from pathfleet.cluster._platform import proxmox
 from pathfleet.cluster._storage import lun_list
 from pathfleet.cluster._storage.bad_time import cautions
-from pathfleet.cluster._view.node_tasks import Nodes, ask
 from pathfleet.core._config import effects, renames
 from pathfleet.core._config.effects import Configured, Effect, Effects, Setup
 from pathfleet.core._config.hiding import Hiding

@@ -8,11 +8,11 @@ from collections.abc import Collection
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import Nodes, ask
 from pathfleet.cluster._config import config_files, old_releases
 from pathfleet.cluster._config.plan import Current, Plan
 from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._view import live
-from pathfleet.cluster._view.node_tasks import Nodes, ask
 from pathfleet.core._config import configuration, properties
 from pathfleet.core._config.importing import merge, proposal
 from pathfleet.core._config.importing.proposal import Left, NodeFiles, Source
@@ -22,8 +22,8 @@ from pathfleet.core._storage.luns.entries import fit
 from pathfleet.core._storage.tasks import ReadSetup
 from pathfleet.core._text import typed_names
 from pathfleet.store import Store
-from pathfleet.system._doctor.node_files import FILE_LIMIT as FILE_LIMIT  # noqa: PLC0414 - exported
-from pathfleet.system._doctor.node_files import node_files as node_files  # noqa: PLC0414 - exported
+from pathfleet.system._facts.node_files import FILE_LIMIT as FILE_LIMIT  # noqa: PLC0414 - exported
+from pathfleet.system._facts.node_files import node_files as node_files  # noqa: PLC0414 - exported
 
 
 class Import(Struct, frozen=True):

@@ -6,8 +6,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Final, TypeVar, cast
 
+from pathfleet.cluster._client.node_tasks import Nodes
 from pathfleet.cluster._storage import guard
-from pathfleet.cluster._view.node_tasks import Nodes
 from pathfleet.core._config.map_names import Kept
 from pathfleet.core._config.renames import Rename
 from pathfleet.core._config.rollout.map_changes import some

@@ -12,6 +12,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.cluster._config import config_files
 from pathfleet.cluster._config.map_users import of_renamed
 from pathfleet.cluster._config.plan import BadOverrides, Plan, for_proxmox, refuse_rejected
@@ -20,7 +21,6 @@ from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._storage.bad_time import cautions
 from pathfleet.cluster._storage.unfinished_work import tracked
 from pathfleet.cluster._view import live
-from pathfleet.cluster._view.node_tasks import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.core._config.importing.migration import Migration, migration
 from pathfleet.core._config.proxmox import out_of_reach
 from pathfleet.core._config.renames import Rename

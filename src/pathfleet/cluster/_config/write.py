@@ -6,12 +6,12 @@ from collections.abc import Callable, Collection
 
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import Nodes, Tell
 from pathfleet.cluster._config import config_files
 from pathfleet.cluster._config.effects import Changed, Review, preview
 from pathfleet.cluster._config.plan import Plan
 from pathfleet.cluster._platform import proxmox_change
 from pathfleet.cluster._storage.unfinished_work import tracked
-from pathfleet.cluster._view.node_tasks import Nodes, Tell
 from pathfleet.core._config.renames import Rename
 from pathfleet.core._config.rollout.map_changes import some
 from pathfleet.core._storage.unfinished_work import Work

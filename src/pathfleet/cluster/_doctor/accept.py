@@ -12,13 +12,13 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import asked
 from pathfleet.cluster._config import record as config_record
 from pathfleet.cluster._config.author import author
 from pathfleet.cluster._doctor import diagnosis
 from pathfleet.cluster._fabric import notes
 from pathfleet.cluster._storage import unfinished_work
 from pathfleet.cluster._view.live import Live
-from pathfleet.cluster._view.node_tasks import asked
 from pathfleet.core._alerts import record
 from pathfleet.core._alerts.overview import without_problem
 from pathfleet.core._alerts.until_0_6.mixed import own_part

@@ -17,11 +17,11 @@ from itertools import product, zip_longest
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import asked
 from pathfleet.cluster._config.author import author
 from pathfleet.cluster._store import store_files
 from pathfleet.cluster._view import live
 from pathfleet.cluster._view.live import Live
-from pathfleet.cluster._view.node_tasks import asked
 from pathfleet.core._doctor import mute_subjects, mutes, nodes_to_ask
 from pathfleet.core._doctor.findings import SEVERITIES, Examined, Match, Rule
 from pathfleet.core._doctor.mutes import Mute

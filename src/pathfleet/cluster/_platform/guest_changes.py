@@ -6,8 +6,8 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
+from pathfleet.cluster._client.node_tasks import Step
 from pathfleet.cluster._platform.platform import platform_of
-from pathfleet.cluster._view.node_tasks import Step
 from pathfleet.core._guests.configs import Guests
 from pathfleet.core._guests.references import VOLUME, Reference, references, stranded
 from pathfleet.core._storage.storagecfg import Storage

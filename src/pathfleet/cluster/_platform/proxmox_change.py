@@ -14,6 +14,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import Nodes, Step, Stopped, Tell, ask
 from pathfleet.cluster._config import config_files, progress
 from pathfleet.cluster._config.author import written_by
 from pathfleet.cluster._config.plan import Current, Plan
@@ -22,7 +23,6 @@ from pathfleet.cluster._platform import proxmox
 from pathfleet.cluster._store.retry import RESTART_SECONDS, patiently
 from pathfleet.cluster._view import live
 from pathfleet.cluster._view.live import Live
-from pathfleet.cluster._view.node_tasks import Nodes, Step, Stopped, Tell, ask
 from pathfleet.core._config import proxmox as files
 from pathfleet.core._config import record
 from pathfleet.core._config.configuration import Configuration

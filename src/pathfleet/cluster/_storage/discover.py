@@ -9,9 +9,9 @@ from typing import Final
 
 from msgspec import Struct
 
+from pathfleet.cluster._client.node_tasks import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.cluster._config import config_files
 from pathfleet.cluster._view import live
-from pathfleet.cluster._view.node_tasks import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.core._storage.tasks import Discover, Discovered, SeenLun
 from pathfleet.core._text.words import count, plural
 from pathfleet.errors import Malformed, PathfleetError, Refused

@@ -10,10 +10,10 @@ from collections.abc import Collection, Mapping
 
 from msgspec import Struct
 
+from pathfleet.cluster._client.node_tasks import Nodes, Step, Stopped, Tell, ask, names, stop
 from pathfleet.cluster._config import record
 from pathfleet.cluster._storage import lun_list, unfinished_work
 from pathfleet.cluster._store import locks
-from pathfleet.cluster._view.node_tasks import Nodes, Step, Stopped, Tell, ask, names, stop
 from pathfleet.core._storage import tasks
 from pathfleet.core._storage.tasks import MapUse, Paths, Sizes
 from pathfleet.core._storage.unfinished_work import Work

@@ -15,10 +15,10 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import InUse, Nodes, ask, by_node, names, users_by_node
 from pathfleet.cluster._platform import guest_changes
 from pathfleet.cluster._platform.platform import platform_of
 from pathfleet.cluster._view import forgotten, live
-from pathfleet.cluster._view.node_tasks import InUse, Nodes, ask, by_node, names, users_by_node
 from pathfleet.core._fabric.model.graph import members
 from pathfleet.core._guests import last_known
 from pathfleet.core._guests.configs import Guests

@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.cluster._view.node_tasks import Nodes
+from pathfleet.cluster._client.node_tasks import Nodes
 from pathfleet.core._fabric.impact.answer import Impact
 from pathfleet.core._fabric.model.naming import Names
 from pathfleet.core._storage.tasks import Holder, Holders, Openers

@@ -13,9 +13,9 @@ from typing import Final
 
 from msgspec import Struct
 
+from pathfleet.cluster._client.node_tasks import asked
 from pathfleet.cluster._config import config_files
 from pathfleet.cluster._view import live
-from pathfleet.cluster._view.node_tasks import asked
 from pathfleet.core._config.properties import check_wwid
 from pathfleet.core._fabric import notes
 from pathfleet.core._fabric.answers.lookup import find_lun, label_hint
@@ -29,7 +29,7 @@ from pathfleet.core._text import typed_names
 from pathfleet.core._text.words import listed
 from pathfleet.errors import BadValue, CannotTell, Malformed, Refused
 from pathfleet.store import Store
-from pathfleet.system._doctor import examine_disks
+from pathfleet.system._facts import examine_disks
 
 #: Reading thousands of disks takes a tenth of this, but the kernel can block a reader indefinitely.
 _LOOK_SECONDS: Final = 10.0

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Mapping
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import Nodes, Step, ask, named, names
 from pathfleet.cluster._config import config_files
 from pathfleet.cluster._storage import lun_list
 from pathfleet.cluster._storage.bad_time import cautions
@@ -22,7 +23,6 @@ from pathfleet.cluster._storage.retire import (
 )
 from pathfleet.cluster._storage.silent_nodes import unchecked
 from pathfleet.cluster._view import live
-from pathfleet.cluster._view.node_tasks import Nodes, Step, ask, named, names
 from pathfleet.core._storage import tasks
 from pathfleet.core._storage.tasks import MapUse
 from pathfleet.core._text.quantities import size_text

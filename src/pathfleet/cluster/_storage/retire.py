@@ -15,6 +15,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import InUse, Nodes, Step, Tell, ask, asked, by_node, names, stop
 from pathfleet.cluster._config import config_files
 from pathfleet.cluster._config.plan import Plan
 from pathfleet.cluster._config.record import noted, recorded
@@ -22,7 +23,6 @@ from pathfleet.cluster._platform import proxmox
 from pathfleet.cluster._storage import guard, lun_list
 from pathfleet.cluster._store import locks
 from pathfleet.cluster._view import forgotten, live
-from pathfleet.cluster._view.node_tasks import InUse, Nodes, Step, Tell, ask, asked, by_node, names, stop
 from pathfleet.core._config.configuration import set_wwid
 from pathfleet.core._guests.usage import Target, Usage
 from pathfleet.core._maps.nvme import is_namespace

@@ -8,6 +8,7 @@ from shlex import quote
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import Nodes, Step, Stopped, ask, names, refuse_silent
 from pathfleet.cluster._config import config_files, namespaces
 from pathfleet.cluster._config.record import noted
 from pathfleet.cluster._platform import guest_changes, proxmox
@@ -17,7 +18,6 @@ from pathfleet.cluster._storage.silent_nodes import unchecked
 from pathfleet.cluster._storage.unfinished_work import tracked
 from pathfleet.cluster._store import locks
 from pathfleet.cluster._view import live
-from pathfleet.cluster._view.node_tasks import Nodes, Step, Stopped, ask, names, refuse_silent
 from pathfleet.core._config import configuration, properties
 from pathfleet.core._config.record import changed_values
 from pathfleet.core._guests.usage import Target, Usage

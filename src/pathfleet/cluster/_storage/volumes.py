@@ -13,6 +13,7 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import InUse, Nodes, Step, Stopped, Tell, ask, names, refuse_silent
 from pathfleet.cluster._config import config_files, namespaces
 from pathfleet.cluster._config.record import noted
 from pathfleet.cluster._platform import guest_changes
@@ -22,7 +23,6 @@ from pathfleet.cluster._storage import storages as storage
 from pathfleet.cluster._storage.unfinished_work import tracked
 from pathfleet.cluster._store import locks
 from pathfleet.cluster._view import live
-from pathfleet.cluster._view.node_tasks import InUse, Nodes, Step, Stopped, Tell, ask, names, refuse_silent
 from pathfleet.core._guests.usage import Target
 from pathfleet.core._maps.listing import MapRow
 from pathfleet.core._storage import tasks, volumes

@@ -12,6 +12,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster._client.node_tasks import Nodes, Tell
 from pathfleet.cluster._config import config_files
 from pathfleet.cluster._config import record as config_record
 from pathfleet.cluster._config import write as config_write
@@ -25,7 +26,6 @@ from pathfleet.cluster._storage.unfinished_work import tracked
 from pathfleet.cluster._store import store_files, tokens
 from pathfleet.cluster._store.backup import Backup
 from pathfleet.cluster._view import live
-from pathfleet.cluster._view.node_tasks import Nodes, Tell
 from pathfleet.core._alerts import routes
 from pathfleet.core._config import configuration, proxmox, record
 from pathfleet.core._doctor import mutes

@@ -1,1 +1,1 @@
-"""The facts that only a node itself can read, as values. `system/_doctor/` reads them, and the rules judge them."""
+"""The facts that only a node itself can read, as values. `system/_facts/` reads them, and the rules judge them."""

@@ -25,7 +25,7 @@ from pathfleet.core._maps.maps import Map
 from pathfleet.core._maps.timers import Timers
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.executor._config import stranded_maps, waiting_io
-from pathfleet.system._doctor import examine_disks
+from pathfleet.system._facts import examine_disks
 from pathfleet.system._maps import udev
 from pathfleet.system._maps.dropins import TRIAL, Files
 from pathfleet.system._maps.multipathd import Multipathd

@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final
 
-from pathfleet.system._doctor.examine import private_signs
+from pathfleet.system._facts.examine import private_signs
 from pathfleet.system._process import deadlines
 
 _SECONDS: Final = 10.0

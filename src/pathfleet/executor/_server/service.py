@@ -39,7 +39,7 @@ from pathfleet.executor._storage.group_tasks import GroupWork
 from pathfleet.executor._storage.map_tasks import MapWork
 from pathfleet.executor._storage.retired import Retirements
 from pathfleet.executor._use.open_devices import OpenDevicesWork
-from pathfleet.system._doctor.node_files import files_to_send
+from pathfleet.system._facts.node_files import files_to_send
 from pathfleet.system._process import deadlines, unix_socket
 from pathfleet.system._process.deadlines import deadline
 from pathfleet.system._process.servers import stop_listening

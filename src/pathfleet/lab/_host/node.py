@@ -37,9 +37,9 @@ from pathfleet.lab._maps.replies import Replies
 from pathfleet.lab._maps.server import Manner, Server
 from pathfleet.system._boot.files import BootFiles
 from pathfleet.system._disks.inquiry import with_answers
-from pathfleet.system._doctor import facts
-from pathfleet.system._doctor.examine import with_files
 from pathfleet.system._fabric.logins import with_pathless
+from pathfleet.system._facts import facts
+from pathfleet.system._facts.examine import with_files
 from pathfleet.system._maps.sysfs import MapDevice, Sysfs
 from pathfleet.system._process.addresses import Interface
 

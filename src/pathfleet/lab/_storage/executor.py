@@ -39,7 +39,7 @@ from pathfleet.lab._storage.lvm import LOAD_PROGRAM, Groups, Tools
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.system._disks.lun_devices import FoundMap, Lun
-from pathfleet.system._doctor.examine import of_daemon, with_lvm
+from pathfleet.system._facts.examine import of_daemon, with_lvm
 from pathfleet.system._maps.dropins import Files
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._maps.sysfs import MapDevice, Sysfs

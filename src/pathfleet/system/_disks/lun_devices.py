@@ -24,8 +24,8 @@ from pathfleet.core._storage import identity, volumes
 from pathfleet.core._storage.tasks import Holder, PathSeen
 from pathfleet.errors import Busy, CannotTell
 from pathfleet.system._disks import scsi
-from pathfleet.system._doctor.path_agreement import rejects_requests
 from pathfleet.system._fabric.nvme import Namespaces
+from pathfleet.system._facts.path_agreement import rejects_requests
 from pathfleet.system._maps.sysfs import MapDevice, Sysfs
 from pathfleet.system._storage.stack import Layer, Stacks, by_device, host_mounts, unescaped
 from pathfleet.system._storage.zfs import Pools

@@ -14,8 +14,8 @@ from pathfleet.core._fabric.observation import Unmapped
 from pathfleet.core._fabric.report import NAMESPACES, UNREADABLE
 from pathfleet.core._maps.local import FABRICS
 from pathfleet.core._maps.ports import Port
-from pathfleet.system._doctor.examine_disks import DiskReader
 from pathfleet.system._fabric.ports import port_group
+from pathfleet.system._facts.examine_disks import DiskReader
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._storage.stack import Mounts, mounts_below, written_sectors
 

@@ -11,7 +11,7 @@ import shutil
 from pathfleet.core._maps import dmstatus
 from pathfleet.core._maps.dmstatus import KernelPath
 from pathfleet.errors import CannotTell
-from pathfleet.system._doctor.packages import install_hint
+from pathfleet.system._facts.packages import install_hint
 from pathfleet.system._process.program import NotDone, ended
 
 #: Where every distribution installs dmsetup. PATH depends on the caller.

@@ -21,7 +21,7 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.errors import PathfleetError, SettingsError, StoreError
-from pathfleet.system._doctor.packages import install_hint
+from pathfleet.system._facts.packages import install_hint
 from pathfleet.system._process.deadlines import begun
 from pathfleet.system._process.program import ended, run
 

@@ -13,7 +13,7 @@ from typing import Final
 from msgspec import Struct, field
 
 from pathfleet.errors import StoreError
-from pathfleet.system._doctor.packages import install_hint
+from pathfleet.system._facts.packages import install_hint
 from pathfleet.system._process import program
 from pathfleet.system._process.certificates import write
 from pathfleet.system._process.program import Command

@@ -35,7 +35,7 @@ from pathfleet.core._report.users import (
 from pathfleet.core._storage.tasks import OpenDisk, Opener
 from pathfleet.core._storage.volumes import volume_of_dm
 from pathfleet.system._disks.dead_disks import dead_disks
-from pathfleet.system._doctor.failover_files import used_by_sbd
+from pathfleet.system._facts.failover_files import used_by_sbd
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._storage import ext4
 from pathfleet.system._storage.stack import (

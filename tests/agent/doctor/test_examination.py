@@ -6,7 +6,7 @@ from itertools import chain, pairwise, repeat
 
 import pytest
 
-from pathfleet.agent._report.examination import Examiner
+from pathfleet.agent._doctor.examination import Examiner
 from pathfleet.core._config.rollout import applied
 from pathfleet.core._doctor.findings import Examined
 from pathfleet.core._doctor.second_look import confirmed

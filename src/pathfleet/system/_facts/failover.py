@@ -17,9 +17,9 @@ from pathfleet.core._facts.failover import MOST, SANLOCK, SANLOCK_TIMES, SBD, SB
 from pathfleet.core._maps import timers
 from pathfleet.core._maps.maps import Map
 from pathfleet.core._maps.nvme import Controller, Namespace
-from pathfleet.system._doctor.failover_files import UNREADABLE, FailoverFiles, sbd_devices, values_in
-from pathfleet.system._doctor.failover_networks import Networks, number
 from pathfleet.system._fabric.ports import ip_address
+from pathfleet.system._facts.failover_files import UNREADABLE, FailoverFiles, sbd_devices, values_in
+from pathfleet.system._facts.failover_networks import Networks, number
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._process.addresses import Interface
 from pathfleet.system._storage.stack import DEPTH

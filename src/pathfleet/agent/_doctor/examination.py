@@ -11,8 +11,8 @@ from typing import Final, TypeVar
 
 from msgspec.structs import replace
 
+from pathfleet.agent._doctor.last_lvm_scan import LastScan
 from pathfleet.agent._fabric.sessions import KnownSessions
-from pathfleet.agent._report.last_lvm_scan import LastScan
 from pathfleet.core._config.rollout import applied
 from pathfleet.core._doctor.findings import Examined
 from pathfleet.core._doctor.second_look import Suspect, confirmed
@@ -27,7 +27,7 @@ from pathfleet.core._report.snapshot import Snapshot
 from pathfleet.core._view.cluster_files import ClusterFiles
 from pathfleet.errors import CannotTell, Malformed, PathfleetError
 from pathfleet.store import Store
-from pathfleet.system._doctor.examine import LIMIT_SECONDS
+from pathfleet.system._facts.examine import LIMIT_SECONDS
 from pathfleet.system._maps.uevents import Uevent
 from pathfleet.system._process import deadlines
 

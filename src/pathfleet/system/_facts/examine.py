@@ -26,11 +26,11 @@ from pathfleet.system._disks import inquiry
 from pathfleet.system._disks.disk_reader import DISK_READER, DiskReader
 from pathfleet.system._disks.lun_devices import Lun
 from pathfleet.system._disks.sizeless import SizelessDisks
-from pathfleet.system._doctor import examine_lvm, failover_files
-from pathfleet.system._doctor.facts import Outputs, facts_of, reservation_keys
-from pathfleet.system._doctor.packages import distribution
 from pathfleet.system._fabric.iscsid import Iscsid
 from pathfleet.system._fabric.nvme import Namespaces
+from pathfleet.system._facts import examine_lvm, failover_files
+from pathfleet.system._facts.facts import Outputs, facts_of, reservation_keys
+from pathfleet.system._facts.packages import distribution
 from pathfleet.system._maps import wwids
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._maps.queueing import may_queue

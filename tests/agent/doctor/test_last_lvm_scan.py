@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from pathfleet.agent._report.last_lvm_scan import LastScan
+from pathfleet.agent._doctor.last_lvm_scan import LastScan
 from pathfleet.core._doctor import local
 from pathfleet.core._doctor.findings import Examined
 from pathfleet.core._doctor.problems import problems

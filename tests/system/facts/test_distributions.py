@@ -7,7 +7,7 @@ import pytest
 
 from pathfleet.store import open_store
 from pathfleet.store._sqlite import database
-from pathfleet.system._doctor.packages import install_hint
+from pathfleet.system._facts.packages import install_hint
 from pathfleet.system._services.etcd_service import environment_file
 
 

@@ -18,8 +18,8 @@ from pathfleet.core._facts.node_facts import Lvm, LvmDevice
 from pathfleet.core._maps.maps import Map
 from pathfleet.core._report import examination
 from pathfleet.system._boot import files as boot_files
-from pathfleet.system._doctor import failover_files
-from pathfleet.system._doctor.facts import Outputs, facts_of
+from pathfleet.system._facts import failover_files
+from pathfleet.system._facts.facts import Outputs, facts_of
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._process.addresses import Interface
 from tests.capture.hosts import captured, scripted

@@ -24,12 +24,12 @@ from pathfleet.core._text.words import first_few
 from pathfleet.system._boot.boot_facts import with_boot
 from pathfleet.system._boot.files import BootFiles
 from pathfleet.system._disks.dead_disks import dead_disks
-from pathfleet.system._doctor import examine_disks, failover
-from pathfleet.system._doctor.failover_files import FailoverFiles
-from pathfleet.system._doctor.path_agreement import with_disagreements
 from pathfleet.system._fabric import nvme
 from pathfleet.system._fabric.iscsid import Iscsid
 from pathfleet.system._fabric.logins import with_pathless
+from pathfleet.system._facts import examine_disks, failover
+from pathfleet.system._facts.failover_files import FailoverFiles
+from pathfleet.system._facts.path_agreement import with_disagreements
 from pathfleet.system._maps.sysfs import MapDevice, Sysfs
 from pathfleet.system._storage.guest_groups import guest_groups
 from pathfleet.system._storage.stack import Mounts

@@ -7,8 +7,8 @@ import pytest
 
 from pathfleet.core._facts.node_facts import Holder, LvmDevice, LvmGroup, NodeFacts
 from pathfleet.errors import CannotTell
-from pathfleet.system._doctor import examine_disks, examine_lvm
-from pathfleet.system._doctor.examine import examine, signs
+from pathfleet.system._facts import examine_disks, examine_lvm
+from pathfleet.system._facts.examine import examine, signs
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._process.program import Ended, NotDone
 from pathfleet.system._traffic import stalls

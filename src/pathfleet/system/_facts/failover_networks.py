@@ -10,9 +10,9 @@ from itertools import permutations
 from typing import Final
 
 from pathfleet.core._facts.failover import ARP_SETTINGS, MOST, NetworkInterface, StorageNetwork
-from pathfleet.system._doctor.failover_files import SYSCTLS
 from pathfleet.system._fabric.cables import Cables
 from pathfleet.system._fabric.ports import host_of, ip_address
+from pathfleet.system._facts.failover_files import SYSCTLS
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._process.addresses import Interface
 

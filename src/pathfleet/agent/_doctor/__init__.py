@@ -1,0 +1,1 @@
+"""Examine this node automatically, and publish what the rules find."""

@@ -1,0 +1,1 @@
+"""Have the executors of several nodes do a task."""
