@@ -32,7 +32,7 @@ from tests.truth.excuses import Excuse
 from tests.truth.remedies import follower_of
 from tests.truth.shell import Shell
 
-for _name in ("accept", "storage"):  # before the time is simulated
+for _name in ("_doctor.accept", "_storage.storage"):  # before the time is simulated
     import_module(f"pathfleet.cli.{_name}")
 
 COUNTED = (

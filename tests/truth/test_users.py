@@ -10,8 +10,8 @@ import pytest
 from pathfleet.cluster._alerts.conditions import Conditions
 from pathfleet.cluster._client.node_tasks import InUse
 from pathfleet.cluster._fabric import maintenance
-from pathfleet.cluster._platform import guest_changes
 from pathfleet.cluster._view import live
+from pathfleet.cluster.guests import refuse_lun
 from pathfleet.core._report import node, users
 from pathfleet.core._storage.tasks import MapUse, PathSeen
 from pathfleet.lab._demo.demo import Demo
@@ -171,14 +171,14 @@ async def _offered(directory, transport):
         text = {"iscsi": "iscsi: san\n\tportal 192.0.2.1\n\ttarget {}\n", "nvme": "nvmeof: san\n\tsubsysnqn {}\n"}
         await change_file(store, "storage.cfg", lambda _: text[transport].format(target).encode())
         with pytest.raises(InUse, match=r"storage san offers LUN .* `pvesm set san --content none`"):
-            await guest_changes.refuse_lun(store, wwid, {})
-        await guest_changes.refuse_lun(store, wwid, {}, force=True)
+            await refuse_lun(store, wwid, {})
+        await refuse_lun(store, wwid, {}, force=True)
         await change_file(store, "storage.cfg", lambda old: old + b"\tcontent none\n")
-        await guest_changes.refuse_lun(store, wwid, {})
+        await refuse_lun(store, wwid, {})
         await change_file(store, "storage.cfg", lambda _: f"iscsidirect: direct\n\ttarget {target}\n".encode())
         files["nodes/x/qemu-server/100.conf"] = b"scsi0: direct:lun7\n"
         with pytest.raises(InUse, match="belongs to VM 100"):
-            await guest_changes.refuse_lun(store, wwid, {"y": MapUse("dm-0", paths=(PathSeen("sda", "3:0:0:7", 1),))})
+            await refuse_lun(store, wwid, {"y": MapUse("dm-0", paths=(PathSeen("sda", "3:0:0:7", 1),))})
 
 
 def test_a_lun_that_is_mounted_without_a_map_is_not_retired():

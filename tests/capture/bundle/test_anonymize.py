@@ -14,6 +14,7 @@ from pathfleet.capture._bundle.anonymize import Anonymizer
 from pathfleet.capture._bundle.model import Capture
 from pathfleet.capture._sources import contents, sources
 from pathfleet.capture._sources.streams import Stream
+from pathfleet.capture.contents import of_stream
 from pathfleet.core._fabric.observation import Session
 from pathfleet.core._fabric.report import Initiator, Target
 from pathfleet.core._facts.node_facts import NodeFacts
@@ -134,7 +135,7 @@ KINDS = {
 def read(source):
     stream = Stream(lambda _: b"", archive(source) if isinstance(source, dict) else source.encode())
     try:
-        return contents.of_stream(stream, MARKER)
+        return of_stream(stream, MARKER)
     except contents.CannotTell:
         return []
 

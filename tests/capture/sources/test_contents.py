@@ -14,8 +14,9 @@ from email.message import EmailMessage
 import pytest
 
 from pathfleet.capture._bundle import bundle
-from pathfleet.capture._sources import contents, sources, ssh, support_reports
+from pathfleet.capture._sources import contents, sources, ssh
 from pathfleet.capture._sysfs import tree
+from pathfleet.capture.reports import is_report, of_archive, of_directory
 from pathfleet.errors import BadRequest
 from tests.capture.archives import TIME, below, read, summary, tar, unpack
 from tests.capture.hosts import DOWN, UP, audited, captured, listing
@@ -248,10 +249,8 @@ def test_too_many_captures_of_several_sources_are_refused(tmp_path, monkeypatch)
 
 def test_the_readers_of_release_0_3_still_work(tmp_path):
     whole = tar(sos("a"))
-    assert support_reports.is_report(unpack(sos("a"), tmp_path))
-    assert support_reports.of_archive(whole[:512], io.BytesIO(whole[512:]), "x") == support_reports.of_directory(
-        tmp_path, "x"
-    )
+    assert is_report(unpack(sos("a"), tmp_path))
+    assert of_archive(whole[:512], io.BytesIO(whole[512:]), "x") == of_directory(tmp_path, "x")
 
 
 def nodes_of(*arguments):

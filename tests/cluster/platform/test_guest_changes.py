@@ -15,6 +15,8 @@ from pathfleet.cluster._storage import lun_preview
 from pathfleet.cluster._storage import storages as storage
 from pathfleet.cluster._storage.retire import retire
 from pathfleet.cluster._storage.volumes import Volumes
+from pathfleet.cluster.config_effects import with_guests, with_users
+from pathfleet.cluster.guests import refuse_lun
 from pathfleet.core._config.effects import Setup
 from pathfleet.core._config.map_names import Kept
 from pathfleet.core._config.renames import Rename
@@ -140,7 +142,7 @@ async def test_any_link_of_udev_leads_to_the_lun(tmp_path: Path) -> None:
     link = "/dev/disk/by-label/data"
     async with cluster(San(), tmp_path, f"mp0: {link},mp=/data", kind="lxc") as store:
         with pytest.raises(InUse, match=r"belongs to CT 100 on b as mp0.*`pct config 100`"):
-            await guest_changes.refuse_lun(store, WWID, {"a": MapUse("dm-3", links=(link,))})
+            await refuse_lun(store, WWID, {"a": MapUse("dm-3", links=(link,))})
 
 
 @pytest.mark.parametrize(
@@ -213,7 +215,7 @@ async def test_without_pmxcfs_there_is_no_answer_instead_of_no_guest(tmp_path: P
 )
 async def test_a_rename_names_the_guests_that_need_the_name(line: str, name: str, said: str, tmp_path: Path) -> None:
     async with cluster(San(), tmp_path, line) as store:
-        found = await effects.with_guests(store, [Rename(node, WWID, name, "new") for node in "ab"])
+        found = await with_guests(store, [Rename(node, WWID, name, "new") for node in "ab"])
         (guarded,) = await map_users.of_renamed(store, San(), {"b": [Kept(WWID, name, "new")]})
     assert ["; ".join(each.used_by) for each in found] == ["", said]
     assert "; ".join(guarded.used_by) == said
@@ -228,7 +230,7 @@ async def test_a_guest_is_named_among_more_maps_than_nodes_are_queried_about(tmp
 
 
 async def test_users_that_were_not_looked_up_are_unknown() -> None:
-    found = await effects.with_users(San(), {"a": [Kept(f"36{n}", f"m{n}", f"n{n}") for n in range(33)]})
+    found = await with_users(San(), {"a": [Kept(f"36{n}", f"m{n}", f"n{n}") for n in range(33)]})
     assert {each.used_by for each in found} == {("unknown: more than 32 renames",)}
 
 

@@ -3,7 +3,6 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import older
 from pathfleet.core._alerts.conditions import Condition
 from pathfleet.core._alerts.decision import OVER_SECONDS
 from pathfleet.core._alerts.overview import Overview
@@ -17,6 +16,7 @@ from pathfleet.core._doctor.findings import Examined
 from pathfleet.core._doctor.mutes import Mute
 from pathfleet.core._doctor.rules import BY_CODE
 from pathfleet.core._fabric.san import Fabric
+from pathfleet.core.alerts import older  # only its released name has the functions that moved
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
 
 ERROR = replace(PORT, severity="error", delay=0, cause=PORT.id, down="", lost="", action="check it")

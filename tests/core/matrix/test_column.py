@@ -18,6 +18,7 @@ from pathfleet.core._report.detail import MapDetail
 from pathfleet.core._report.report import MapReport
 from pathfleet.core._report.users import Users
 from pathfleet.core._store import wire
+from pathfleet.core.matrix.column import reported_users
 from tests.core import hostile
 from tests.core.matrix.reports import DISKS, MAP, NAMESPACE, NVME, STALL, agent, cabled, host, pve
 
@@ -524,7 +525,7 @@ USERS = Users(start=5)
     ],
 )
 def test_users_count_only_while_an_agent_follows_them(found, users):
-    assert column.reported_users([found]).get("n1") == users
+    assert reported_users([found]).get("n1") == users
 
 
 @pytest.mark.parametrize(

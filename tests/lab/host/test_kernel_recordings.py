@@ -11,8 +11,8 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._sources import contents
 from pathfleet.capture._sources.streams import Stream
+from pathfleet.capture.contents import of_stream
 from pathfleet.lab._fabric import faults as lab
 from pathfleet.lab._fabric.san import San
 from tests.truth.captured import captures_of
@@ -47,7 +47,7 @@ def test_the_manual_names_each_fault_that_no_recording_has():
 
 
 def _read(capture):
-    return contents.of_stream(Stream(io.BytesIO(capture).read), HOST)
+    return of_stream(Stream(io.BytesIO(capture).read), HOST)
 
 
 def _simulated(transport, case, directory):
