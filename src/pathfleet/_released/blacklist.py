@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
-from pathfleet.core.config import path_choice
-from pathfleet.core.config.blacklist import hidden
-from pathfleet.core.config.language import reading
-from pathfleet.core.config.language.syntax import Tree, parse
+from pathfleet.core._config import path_choice
+from pathfleet.core._config.blacklist import hidden
+from pathfleet.core._config.language import reading
+from pathfleet.core._config.language.syntax import Tree, parse
 
 
 def hidden_by_files(
