@@ -216,11 +216,18 @@ def test_a_rollout_delays_only_what_can_wait(found, delay):
 
 @pytest.mark.parametrize(
     ("successors", "became"),
-    [({"unsteady:port:1": "switch:1"}, "switch:1"), ({"port:1": "port:1"}, "port:1"), ({}, None)],
-    ids=["a wider failure", "it stays down", "it works"],
+    [
+        ({"unsteady:port:1": "unsteady:switch:1"}, "unsteady:switch:1"),
+        ({"unsteady:port:1": "unsteady:port:1"}, "unsteady:port:1"),
+        ({"port:1": "port:1"}, "port:1"),
+        ({"unsteady:port:1": "unsteady:array:1"}, None),
+        ({"unsteady:port:1": "unsteady:array:1", "port:1": "port:1"}, "port:1"),
+        ({}, None),
+    ],
+    ids=["a wider alert", "no report", "it stays down", "a wider notice", "down under a wider notice", "it works"],
 )
 def test_a_part_that_came_and_went_is_not_repaired_while_it_is_down(successors, became):
-    assert heir("unsteady:port:1", [], successors.get) == became
+    assert heir("unsteady:port:1", [condition("unsteady:switch:1")], successors.get) == became
 
 
 @pytest.mark.parametrize(

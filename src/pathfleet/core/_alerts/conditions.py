@@ -168,8 +168,8 @@ def heir(
     `successor` does this for causes. `nodes` are those of the former one: a failure elsewhere does not include it.
     """
     kind, _, wwid = former.partition(":")
-    if mode_of(former) is Mode.UNSTEADY:  # a part that stays down no longer comes and goes, but is not repaired
-        return successor(former) or successor(CauseId.parse(former).subject)
+    if mode_of(former) is Mode.UNSTEADY:
+        return _heir_of_flapping(former, conditions, successor)
     near = (each for each in conditions if not (nodes and each.nodes and {*nodes}.isdisjoint(each.nodes)))
     if kind not in BY_CODE:
         is_elsewhere = kind == "lun" and bool(nodes) and not any(each.nodes for each in near)
@@ -178,6 +178,16 @@ def heir(
     kinds = {kind, *partners([kind])}
     heirs = (each for each in as_bad if each.kind in kinds or (kind in _OF_PATHS and is_of_paths(each)))
     return next((each.id for each in heirs if each.id != former and _includes(each, kind, wwid)), None)
+
+
+def _heir_of_flapping(
+    former: str, conditions: Iterable[Condition], successor: Callable[[str], str | None]
+) -> str | None:
+    wider = successor(former)
+    # a wider part that flaps too rarely for an alert of its own would keep this one open for days
+    if wider == former or any(condition.id == wider for condition in conditions):
+        return wider
+    return successor(CauseId.parse(former).subject)  # a part that stays down is not repaired
 
 
 def is_harming(nodes: Collection[str], conditions: Iterable[Condition]) -> bool:
