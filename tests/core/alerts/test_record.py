@@ -71,6 +71,13 @@ def test_a_route_that_works_again_gets_a_beginning_before_its_end() -> None:
     assert outbox.due(outbox.refused(known, "a", "down", 20, "1"), 20)["a"].id == "2"
 
 
+def test_a_route_that_works_again_gets_the_end_of_flapping_before_the_failure_of_the_same_port() -> None:
+    known = outbox.refused(Record(messages=(told("1", "end", 10, "unsteady:host-port:x"),)), "a", "down", 10, "1")
+    known = replace(known, messages=(*known.messages, told("2", "begin", 20, "host-port:x")))
+    assert outbox.due(known, 20)["a"].id == "1"
+    assert outbox.due(outbox.refused(known, "a", "down", 20, "1"), 20)["a"].id == "2"
+
+
 def test_a_beginning_that_its_end_passed_tells_its_harm_and_opens_nothing() -> None:
     both = replace(told("1", "begin", 10, "x", "y"), to=("a", "b"))
     known = Record(messages=(both, told("2", "end", 20, "x"), told("3", "end", 30, "y")))

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from pathfleet.core._alerts.record import FAILING_TRIES, Item, Message, Record, Refusal, RouteState, still_waiting
 from pathfleet.core._alerts.text.length import shortened_to
+from pathfleet.core._fabric.model.ids import CauseId
 from pathfleet.core._store.wire import STALE
 
 #: A route that fails is tried again for this time.
@@ -30,7 +31,8 @@ _INVALID: Final = re.compile(r"(^|error=|status: |status code )(400|422)\b")
 def due(record: Record, now: int) -> dict[str, Message]:
     """Return the next message of each route that has one to try. Each message has its own times for that.
 
-    Earlier messages about the same alerts get one more try first, so that a route that works again gets them in order.
+    Earlier messages about the same alerts or parts get one more try first, so that a route that works again gets them
+    in order.
     """
     found: dict[str, Message] = {}
     for route in dict.fromkeys(route for message in record.messages for route in message.to):
@@ -68,8 +70,17 @@ def _next(waiting: Sequence[Message], refusals: Mapping[str, Refusal], now: int)
         if own is None or not 0 < own.next_try - now <= _LAST_RETRY_SECONDS + STALE:
             time = min(own.next_try if own else message.time, now)
             earlier = (each for each in waiting[:place] if refusals[each.id].last < time)
-            return next((each for each in earlier if _is_continued(each, message)), message)
+            return next((each for each in earlier if _must_precede(each, message)), message)
     return None
+
+
+def _must_precede(earlier: Message, later: Message) -> bool:
+    """Return whether two messages mislead in the wrong order, as the end of a port's flapping after its failure."""
+    return _is_continued(earlier, later) or not _subjects(earlier).isdisjoint(_subjects(later))
+
+
+def _subjects(message: Message) -> set[str]:
+    return {CauseId.parse(item.id).subject for item in message.alerts}
 
 
 def refusal_of(record: Record, route: str, message: str) -> Refusal | None:
