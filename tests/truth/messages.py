@@ -279,7 +279,12 @@ class Reader:
                 raise NotDelivered(error)
 
     def _check_relief(self, end):
-        """No I/O may have failed on the nodes and LUNs of a message since the page that began their error."""
+        """No I/O may have failed on the nodes and LUNs of a message since the page that began their error.
+
+        A message that reports a lasting outage names the nodes that its relief is about.
+        """
+        of_some = re.search(r"still an outage on .*?I/O on (.*?) was queued", end.text, re.DOTALL)
+        relieved = set(re.split(", | and ", of_some[1])) if of_some and " more" not in of_some[1] else None
         for item in end.alerts:
             paged_at = math.inf
             for message in self.mail.told[:-1]:
@@ -287,7 +292,8 @@ class Reader:
                     is_error = message.event != "end" and earlier.severity == "error"
                     paged_at = min(paged_at, message.time) if is_error else math.inf
             for outage in self._guests.failures:
-                if outage.host in item.nodes and outage.wwid in item.luns and (outage.over or math.inf) > paged_at:
+                is_covered = outage.host in (relieved or item.nodes) and outage.wwid in item.luns
+                if is_covered and (outage.over or math.inf) > paged_at:
                     self._watcher.violated("false relief", f"I/O of {outage.user} failed, despite {end.title}")
 
     async def _read(self):
