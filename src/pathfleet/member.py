@@ -21,6 +21,7 @@ from pathfleet.agent._history.own_outages import OwnOutages
 from pathfleet.agent._history.recorder import Recorder
 from pathfleet.agent._io_errors.errors_watch import read_users_of_errors, watch_acknowledgment
 from pathfleet.agent._io_errors.unchecked_watch import watch_unchecked
+from pathfleet.agent._load.recorder import LoadRecorder
 from pathfleet.agent._logs.watch import LogWatch
 from pathfleet.agent._maps.collector import Collector, Snapshot
 from pathfleet.agent._maps.device_names import DeviceNames
@@ -78,6 +79,7 @@ from pathfleet.core._problems.examined import Examined
 from pathfleet.core._report.examination import mark
 from pathfleet.core._report.node import NodeInfo
 from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.core._report.users import Users
 from pathfleet.core._storage.tasks import Examine, ExamineWithoutLvm
 from pathfleet.core._use.ended import unusable_luns
 from pathfleet.errors import PathfleetError, Unreachable
@@ -127,10 +129,11 @@ class Member:
             sysfs = Sysfs(Path(settings.sysfs))
             users = LunUsers(sysfs.root, self._executor.do_in_thread, self._unusable_luns).read
             self._beside["unmounts"] = partial(follow_unmounts, self._failures.last_users, self._snapshot, sysfs)
+        self._add_loads(collector)
         own_report = OwnReport(
             lambda: self.agent,
             collector.failures,
-            lambda devices: self._plugin_disks.added_to(users(devices)),
+            partial(self._read_users, users),
             lambda: self._log.current,
             with_size_zero=lambda: self._examiner.with_size_zero,
         )
@@ -255,6 +258,20 @@ class Member:
             collector.on_sample = self._io_recorder.add
             self._beside["io-history"] = self._io_recorder.run
 
+    def _add_loads(self, collector: Collector) -> None:
+        """Set up the samples of this node's guests and LUNs."""
+        self._loads: LoadRecorder | None = None
+        if traffic := collector.traffic:
+            self._loads = LoadRecorder(traffic.stat, lambda: traffic.measured, self._state)
+            traffic.on_paths = self._loads.sample
+            self._beside["load-history"] = self._loads.file.run
+
+    def _read_users(self, read: Reader, devices: Mapping[str, str]) -> Users:
+        users = read(devices)
+        if self._loads:
+            self._loads.see_users(users)
+        return self._plugin_disks.added_to(users)
+
     def _add_users(self, collector: Collector, own_report: OwnReport, users: Reader) -> None:
         """Set up the tasks that follow the guests and mounts on the LUNs of this node."""
         self._on_store["users"] = partial(
@@ -319,6 +336,7 @@ class Member:
             own_alerts=self._own_alerts,
             devices=self._device_names.look_up,
             io_history=self._io_recorder.history if self._io_recorder else None,
+            loads=self._loads,
             read_ports=PortReader(Sysfs(Path(settings.sysfs)), self._snapshot, collector.traffic).read,
         )
         self._server = Server(settings, service, self._secret, operations)

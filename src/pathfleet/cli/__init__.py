@@ -45,7 +45,7 @@ COMMANDS = {
     },
     "Look closer": {
         "causes": "Name what broke in the SAN, its effect and the fix.",
-        "top": "Show I/O, throughput and latency by port or path.",
+        "top": "Show I/O and latency by guest, LUN, port or path.",
         "node": "Show one node with its HBAs, NICs, maps, paths and versions.",
         "maps": "Show the multipath maps and NVMe namespaces of this node.",
         "events": "Follow changes of LUNs and nodes.",

@@ -66,7 +66,7 @@ async def test_the_file_is_written_after_a_failure_and_at_the_exit(tmp_path, mon
     async def is_written():
         return (tmp_path / NAME).exists()
 
-    monkeypatch.setattr("pathfleet.agent._traffic.recorder._EXIT_SECONDS", 60)
+    monkeypatch.setattr("pathfleet.agent._traffic.sample_file._EXIT_SECONDS", 60)
     recorder = recorder_in(tmp_path)
     running = asyncio.create_task(recorder.run())
     recorder.add({ONE: FAST}, [TWO])

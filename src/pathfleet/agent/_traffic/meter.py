@@ -37,7 +37,7 @@ class Reader(Protocol):
     """The source of counters: sysfs or a simulated host."""
 
     def stat(self, device: str) -> bytes | None:
-        """Return the file `stat` of a path device."""
+        """Return the file `stat` of a path, map or volume."""
 
     def timers(self, device: str) -> Timers:
         """Return the timers of a path device."""
@@ -78,6 +78,9 @@ class Traffic:
         wall_clock: Callable[[], float] = time.time,
     ) -> None:
         self._reader = reader
+        self.stat = reader.stat
+        #: Gets the LUNs after each sample of their paths, with its time, in the thread of the sample.
+        self.on_paths: Callable[[Mapping[str, SampledLun], float], None] = lambda _luns, _now: None
         self._clock, self._wall_clock = clock, wall_clock
         self._paths = PathSamples(reader.stat)
         self._still = Standstill(reader.file if isinstance(reader, _FileReader) else lambda _device, _name: None)
@@ -136,6 +139,7 @@ class Traffic:
             self._offset = offset
         is_new = paths.arrange(luns.verdicts, luns.facts.ports, complete=complete)
         groups, moved = paths.read(now)
+        self.on_paths(paths.luns, now)
         if is_new:
             self._sessions = {each.session: each.pair for lun in paths.luns.values() for each in lun.paths}
         if is_due := now - self._ports_at >= _PORTS_SECONDS:

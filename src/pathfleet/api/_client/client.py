@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from pathfleet.api._client.own_agent import REPLY_LIMIT
-from pathfleet.errors import PathfleetError
+from pathfleet.errors import NotFound, PathfleetError
 
 T = TypeVar("T")
 
@@ -40,7 +40,7 @@ class Client:
     ) -> T:
         """Post JSON and return the data of the response. `warn` gets each of its warnings.
 
-        Raises Unreachable without an agent, PathfleetError with the agent's own message, Malformed.
+        Raises Unreachable without an agent, NotFound or PathfleetError with the agent's own message, Malformed.
         """
         from pathfleet.api._client.exchange import Agent, Failure  # noqa: PLC0415 - the import takes long
 
@@ -52,7 +52,8 @@ class Client:
         if isinstance(found, Failure):
             reasons = "; ".join(each for each in found.errors.values() if each not in found.message)
             message = ": ".join(filter(None, [found.message, reasons]))
-            raise PathfleetError(message or f"{agent.name} returned {status} without a reason")
+            error = NotFound if status == NotFound.status else PathfleetError
+            raise error(message or f"{agent.name} returned {status} without a reason")
         return found
 
     def _is_forbidden(self) -> bool:

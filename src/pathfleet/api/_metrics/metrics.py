@@ -23,6 +23,7 @@ from prometheus_client.registry import Collector
 from starlette.responses import Response
 
 from pathfleet.__about__ import __version__
+from pathfleet.api._load import metrics as load_metrics
 from pathfleet.api._metrics.families import Families, gauge, info, label, one_of
 from pathfleet.api._server.openapi import PREFIX
 from pathfleet.api._server.operation import Call, operation
@@ -36,6 +37,7 @@ from pathfleet.core._alerts.overview import RouteEntry, entries
 from pathfleet.core._alerts.record import Alert
 from pathfleet.core._fabric.answers.components import FabricDocument
 from pathfleet.core._fabric.model.ids import PartId
+from pathfleet.core._load.totals import Totals
 from pathfleet.core._maps.health import Flag, Health
 from pathfleet.core._maps.listing import Answer, MapRow, PathRow
 from pathfleet.core._maps.maps import Daemon
@@ -57,6 +59,8 @@ LIMITS: Final = {
     "alert-reported": 200,
     "port": 2000,
     "port-io": 256,
+    "lun-io": 2000,
+    "disk-io": 2000,
 }
 #: Prometheus gives up after 10 s. A node that is cut off must not lose its own alerts by waiting for the holders.
 #: It is still long enough to find that one of them accepts no connection.
@@ -104,6 +108,7 @@ async def metrics(call: Call, query: MetricsQuery) -> Response:
         relayed=relayed,
         ports=traffic_metrics.totals(call.service.traffic) if call.service.traffic else (),
         own_alerts=own.conditions() if own else (),
+        loads=await asyncio.to_thread(call.service.loads.totals) if call.service.loads else None,
     )
     generate, media = _format(call.request.headers.get("accept", ""))
     # in a thread, because thousands of series take a second
@@ -162,7 +167,9 @@ class Scrape(Collector):
         ports: Sequence[PortTotals] = (),
         relayed: Families | None = None,
         own_alerts: Sequence[Condition] = (),
+        loads: Totals | None = None,
     ) -> None:
+        self._loads = loads or Totals()
         self._own_alerts = own_alerts
         self._relayed = relayed
         self._ports = ports
@@ -217,6 +224,11 @@ class Scrape(Collector):
         yield from _of_maps(maps)
         if self._ports:
             yield from traffic_metrics.families(self._kept("port-io", self._ports, lambda of: f"{of.side} {of.name}"))
+        if self._loads.luns:
+            yield from load_metrics.of_luns(self._kept("lun-io", self._loads.luns, lambda lun: lun.wwid))
+        if self._loads.disks:
+            disks = self._kept("disk-io", self._loads.disks, lambda of: f"{of.disk.guest} {of.disk.name}")
+            yield from load_metrics.of_disks(disks)
         if self._paths:
             paths = [(row.wwid, path) for row in maps for path in _paths_of(row)]
             kept = self._kept("path", paths, lambda of: f"{of[0]} {of[1].path}")

@@ -27,6 +27,7 @@ from pathfleet.api._config import reading
 from pathfleet.api._doctor import accept, findings
 from pathfleet.api._fabric import maintenance, san
 from pathfleet.api._history import operations as history
+from pathfleet.api._load import operations as load
 from pathfleet.api._lookup import operations as _lookup
 from pathfleet.api._metrics import metrics
 from pathfleet.api._server import openapi, sign_in
@@ -92,6 +93,7 @@ OPERATIONS: tuple[Operation, ...] = (
     *tasks.OPERATIONS,
     *current.OPERATIONS,
     *_io_history.OPERATIONS,
+    *load.OPERATIONS,
     *_lookup.OPERATIONS,
     *inventory.OPERATIONS,
     *metrics.OPERATIONS,

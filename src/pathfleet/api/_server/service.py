@@ -23,6 +23,10 @@ from pathfleet.core._fabric.report import Pair
 from pathfleet.core._facts.node_facts import Disk, NodeFacts
 from pathfleet.core._history.changes import Copy, History, Query
 from pathfleet.core._history.faults import Outages, Wanted
+from pathfleet.core._load.history import NodeLoadHistory
+from pathfleet.core._load.node_load import NodeLoad
+from pathfleet.core._load.rings import SeriesKey
+from pathfleet.core._load.totals import Totals
 from pathfleet.core._lookup.answer import NodeDevice
 from pathfleet.core._maps.listing import Answer
 from pathfleet.core._report.node import PublishedNodeInfo
@@ -77,6 +81,19 @@ class Sampled(Protocol):
         """Return the I/O and the stalls of all LUNs."""
 
 
+class Loads(Protocol):
+    """The I/O of this node's guests and LUNs. All methods block."""
+
+    def load(self) -> NodeLoad:
+        """Return the last figures. Raises CannotTell."""
+
+    def history(self, key: SeriesKey, span: Span) -> NodeLoadHistory:
+        """Return the last hour or day of a guest or LUN."""
+
+    def totals(self) -> Totals:
+        """Return all I/O since the agent started."""
+
+
 @dataclass(frozen=True)
 class Service:
     """This node.
@@ -111,6 +128,7 @@ class Service:
     io_history: Callable[[Span], NodeIoHistory] | None = None
     read_ports: Callable[[], Awaitable[NodePorts]] | None = None
     devices: Callable[[str], Awaitable[list[NodeDevice]]] | None = None
+    loads: Loads | None = None
 
     def authenticator(self) -> Authenticator:
         """Return a new authenticator for the clients of this node."""

@@ -9,20 +9,17 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from pathfleet.api._server.operation import Call, operation
+from pathfleet.api._traffic.gathering import NODE_SECONDS, of_nodes
 from pathfleet.api._view.matrix import ready
 from pathfleet.api._view.nodes import forwarded, own_maps
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.core._config.language import effective
 from pathfleet.core._fabric.san import Fabric
-from pathfleet.core._text.typed_names import in_order
 from pathfleet.core._traffic.document import ClusterIo, NodeIo, PortIo, combined
 from pathfleet.core._traffic.history import PortIoHistory
 from pathfleet.core._view.path_names import named_path
 from pathfleet.errors import BadRequest, CannotTell, PathfleetError
 
-_NODE_SECONDS: Final = 8.0
-#: With more requests at a time, this node would be too slow for their deadline.
-_AT_ONCE: Final = 64
 #: The paths of a LUN on a node take about 750 bytes of the response.
 _CELLS_LIMIT: Final = 64_000
 
@@ -42,20 +39,11 @@ async def io_of_cluster(call: Call, query: IoQuery) -> ClusterIo:
     parts = [part for name in query.component for part in live.fabric.named(name)]
     whole = {part.name for part in parts if part.kind == "node"} if parts else {*live.columns}
     wanted = live.fabric.connections(parts or live.fabric.parts.values())
-    nodes, gate = whole | {each.node for each in wanted}, asyncio.Semaphore(_AT_ONCE)
+    nodes = whole | {each.node for each in wanted}
     if query.luns and sum(len(each.maps) for node, each in live.columns.items() if node in nodes) > _CELLS_LIMIT:
         raise BadRequest({"component": f"these nodes have more than {_CELLS_LIMIT:,} maps; name some nodes or ports"})
-    found, silent = dict[str, NodeIo](), dict[str, str]()
-
-    async def ask(node: str) -> None:
-        try:
-            async with gate:
-                found[node] = await _of_node(call, node, luns=query.luns)
-        except PathfleetError as error:
-            silent[node] = str(error)
-
-    await asyncio.gather(*map(ask, nodes))
-    all_ = await asyncio.to_thread(combined, found, wanted, whole, {node: silent[node] for node in in_order(silent)})
+    found, silent = await of_nodes(nodes, lambda node: _of_node(call, node, luns=query.luns))
+    all_ = await asyncio.to_thread(combined, found, wanted, whole, silent)
     luns = tuple(replace(lun, label=live.labels.get(lun.wwid)) for lun in all_.luns)
     return replace(all_, luns=luns, ports=tuple(_described(port, live.fabric) for port in all_.ports))
 
@@ -95,7 +83,7 @@ async def _of_node(call: Call, node: str, *, luns: bool) -> NodeIo:
     service = call.service
     if node != service.node:
         path = ("multipath", "io", "luns") if luns else ("multipath", "io")
-        return await forwarded(call, node, path, NodeIo, deadline_seconds=_NODE_SECONDS)
+        return await forwarded(call, node, path, NodeIo, deadline_seconds=NODE_SECONDS)
     if service.traffic is None:
         raise CannotTell(f"the setting io-sampling is off on {node}")
     found = service.traffic.document()
@@ -114,7 +102,7 @@ async def _of_node(call: Call, node: str, *, luns: bool) -> NodeIo:
 async def polling_interval(call: Call) -> int | None:
     """Return the effective `polling_interval` of this node, None if it is unknown."""
     try:
-        async with asyncio.timeout(_NODE_SECONDS / 2):
+        async with asyncio.timeout(NODE_SECONDS / 2):
             text = (await call.service.effective()).text
     except (PathfleetError, TimeoutError):
         return None

@@ -10,12 +10,12 @@ from msgspec import Meta, Struct
 
 from pathfleet.api._server.operation import Call, operation
 from pathfleet.api._traffic.current import with_names
+from pathfleet.api._traffic.gathering import of_nodes
 from pathfleet.api._view.matrix import ready
 from pathfleet.api._view.nodes import forwarded
 from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._text.typed_names import in_order
 from pathfleet.core._traffic.history import SCALES, IoHistory, NodeIoHistory, Span, merged, port_ids
-from pathfleet.errors import BadRequest, CannotTell, NotFound, PathfleetError
+from pathfleet.errors import BadRequest, CannotTell, NotFound
 
 #: A node returns about 25 kB for each of its ports.
 _NODES_LIMIT: Final = 32
@@ -44,7 +44,7 @@ async def history_of_cluster(call: Call, query: IoHistoryQuery) -> IoHistory:
     scale = SCALES[query.span]
     start = scale.steps(time.time())[0] * scale.interval
 
-    histories, silent = await _of_nodes(call, nodes, query.span)
+    histories, silent = await of_nodes(nodes, lambda node: _of_node(call, node, query.span))
     ports = await asyncio.to_thread(merged, histories, ids, start, scale)
     named = (with_names(port, fabric) for port in ports)
     warnings = {node: history.warning for node, history in histories.items() if history.warning}
@@ -62,20 +62,6 @@ async def history_of_cluster(call: Call, query: IoHistoryQuery) -> IoHistory:
 async def history_of_node(call: Call, node: str, span: Span) -> NodeIoHistory:
     """Return IOPS, throughput, latency and outages of each port that the node used in the last hour or day."""
     return await _of_node(call, node, span)
-
-
-async def _of_nodes(call: Call, nodes: set[str], span: Span) -> tuple[dict[str, NodeIoHistory], dict[str, str]]:
-    """Return the responses by node, and why the other nodes gave none."""
-    histories, silent = dict[str, NodeIoHistory](), dict[str, str]()
-
-    async def ask(node: str) -> None:
-        try:
-            histories[node] = await _of_node(call, node, span)
-        except PathfleetError as error:
-            silent[node] = str(error)
-
-    await asyncio.gather(*map(ask, nodes))
-    return histories, {node: silent[node] for node in in_order(silent)}
 
 
 async def _of_node(call: Call, node: str, span: Span) -> NodeIoHistory:

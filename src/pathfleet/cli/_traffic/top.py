@@ -1,4 +1,4 @@
-"""`pathfleet top`: I/O, throughput and latency by port and path, and how long I/O stalls."""
+"""`pathfleet top`: I/O, throughput and latency by guest, LUN, port and path, and how long I/O stalls."""
 
 from __future__ import annotations
 
@@ -6,21 +6,26 @@ import asyncio
 import shutil
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from typing import TypeVar
 
 import click
+from msgspec.structs import replace
 
 from pathfleet.api._client.client import Client
 from pathfleet.cli._client import this_node
 from pathfleet.cli._fabric.impact import complete_component, component_id
+from pathfleet.cli._load import tables
 from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.cells import cluster_lun_cell, port_cell
 from pathfleet.cli._terminal.render import Line
+from pathfleet.core._load.document import SLOW_VERDICTS, ClusterLoad
 from pathfleet.core._text.typed_names import in_order
 from pathfleet.core._text.words import listed
 from pathfleet.core._traffic.document import INTERVAL, ClusterIo, LunIo, Pace, PortIo, Series
 from pathfleet.core._traffic.rates import Rates
-from pathfleet.errors import PathfleetError
+from pathfleet.errors import NotFound, PathfleetError
 
 _RATES = ("IOPS", "READ MB/S", "WRITE MB/S", "MS")
 _STYLES = {"slow": "bold yellow", "lossy": "bold yellow", "partly-slow": "yellow", "not-measured": "dim"}
@@ -29,47 +34,121 @@ _BAD = ("slow", "lossy", "partly-slow")
 _DEADLINE_SECONDS = 150
 _SILENT_SHOWN = 5
 
-_Table = Callable[[ClusterIo], list[Line]]
+_Document = TypeVar("_Document", ClusterIo, ClusterLoad)
 
 
 @click.command()
-@click.argument("components", metavar="[COMPONENT]...", nargs=-1, shell_complete=complete_component)
+@click.argument("components", metavar="[NAME]...", nargs=-1, shell_complete=complete_component)
+@click.option("--guests", is_flag=True, help="List guests, the busiest first.")
+@click.option("--luns", is_flag=True, help="List LUNs, the busiest first.")
 @click.option("--paths", is_flag=True, help="List the paths of each LUN instead of ports.")
 @click.option("--stalls", is_flag=True, help="List how long the I/O of each LUN stalls when paths drop.")
 @click.option("--once", is_flag=True, help="Print one page and exit, as without a terminal.")
 @render.output_option()
 @click.pass_context
 def top(
-    ctx: click.Context, components: tuple[str, ...], output: str, *, paths: bool, stalls: bool, once: bool
+    ctx: click.Context,
+    components: tuple[str, ...],
+    output: str,
+    *,
+    paths: bool,
+    stalls: bool,
+    once: bool,
+    guests: bool = False,
+    luns: bool = False,
 ) -> None:
-    """Show I/O, throughput and latency by port or path.
+    """Show I/O and latency by guest, LUN, port or path.
 
-    COMPONENT selects the I/O through a node or a component, named as for `impact`. Slow ones come first, then the
-    busiest.
-    MS is the mean latency. REL LATENCY (in a pipe: PACE) is the relative latency, compared with other paths of the
-    same LUNs.
+    For the NAME of a guest, LUN or storage, one sentence tells where its time goes: in the host's queue, on a path, or
+    at the array. Its figures are the mean of 30 seconds. QUEUE MS is the part of the latency that is a wait in the
+    host. A `-` means too few requests, and a `?` no samples.
 
-    Exit code: 0 nothing is known to be slow; 1 a port is slow or lossy; 3 the I/O of a node is unknown.
+    Without a NAME, or with those of nodes and components as for `impact`, ports are listed. Slow ones come first, then
+    the busiest. MS is the mean latency. REL LATENCY (in a pipe: PACE) is the relative latency, compared with other
+    paths of the same LUNs.
+
+    Exit code: 0 nothing is known to be slow; 1 a port is slow or lossy, or the guest, LUN or storage is slow; 3 the
+    I/O of a node is unknown, or pathfleet cannot tell.
     """
     if paths and stalls:
         raise click.UsageError("use either --paths or --stalls")
+    if guests + luns + (paths or stalls) > 1:
+        raise click.UsageError("use only one of --guests, --luns, --paths and --stalls")
+    if (guests or luns) and components[1:]:
+        raise click.UsageError("--guests and --luns take one NAME")
     client = Client(this_node.settings(ctx).api_socket_file, deadline_seconds=_DEADLINE_SECONDS)
-    components = tuple(component_id(this_node.settings(ctx), name) for name in components)
-    query = {"component": components, "luns": str(int(paths or stalls))}
-    table = _stalls if stalls else _paths if paths else _ports
+    names = tuple(component_id(this_node.settings(ctx), name) for name in components)
+    follows = output == "table" and sys.stdout.isatty() and not (once or stalls)
+    read_load = partial(_read_load, client, names)
+    if guests or luns:
+        table = tables.guest_table if guests else tables.lun_table
+        ctx.exit(_load_code(_show(read_load(), read_load, table, output, follows=follows)))
 
-    def read() -> ClusterIo:
-        return asyncio.run(client.get(("cluster", "multipath", "io"), ClusterIo, query))
+    read_io = partial(_read_io, client, names, with_luns=paths or stalls)
+    try:
+        io = read_io()
+    except NotFound as no_component:
+        load = _of_other_name(read_load, names, no_component)
+        if not (paths or stalls):
+            ctx.exit(_load_code(_show(load, read_load, tables.page_of_subject, output, follows=follows)))
+        read_io = partial(_read_io_of_luns, client, load)
+        io = read_io()
+    _show(io, read_io, _stalls if stalls else _paths if paths else _ports, output, follows=follows)
+    ctx.exit(1 if any(port.pace in _BAD for port in io.ports) else 3 if io.silent else 0)
 
-    found = read()
-    if output == "table" and sys.stdout.isatty() and not (once or stalls):
-        _follow(found, read, table)
-    render.show(found, output, lambda: render.print_lines(_page(found, table)))
-    ctx.exit(1 if any(port.pace in _BAD for port in found.ports) else 3 if found.silent else 0)
+
+def _read_io(client: Client, components: Sequence[str], *, with_luns: bool) -> ClusterIo:
+    query = {"component": tuple(components), "luns": str(int(with_luns))}
+    return asyncio.run(client.get(("cluster", "multipath", "io"), ClusterIo, query))
 
 
-def _follow(first: ClusterIo, read: Callable[[], ClusterIo], table: _Table) -> None:
-    page = [*_page(first, table)]
+def _read_load(client: Client, names: Sequence[str]) -> ClusterLoad:
+    return asyncio.run(client.get(("cluster", "multipath", "load"), ClusterLoad, {"name": names[0]} if names else {}))
+
+
+def _of_other_name(read: Callable[[], ClusterLoad], names: Sequence[str], no_component: NotFound) -> ClusterLoad:
+    """Return the load for a name that is no component. Raises NotFound with the hints about components."""
+    if len(names) != 1:
+        raise NotFound(f"{no_component}; a guest, LUN or storage must be the only NAME") from no_component
+    try:
+        return read()
+    except NotFound as error:
+        raise NotFound(f"{no_component}; it is no guest, LUN or storage either") from error
+
+
+def _read_io_of_luns(client: Client, load: ClusterLoad) -> ClusterIo:
+    """Return the paths of the LUNs of a guest, LUN or storage. Those of a guest are on its node."""
+    nodes = sorted({diagnosis.node for diagnosis in load.diagnoses if diagnosis.guest})
+    io = _read_io(client, [f"node:{node}" for node in nodes], with_luns=True)
+    wwids = {lun.wwid for lun in load.luns}
+    luns = tuple(lun for lun in io.luns if lun.wwid in wwids)
+    used = {f"host-port:{lun.node}/{path.initiator}" for lun in luns for path in lun.paths}
+    return replace(io, luns=luns, ports=tuple(port for port in io.ports if port.id in used))
+
+
+def _load_code(load: ClusterLoad) -> int:
+    verdicts = {diagnosis.verdict for diagnosis in load.diagnoses}
+    if verdicts.intersection(SLOW_VERDICTS):
+        return 1
+    return 3 if load.silent or "unknown" in verdicts else 0
+
+
+def _show(
+    first: _Document,
+    read: Callable[[], _Document],
+    table: Callable[[_Document], list[Line]],
+    output: str,
+    *,
+    follows: bool,
+) -> _Document:
+    """Print a document and return it. If the command `follows`, print new ones until Ctrl-C."""
+    if follows:
+        _follow([*_page(first, table)], lambda: [*_page(read(), table)])
+    render.show(first, output, lambda: render.print_lines(_page(first, table)))
+    return first
+
+
+def _follow(page: list[Line], next_page: Callable[[], list[Line]]) -> None:
     while True:
         room = max(shutil.get_terminal_size().lines - 2, 2)
         more = f"; --once prints {len(page) - room} more lines" if page[room:] else ""
@@ -77,12 +156,12 @@ def _follow(first: ClusterIo, read: Callable[[], ClusterIo], table: _Table) -> N
         render.print_lines([[(f"{time.strftime('%H:%M:%S')}  press Ctrl-C to exit{more}", "dim")], *page[:room]])
         time.sleep(INTERVAL / 2)
         try:
-            page = [*_page(read(), table)]
+            page = next_page()
         except PathfleetError as error:
             page = [[(str(error), "bold red")]]
 
 
-def _page(found: ClusterIo, table: _Table) -> Iterator[Line]:
+def _page(found: _Document, table: Callable[[_Document], list[Line]]) -> Iterator[Line]:
     texts = [f"unknown: {node}: {why}" for node, why in [*found.silent.items()][:_SILENT_SHOWN]]
     if more := [*found.silent][_SILENT_SHOWN:]:
         texts.append(f"unknown too: {listed(more)}")

@@ -62,7 +62,7 @@ def show(
     if isinstance(found, LunStatus):
         render.show(found, output, partial(_print, found, everything=everything, details=details))
     else:
-        render.show(found, output, partial(_print_guests, found, details=details))
+        render.show(found, output, partial(_print_guests, found, asker, details=details))
         if output == "table" and render.terminal_width():
             print_last_outage(asker, name)
 
@@ -74,7 +74,7 @@ def _guests(asker: Asker, name: str) -> FoundGuests | None:
     return found if found and found.guests else None
 
 
-def _print_guests(found: FoundGuests, *, details: bool) -> None:
+def _print_guests(found: FoundGuests, asker: Asker, *, details: bool) -> None:
     width = render.terminal_width()
     for guest in found.guests:
         if guest is not found.guests[0]:
@@ -90,6 +90,10 @@ def _print_guests(found: FoundGuests, *, details: bool) -> None:
         lines += unexamined_lines(guest.luns[0].unexamined if guest.luns else (), width, details=details)
         lines += (line for text in guest.unknown for line in labeled("unknown", STYLES["unknown"], text, width))
         render.print_lines([*lines, *_text(" ".join(guest.elsewhere), width)] if guest.elsewhere else lines)
+        if guest.state == "running" and guest.health in (State.OPTIMAL, State.DEGRADED) and not guest.io_failed:
+            from pathfleet.cli._load.sentence import print_diagnosis  # noqa: PLC0415
+
+            print_diagnosis(asker, guest.name, guest.node)
         for lun in guest.luns:
             render.put("")
             here = lun.nodes[0] if lun.nodes else None

@@ -90,6 +90,18 @@ class FileSystem(Struct, frozen=True):
         return next((name for kind, name in self.users if kind in (MOUNT, POOL)), f"/dev/{self.device}")
 
 
+class GuestDisk(Struct, frozen=True):
+    """A disk of a guest on LUNs. `device`: the kernel's name of a volume or LUN that is this disk.
+
+    It is None for a file or another disk without counters of its own. `name` is then that of its mount or pool.
+    """
+
+    guest: str
+    name: str
+    luns: tuple[str, ...]
+    device: str | None = None
+
+
 class Users(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     """The users on a node. `cut`: the number of those without room in the value. `unseen`: why others are missing."""
 
@@ -114,6 +126,8 @@ class Users(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     on_devices: tuple[tuple[str, tuple[User, ...]], ...] = ()
     #: Nor are the names of all imported ZFS pools.
     pools: frozenset[str] = frozenset()
+    #: Nor are the disks of the guests.
+    guest_disks: tuple[GuestDisk, ...] = ()
 
     @cached_property
     def used_luns(self) -> frozenset[str]:

@@ -130,13 +130,10 @@ def merged(
     series = defaultdict[str, list[Series]](list)
     states = defaultdict[str, list[Sequence[PortState | None]]](list)
     for node, history in nodes.items():
-        ahead = (history.start - start) // scale.interval
-        if abs(ahead) > 1:  # its clock differs, but its last point is still the present
-            ahead = 0
         for port in history.ports:
             if id_ := ids.get((node, port.side, port.address)):
-                series[id_].append(_shifted(port.series, ahead, scale.points))
-                states[id_].append(_shifted(port.states, ahead, scale.points))
+                series[id_].append(aligned(port.series, history.start, start, scale))
+                states[id_].append(aligned(port.states, history.start, start, scale))
     ports = []
     for id_ in in_order(series):
         sums = map(together, zip(*series[id_], strict=True))
@@ -145,5 +142,9 @@ def merged(
     return ports
 
 
-def _shifted(values: Sequence[T | None], ahead: int, points: int) -> tuple[T | None, ...]:
-    return tuple(values[place] if 0 <= place < len(values) else None for place in range(-ahead, points - ahead))
+def aligned(values: Sequence[T | None], own_start: int, start: int, scale: Scale) -> tuple[T | None, ...]:
+    """Return the points of a node on a time axis from `start`."""
+    ahead = (own_start - start) // scale.interval
+    if abs(ahead) > 1:  # its clock differs, but its last point is still the present
+        ahead = 0
+    return tuple(values[place] if 0 <= place < len(values) else None for place in range(-ahead, scale.points - ahead))

@@ -23,7 +23,7 @@ _BEGINS, _LAST, _ENDS = 5, 8, 6
 #: Without samples, a slow connection stays so for this time, and all else is forgotten after the shorter one.
 _HELD_SECONDS, _KNOWN_SECONDS = 1800, 120
 #: Hosts cannot see the speed of an array port, so it may be as low as 1 Gbit/s.
-_SLOWEST_BYTES_PER_MS: Final = 125_000
+SLOWEST_BYTES_PER_MS: Final = 125_000
 _BULK_BYTES: Final = 32 * 1024
 #: From this share of its speed on, requests wait for a link.
 _FULL: Final = 0.6
@@ -109,7 +109,7 @@ def _of_lun(group: Siblings, speeds: Mapping[str, float]) -> Iterator[tuple[Pair
                     expected = requests * max(its_taken, 1) / its_requests
                     own, its = speeds.get(pair[0]), speeds.get(other[0])
                     slower = max(1.0, its / own) if own and its else 1.0
-                    yield pair, Comparison(requests, taken, expected, expected * slower + size / _SLOWEST_BYTES_PER_MS)
+                    yield pair, Comparison(requests, taken, expected, expected * slower + size / SLOWEST_BYTES_PER_MS)
                     break
 
 
@@ -121,7 +121,7 @@ def _full(load: Mapping[Pair, Rates], speeds: Mapping[str, float]) -> Iterator[P
     for (near, far), each in load.items():
         is_bulk = each.read_bytes + each.write_bytes >= _BULK_BYTES * each.iops
         fills_near = near in speeds and moved[near] >= _FULL * speeds[near]
-        if fills_near or (is_bulk and moved[far] >= _FULL * 1000 * _SLOWEST_BYTES_PER_MS):
+        if fills_near or (is_bulk and moved[far] >= _FULL * 1000 * SLOWEST_BYTES_PER_MS):
             yield near, far
 
 

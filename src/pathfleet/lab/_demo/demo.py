@@ -24,12 +24,14 @@ import msgspec
 
 from pathfleet.agent._boot.reboots import Reboots
 from pathfleet.agent._fabric.connections import Connections
+from pathfleet.agent._load.recorder import NAME as LOAD_FILE
 from pathfleet.agent._maps.baseline import Baseline
 from pathfleet.agent._maps.collector import Collector
 from pathfleet.agent._maps.known_maps import KnownMaps
 from pathfleet.agent._report.loop import Agent
 from pathfleet.agent._traffic.meter import Traffic
 from pathfleet.agent._traffic.recorder import write_samples
+from pathfleet.agent._traffic.sample_file import write_file
 from pathfleet.api._server.server import OPERATIONS
 from pathfleet.cluster._store.tokens import Access, Role
 from pathfleet.core._alerts import deliveries
@@ -48,9 +50,9 @@ from pathfleet.lab._host.connections import LabConnections
 from pathfleet.lab._host.node import Node
 from pathfleet.lab._host.sysfs_tree import Tree
 from pathfleet.lab._host.traffic import LabCounters
-from pathfleet.lab._site import history, samples, story
+from pathfleet.lab._site import history, past_loads, samples, story
 from pathfleet.lab._storage import executor
-from pathfleet.lab._storage.lvm import Groups, Tools
+from pathfleet.lab._storage.lvm import Groups
 from pathfleet.lab._storage.volume_devices import VolumeDevices
 from pathfleet.lab._use.workload import Workload
 from pathfleet.member import Member
@@ -94,8 +96,9 @@ class Demo:
         )
         self.groups = Groups()
         self.workload = Workload(self.san, self.groups)
-        for node in self.san.nodes.values():
-            node.sysfs.volumes = VolumeDevices(self.groups, node.kernel).directory
+        self._volumes = {host: VolumeDevices(self.groups, node.kernel) for host, node in self.san.nodes.items()}
+        for host, node in self.san.nodes.items():
+            node.sysfs.volumes = self._volumes[host].directory
         self._trees = {
             host: Tree(node.kernel, directory / host / "sys", node.startup) for host, node in self.san.nodes.items()
         }
@@ -126,6 +129,7 @@ class Demo:
         for host, nexuses in fabric.nexuses.items():
             history.write_history(self._directory / host, self.san, incidents, now)
             write_samples(self._directory / host, samples.past_day(nexuses, incidents, now))
+            write_file(self._directory / host / LOAD_FILE, past_loads.past_day(self.san, host, now).content())
         self._first_files[notes.FILE] = notes.encode(story.given_names(fabric))
         if sent := deliveries.added(None, history.notifications(incidents), None, Record(), now):
             self._first_files[deliveries.FILE] = sent
@@ -267,7 +271,7 @@ class Demo:
                 uevents=node.uevents,
                 notifier=Notifier(None),
                 operations=(*OPERATIONS, *panel.operations(self._control, self.san, self.link)),
-                users=Tools(self.groups, node.kernel).users,
+                users=self._volumes[node.name].users,
                 tidy=lambda: None,  # each host would scan the memory of all hosts
             ).agent
         store = open_store(settings.store_url, node=node.name)

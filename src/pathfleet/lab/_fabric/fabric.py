@@ -155,9 +155,11 @@ class Fabric:
         self.broken: set[str] = set()
         self.marginal: set[str] = set()
         self.dropping: set[str] = set()
-        #: Components that delay I/O, and ports whose error counters grow. Neither changes the state of a path.
+        #: Components and LUNs that delay I/O, and ports whose error counters grow. All paths keep their states.
         self.lagging: set[str] = set()
         self.noisy: set[str] = set()
+        #: The WWID of each LUN that a host floods with requests, with that host.
+        self.floods: set[tuple[str, str]] = set()
         #: The LUNs whose pool has no space left.
         self.full: list[LiveLun] = []
         #: The iSCSI logins that fail: the reason, a part of the array, and a host or "" for all.

@@ -125,7 +125,13 @@ def _detach(san: San, name: str, value: str, there: bool) -> None:
 
 
 def _lag(san: San, name: str, _: str, there: bool) -> None:
+    name = san.fabric.lun(name).lun.name if san.kind(name) == "lun" else name
     (san.fabric.lagging.add if there else san.fabric.lagging.discard)(name)
+
+
+def _flood(san: San, name: str, host: str, there: bool) -> None:
+    flood = san.fabric.lun(name).lun.wwid, san.node(host).name
+    (san.fabric.floods.add if there else san.fabric.floods.discard)(flood)
 
 
 def _errors(san: San, name: str, _: str, there: bool) -> None:
@@ -236,7 +242,6 @@ FAULTS: Mapping[str, Fault] = {
         PARTS,
         lambda san, name, _, there: san.fabric.set_marginal(name, marginal=there),
     ),
-    "lag": Fault("it delays I/O, but all paths stay usable", (*PARTS, "way"), _lag),
     "errors": Fault("its error counters grow, if it is a Fibre Channel port", ("hba", "target"), _errors),
     "logout": Fault(
         "its sessions are closed, and the kernel removes their devices",
@@ -248,6 +253,8 @@ FAULTS: Mapping[str, Fault] = {
     "offline": Fault("the path device is set offline in sysfs", ("path",), _offline),
     "unmap": Fault("the array no longer presents the LUN to HOST, or to any host", ("lun",), _hide, "[HOST]"),
     "full": Fault("the LUN's pool is full: writes fail, but all paths stay usable", ("lun",), _full),
+    "lag": Fault("it delays I/O, but all paths stay usable", (*PARTS, "way", "lun"), _lag),
+    "noisy": Fault("a guest on HOST floods the LUN, which slows its other guests", ("lun",), _flood, "HOST"),
     "detach": Fault("a plug-in closes the LUN on HOST, deletes its disks and unmaps it", ("lun",), _detach, "HOST"),
     "resize": Fault("the LUN has another size", ("lun",), _resize, "SIZE"),
     "clone": Fault("the LUN reports the WWID of another LUN", ("lun",), _clone, "LUN"),

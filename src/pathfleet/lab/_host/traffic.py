@@ -11,12 +11,13 @@ from pathfleet.core._fabric.report import Initiator
 from pathfleet.core._maps.timers import Timers
 from pathfleet.core._traffic.link_errors import OF_INITIATOR, OF_TARGET
 from pathfleet.lab._fabric.fabric import LiveLun, Nexus
+from pathfleet.lab._host.load import READ_SHARE, REQUEST_BYTES, Rate, flood_iops, has_load, on_connection, queue_ms
 from pathfleet.lab._host.node import LabSysfs, Node
 
-#: Only the first LUNs of an array have I/O, which keeps a large lab cheap.
-_BUSY_LUNS = 10
-_LAG_MS = 8.0
-_SECTORS = 32
+_SHARES = READ_SHARE, 1 - READ_SHARE
+_SECTORS = REQUEST_BYTES // 512
+#: That of a LUN which never has I/O.
+_NO_LOAD = Rate()
 
 
 class SysfsWithRequests(LabSysfs):
@@ -49,25 +50,70 @@ class LabCounters:
         self._open: set[str] = set()
 
     def stat(self, device: str) -> bytes | None:
-        """Return the file `stat` of a path device."""
-        found, now = self._find(device), self._clock()
+        """Return the file `stat` of a path, map or volume."""
+        now = self._clock()
+        rate = self._rate_of_dm(device, now) if device.startswith("dm-") else self._rate_of_path(device, now)
+        if rate is None:
+            return None
+        at, requests, ms = self._counted.get(device, (now, 0, 0))
+        new = (now - at) * rate.iops
+        requests, ms = requests + new, ms + new * rate.latency_ms
+        if rate is not _NO_LOAD or device in self._counted:
+            self._counted[device] = now, requests, ms
+        fields = (share * each for share in _SHARES for each in (requests, 0, requests * _SECTORS, ms))
+        return b" ".join(b"%d" % each for each in (*fields, device in self._open, ms, ms))
+
+    def _rate_of_path(self, device: str, now: float) -> Rate | None:
+        found = self._find(device)
         if found is None:
             return None
         nexus, lun, used = found
-        at, requests, ms = self._counted.get(device, (now, 0, 0))
-        if not (hangs := self._hangs(nexus)):
+        if not self._hangs(nexus):
             self._open.discard(device)
-        if lun.lun.number < _BUSY_LUNS:
-            if nexus in used and hangs:
-                self._open.add(device)
-            elif nexus in used and self._fabric.reachable(nexus):
-                load = 1 + 0.5 * math.sin(now / 23 + lun.lun.number + sum(nexus.host.encode()))
-                new = (now - at) * 600 * load / (1 + lun.lun.number) / len(used)
-                lag = 0 if self._fabric.lagging.isdisjoint(nexus.parts) else _LAG_MS
-                requests, ms = requests + new, ms + new * (0.6 + 0.3 * load + lag)
-            self._counted[device] = now, requests, ms
-        fields = (share * each for share in (0.7, 0.3) for each in (requests, 0, requests * _SECTORS, ms))
-        return b" ".join(b"%d" % each for each in (*fields, device in self._open, ms, ms))
+        if not has_load(self._fabric, lun):
+            return _NO_LOAD
+        if nexus in used and self._hangs(nexus):
+            self._open.add(device)
+        return self._share(nexus, lun, used, now) if nexus in used else Rate()
+
+    def _share(self, nexus: Nexus, lun: LiveLun, used: list[Nexus], now: float) -> Rate:
+        """Return the I/O on one of the connections that carry a LUN's I/O."""
+        if self._hangs(nexus) or not self._fabric.reachable(nexus):
+            return Rate()
+        rate = on_connection(self._fabric, nexus, lun, now)
+        return Rate(rate.iops / len(used), rate.latency_ms)
+
+    def _rate_of_dm(self, device: str, now: float) -> Rate | None:
+        """Return the I/O of a map, or of a volume. The volumes on a LUN share its load, and the first floods."""
+        volumes = self._node.sysfs.volumes
+        below = [*volumes(f"block/{device}/slaves")]
+        wwid = self._wwid_of(below[0] if below else device)
+        if wwid is None:
+            return None
+        lun = self._fabric.lun(wwid)
+        rate = self._rate_of_lun(lun, now)
+        if not below or rate is _NO_LOAD:
+            return rate
+        neighbors = [name for name in volumes("block") if below[0] in volumes(f"block/{name}/slaves")]
+        flood = min(flood_iops(self._fabric, lun, self._node.name), rate.iops)
+        return Rate((rate.iops - flood) / len(neighbors) + (flood if device == neighbors[0] else 0), rate.latency_ms)
+
+    def _wwid_of(self, device: str) -> str | None:
+        kernel = self._node.kernel
+        of_maps = (wwid for wwid, map_ in [*kernel.maps.items()] if device == f"dm-{map_.minor}")
+        of_namespaces = (head.wwid for head in [*kernel.nvme.heads.values()] if device == head.name)
+        return next(of_maps, None) or next(of_namespaces, None)
+
+    def _rate_of_lun(self, lun: LiveLun, now: float) -> Rate:
+        if not has_load(self._fabric, lun):
+            return _NO_LOAD
+        used = self._used_by_namespace(lun) if lun in self._node.kernel.nvme.heads else self._used_by_map(lun)
+        shares = [self._share(nexus, lun, used, now) for nexus in used]
+        iops = sum(share.iops for share in shares)
+        if not iops:
+            return Rate()
+        at_paths_ms = sum(share.iops * share.latency_ms for share in shares) / iops
+        return Rate(iops, at_paths_ms + queue_ms(self._fabric, lun, self._node.name))
 
     def _hangs(self, nexus: Nexus) -> bool:
         return nexus.dropping is not None and self._fabric.reachable(nexus)
@@ -94,16 +140,23 @@ class LabCounters:
             map_ = kernel.maps.get(path.lun.wwid)
             if map_ is None and path in kernel.mounts:
                 return path.nexus, path.lun, [path.nexus]
-            groups = map_.groups[map_.current :][:1] if map_ and map_.open and not map_.suspended else []
-            return path.nexus, path.lun, [each.nexus for group in groups for each in group if each.active]
-        controllers = [*kernel.nvme.controllers.items()]
+            return path.nexus, path.lun, self._used_by_map(path.lun)
         for lun, head in [*kernel.nvme.heads.items()]:
-            for nexus, controller in controllers:
+            for nexus, controller in [*kernel.nvme.controllers.items()]:
                 if device == f"nvme{head.subsystem}c{controller.number}n{head.number}":
-                    usable = kernel.nvme.usable(lun)
-                    best = [each for each, of in controllers if each in usable and of.paths.get(lun) == "optimized"]
-                    return nexus, lun, best or usable
+                    return nexus, lun, self._used_by_namespace(lun)
         return None
+
+    def _used_by_map(self, lun: LiveLun) -> list[Nexus]:
+        map_ = self._node.kernel.maps.get(lun.wwid)
+        groups = map_.groups[map_.current :][:1] if map_ and map_.open and not map_.suspended else []
+        return [path.nexus for group in groups for path in group if path.active]
+
+    def _used_by_namespace(self, lun: LiveLun) -> list[Nexus]:
+        nvme = self._node.kernel.nvme
+        usable, controllers = nvme.usable(lun), [*nvme.controllers.items()]
+        best = [nexus for nexus, of in controllers if nexus in usable and of.paths.get(lun) == "optimized"]
+        return best or usable
 
     def timers(self, device: str) -> Timers:
         """Return the timers of a path device: the defaults of its driver, and those that multipathd sets."""

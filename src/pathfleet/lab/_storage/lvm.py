@@ -161,6 +161,11 @@ def guest_name(number: int) -> str:
     return _GUEST_NAMES[number % len(_GUEST_NAMES)]
 
 
+def guest_title(number: int) -> str:
+    """Return a simulated guest as reports name it."""
+    return guest("VM", str(number), guest_name(number))
+
+
 def usable(size: int) -> int:
     """Return the bytes that LVM can allocate on a LUN."""
     return (size - _METADATA_BYTES) // EXTENT * EXTENT
@@ -238,9 +243,7 @@ class Tools:
         groups, host = self._groups, self._kernel.host
         group = groups.on(wwid)
         users = [self._user(GROUP, group.name)] if group and groups.volumes_on(wwid, host) else []
-        for number in groups.guests_on(wwid, host):
-            title = guest("VM", str(number), guest_name(number))
-            users.append(self._user(GUEST, title, groups.restarts[number]))
+        users += (self._user(GUEST, guest_title(id_), groups.restarts[id_]) for id_ in groups.guests_on(wwid, host))
         return users + [self._user(PROGRAM, name) for name in groups.programs_on(wwid, host)]
 
     def _user(self, kind: str, name: str, restarts: int = 0) -> User:

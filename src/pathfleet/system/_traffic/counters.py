@@ -32,7 +32,7 @@ class Counters:
         self._error_reader: Thread | None = None
 
     def stat(self, device: str) -> bytes | None:
-        """Return the file `stat` of a path device."""
+        """Return the file `stat` of a path, map or volume."""
         return self.file(device, "stat")
 
     def file(self, device: str, name: str) -> bytes | None:

@@ -29,6 +29,7 @@ from pathfleet.core._report.users import (
     SERVICE,
     UNTRUSTED,
     FileSystem,
+    GuestDisk,
     User,
     Users,
 )
@@ -51,6 +52,7 @@ from pathfleet.system._storage.stack import (
 from pathfleet.system._storage.zfs import Pools
 from pathfleet.system._use import openers
 from pathfleet.system._use.disk_names import DiskNames
+from pathfleet.system._use.guest_disks import UsedDevice, guest_disks
 from pathfleet.system._use.guests import Guest, guests, used_devices
 from pathfleet.system._use.unidentified import Unidentified
 
@@ -116,6 +118,7 @@ class LunUsers:
         #: Each device on a LUN as it would be with a file system.
         self._candidates: list[FileSystem] = []
         self._on_devices: tuple[tuple[str, tuple[User, ...]], ...] = ()
+        self._guest_disks: tuple[GuestDisk, ...] = ()
         self._pools: dict[str, FileSystem] = {}
         #: The kernel's name of each device on a LUN, by its number.
         self._numbered: dict[str, str] = {}
@@ -169,6 +172,7 @@ class LunUsers:
             by_other_name=self._by_other_name,
             on_devices=self._on_devices,
             pools=frozenset(self._zfs.guids),
+            guest_disks=self._guest_disks,
         )
 
     def _find(self, luns: Mapping[str, str], mounts: list[MountEntry], of_guests: _OpenDisks) -> None:
@@ -189,6 +193,8 @@ class LunUsers:
         found = (*users_on(devices.values()), *self._services(devices.values()))
         by_device_name = _own_users(devices, users_on)
         self._on_devices = tuple((name, users) for name, users in by_device_name.items() if users)
+        in_use = (UsedDevice(name, devices[name].volume, users) for name, users in self._on_devices)
+        self._guest_disks = guest_disks(in_use, luns.values())
         self._candidates = [_candidate(name, devices[name], users) for name, users in by_device_name.items()]
         self._found = self._with_last(found, lost, of_guests) if lost else found
         self._last_guests, self._open_disks, self._last_programs = self._running, of_guests, self._programs

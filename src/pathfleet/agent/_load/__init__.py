@@ -1,0 +1,1 @@
+"""Measure the load and the latency of this node's guests and LUNs, and keep them for a day."""

@@ -1,0 +1,190 @@
+"""Sample the counters of this node's maps and of its guests' volumes, together with those of their paths.
+
+A map or volume is read only if a path below it has had I/O, so that thousands of idle ones cost nothing.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Mapping
+from typing import Final
+
+from pathfleet.agent._traffic.path_samples import SampledLun
+from pathfleet.core._fabric.report import Pair
+from pathfleet.core._load.flows import NO_IO, Io, io_of, io_sum
+from pathfleet.core._load.node_load import DiskLoad, GuestLoad, LunLoad, NodeLoad, PathLoad, guest_key, known_sum
+from pathfleet.core._load.rings import Point, SeriesKey
+from pathfleet.core._load.totals import DiskTotal, LunTotal, Totals
+from pathfleet.core._load.window import Window
+from pathfleet.core._maps.health import usable
+from pathfleet.core._maps.nvme import Namespace
+from pathfleet.core._report.users import GuestDisk
+from pathfleet.core._traffic.rates import NOTHING, Stat, added, growth
+
+ReadStat = Callable[[str], bytes | None]
+
+_UNKNOWN_PORTS: Final[Pair] = ("", "")
+
+
+class _Device:
+    """A map or volume. Its counters were `content` at the time `at`."""
+
+    __slots__ = ("at", "content", "name", "window")
+
+    def __init__(self, name: str, stat: ReadStat, now: float) -> None:
+        self.name = name
+        self.content, self.at = stat(name), now
+        self.window = Window(now)
+
+    def sample(self, stat: ReadStat, now: float) -> Io:
+        """Read the counters, and return the I/O since the last sample."""
+        before, self.content = self.content, stat(self.name)
+        grown = growth(before, self.content)
+        self.window.add(self.at, now, grown)
+        start, self.at = self.at, now
+        return io_of(grown, now - start) if grown else NO_IO
+
+    @property
+    def io(self) -> Io | None:
+        return self.window.io(self.at) if self.content else None
+
+
+class _Lun:
+    """A LUN whose paths were last read `at` a time. A namespace has no `map`, because its paths count all it does."""
+
+    __slots__ = ("at", "map", "paths", "since")
+
+    def __init__(self, now: float) -> None:
+        self.at = self.since = now
+        self.map: _Device | None = None
+        self.paths: dict[Pair, Window] = {}
+
+    def sample(self, sampled: SampledLun, stat: ReadStat, now: float) -> Point | None:
+        """Take a reading of the paths. Return the I/O since the last one, None if they had none."""
+        start, self.at = self.at, now
+        grown_by_ports = defaultdict[Pair, list[Stat]](list)
+        for path in sampled.paths:
+            if path.grown is not None and path.grown is not NOTHING:
+                grown_by_ports[path.pair or _UNKNOWN_PORTS].append(path.grown)
+        if not grown_by_ports:
+            if self.map:
+                self.map.at = now
+            return None
+        for ports, grown in grown_by_ports.items():
+            self.paths.setdefault(ports, Window(self.since)).add(start, now, added(grown))
+        at_paths = io_of(added(grown for of_ports in grown_by_ports.values() for grown in of_ports), now - start)
+        return Point(self.map.sample(stat, now) if self.map else at_paths, at_paths)
+
+    def path_loads(self, slow: Collection[Pair]) -> Iterator[PathLoad]:
+        for ports, window in self.paths.items():
+            io = window.io(self.at)
+            if io and io is not NO_IO:
+                yield PathLoad(*ports, io, is_slow=ports in slow)
+
+    @property
+    def total_at_paths(self) -> Stat:
+        return added(window.total for window in self.paths.values())
+
+
+class LoadMeter:
+    """The I/O of this node's LUNs and guests. Only one thread at a time may use it.
+
+    `disks`: those of the running guests, which the next sample takes.
+    """
+
+    def __init__(self, stat: ReadStat) -> None:
+        self._stat = stat
+        self.disks: tuple[GuestDisk, ...] = ()
+        self.sampled_at = -math.inf
+        self._sampled: Mapping[str, SampledLun] = {}
+        self._luns: dict[str, _Lun] = {}
+        #: Each disk with its volume, None if it has the figures of its LUNs.
+        self._volumes: dict[GuestDisk, _Device | None] = {}
+        self._arranged_disks: object = None
+
+    def sample(self, luns: Mapping[str, SampledLun], now: float) -> dict[SeriesKey, Point]:
+        """Follow a sample of the paths. Return the guests and LUNs that have had I/O since their last one."""
+        if luns is not self._sampled or self.disks != self._arranged_disks:
+            self._arrange(luns, now)
+        self.sampled_at = now
+        points: dict[str, Point] = {}
+        for wwid, sampled in luns.items():
+            lun = self._luns[wwid]
+            if lun.at < sampled.at and (point := lun.sample(sampled, self._stat, now)):
+                points[wwid] = point
+        series: dict[SeriesKey, Point] = {("lun", wwid): point for wwid, point in points.items()}
+        for guest, io in self._sample_guests(points, now).items():
+            series["guest", guest_key(guest)] = Point(io, io)
+        return series
+
+    def _arrange(self, luns: Mapping[str, SampledLun], now: float) -> None:
+        """Take the current LUNs and disks, and keep the samples of those that stay."""
+        self._sampled, disks = luns, self.disks
+        self._luns = {wwid: self._luns.get(wwid) or _Lun(now) for wwid in luns}
+        for wwid, lun in self._luns.items():
+            device = None if isinstance(luns[wwid].map, Namespace) else luns[wwid].map.sysfs
+            if device != (lun.map.name if lun.map else None):
+                lun.map = _Device(device, self._stat, now) if device else None
+        whole_luns = {sampled.map.sysfs for sampled in luns.values()}
+        volumes: dict[GuestDisk, _Device | None] = {}
+        for disk in disks:
+            if disk.device is None or disk.device in whole_luns:
+                volumes[disk] = None
+            else:
+                volumes[disk] = self._volumes.get(disk) or _Device(disk.device, self._stat, now)
+        self._volumes, self._arranged_disks = volumes, disks
+
+    def _sample_guests(self, lun_points: Mapping[str, Point], now: float) -> dict[str, Io]:
+        parts_by_guest = defaultdict[str, list[Io]](list)
+        for disk, volume in self._volumes.items():
+            below = [lun_points[wwid].io for wwid in disk.luns if wwid in lun_points]
+            if volume is None:
+                if below:
+                    parts_by_guest[disk.guest] += below
+            elif below:
+                if volume.at < now:
+                    parts_by_guest[disk.guest].append(volume.sample(self._stat, now))
+            elif self._were_read(disk.luns, now):
+                volume.at = now
+        return {guest: io_sum(parts) for guest, parts in parts_by_guest.items()}
+
+    def _were_read(self, wwids: Collection[str], now: float) -> bool:
+        return all(self._luns[wwid].at == now for wwid in wwids if wwid in self._luns)
+
+    def load(self, slow: Collection[Pair], stalled: Collection[str]) -> NodeLoad:
+        """Return the last figures. `slow`: the connections with that verdict. `stalled`: likewise, the LUNs."""
+        volumes_by_lun = defaultdict[str, list[Io]](list)
+        for disk, volume in self._volumes.items():
+            if volume and len(disk.luns) == 1:
+                volumes_by_lun[disk.luns[0]].append(volume.io or NO_IO)
+        luns = {}
+        for wwid, lun in self._luns.items():
+            paths = tuple(lun.path_loads(slow))
+            io = lun.map.io if lun.map else io_sum(path.io for path in paths) if lun.since < lun.at else None
+            volumes = io_sum(volumes_by_lun[wwid]) if wwid in volumes_by_lun else None
+            has_path = any(usable(path.path) for path in self._sampled[wwid].paths)
+            luns[wwid] = LunLoad(wwid, io, paths, volumes, is_stalled=wwid in stalled or not has_path)
+        return NodeLoad(tuple(luns.values()), tuple(self._guests(luns)))
+
+    def _guests(self, luns: Mapping[str, LunLoad]) -> Iterator[GuestLoad]:
+        disks_by_guest = defaultdict[str, list[DiskLoad]](list)
+        for disk, volume in self._volumes.items():
+            io = volume.io if volume else known_sum(luns[wwid].io if wwid in luns else None for wwid in disk.luns)
+            disks_by_guest[disk.guest].append(DiskLoad(disk.name, disk.luns, io, is_shared=disk.device is None))
+        return (GuestLoad(guest, tuple(disks)) for guest, disks in disks_by_guest.items())
+
+    def totals(self) -> Totals:
+        """Return all I/O since the agent started, of the LUNs and disks that have had any."""
+        luns = {}
+        for wwid, lun in self._luns.items():
+            if lun.paths:
+                at_paths = lun.total_at_paths
+                luns[wwid] = LunTotal(wwid, lun.map.window.total if lun.map else at_paths, at_paths)
+        disks = []
+        for disk, volume in self._volumes.items():
+            if volume and volume.window.total is not NOTHING:
+                disks.append(DiskTotal(disk, volume.window.total))
+            elif volume is None and disk.device and disk.luns[0] in luns:
+                disks.append(DiskTotal(disk, luns[disk.luns[0]].io))
+        return Totals(tuple(luns.values()), tuple(disks))

@@ -1,0 +1,32 @@
+"""The sentence about where the time of a guest or LUN goes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pathfleet.api._client.ask import Asker
+from pathfleet.cli._terminal import render
+from pathfleet.cli._terminal.render import Line
+from pathfleet.core._load.document import SLOW_VERDICTS, Diagnosis
+
+#: The agent waits twice for other nodes.
+_MORE_SECONDS = 2.0
+
+
+def sentence_lines(diagnosis: Diagnosis, *, with_subject: bool = False) -> Iterator[Line]:
+    """Yield a diagnosis, on request after its guest and node."""
+    style = "yellow" if diagnosis.verdict in SLOW_VERDICTS else "magenta" if diagnosis.verdict == "unknown" else ""
+    subject = ""
+    if with_subject and diagnosis.guest:
+        subject = f"{diagnosis.guest} on {diagnosis.node}: "
+    elif with_subject and diagnosis.direction:
+        subject = f"On {diagnosis.node}: "
+    return render.hanging([(subject, "bold"), (diagnosis.text, style)], render.terminal_width(), 0)
+
+
+def print_diagnosis(asker: Asker, guest: str, node: str) -> None:
+    """Print where the time of a guest goes. Only an agent has the samples for that."""
+    diagnoses = asker.of_agent("load/diagnosis", list[Diagnosis], {"name": guest}, more_seconds=_MORE_SECONDS)
+    for diagnosis in diagnoses or ():
+        if diagnosis.node == node:
+            render.print_lines(sentence_lines(diagnosis))

@@ -1,0 +1,258 @@
+"""Where the time of a slow guest or LUN goes: in the host's queue, on a path, or at the array."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final, NamedTuple, get_args
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core._load.document import SLOW_VERDICTS, Diagnosis, Verdict
+from pathfleet.core._load.flows import DIRECTIONS, Direction, Flow, flow_sum
+from pathfleet.core._load.node_load import DiskLoad, GuestLoad, LunLoad, NodeLoad, Usual
+from pathfleet.core._load.sources import leading, sources_on
+from pathfleet.core._load.usual import CONCLUSIVE_SECONDS
+from pathfleet.core._traffic.siblings import SLOWEST_BYTES_PER_MS
+
+#: A latency is slow at this multiple of another one, if it is also longer by this time.
+_SLOW_TIMES, _SLOW_MS = 2.0, 1.0
+#: A queue is full if requests wait in it for this time, and for as long as they then take in the SAN.
+_QUEUE_MS: Final = 2.0
+#: Slow paths are the cause if the LUN's latency is this multiple of that on its other paths.
+_PATH_TIMES: Final = 1.5
+
+#: A node, an initiator port and a target port.
+Way = tuple[str, str, str]
+
+
+class Measurements(Struct, frozen=True):
+    """The `loads` of the nodes that have answered. `unheard`: the others.
+
+    `arrays`: the id of each LUN's array by WWID. `slow_parts`: the id of the component that slows each connection.
+    """
+
+    loads: Mapping[str, NodeLoad]
+    unheard: tuple[str, ...] = ()
+    arrays: Mapping[str, str] = {}
+    slow_parts: Mapping[Way, str] = {}
+
+
+class _Case(NamedTuple):
+    """The reads or writes of a disk on one of its LUNs. `own_usual`: that of its guest."""
+
+    node: str
+    lun: LunLoad
+    direction: Direction
+    flow: Flow
+    is_shared: bool
+    own_usual: Usual | None
+
+    @property
+    def san_ms(self) -> float:
+        return self.lun.at_paths(self.direction).mean_ms
+
+    def exceeds(self, usual_ms: float) -> bool:
+        """Return whether the requests are slow, even for their size."""
+        return _is_slow(self.flow.mean_ms - self.flow.request_bytes / SLOWEST_BYTES_PER_MS, usual_ms)
+
+
+def of_guest(name: str, node: str, measured: Measurements) -> Diagnosis:
+    """Return where the time of a running guest goes."""
+    load = measured.loads.get(node)
+    guest = load.guest(name) if load else None
+    if guest is None:
+        return Diagnosis("unknown", node, name, doubt="no-samples")
+    return replace(_of_disks(guest, node, measured), guest=name)
+
+
+def of_lun(wwid: str, measured: Measurements) -> Diagnosis | None:
+    """Return where the time of a LUN goes on the node where it is worst, None if no node that has it has answered."""
+    by_node = []
+    for node, load in measured.loads.items():
+        if lun := load.by_wwid.get(wwid):
+            by_node.append(_of_disks(GuestLoad("", (DiskLoad("", (wwid,), lun.io),)), node, measured))
+    return min(by_node, key=urgency, default=None)
+
+
+def urgency(diagnosis: Diagnosis) -> tuple[int, float]:
+    """Return a sort key: a stall first, then the slow ones, then those that are unknown. The longest latency leads."""
+    verdict: Verdict = diagnosis.verdict
+    is_slow = verdict in SLOW_VERDICTS and verdict != "stalled"
+    return get_args(Verdict).index("path" if is_slow else verdict), -(diagnosis.latency_ms or 0)
+
+
+def _of_disks(guest: GuestLoad, node: str, measured: Measurements) -> Diagnosis:
+    diagnoses = [diagnosis for disk in guest.disks for diagnosis in _of_disk(disk, guest.usual, node, measured)]
+    is_known_usual = any(diagnosis.verdict == "usual" for diagnosis in diagnoses)
+    if is_known_usual:
+        # a few rare writes without a past must not hide that all else is as usual
+        slowest_usual = max(diagnosis.latency_ms or 0 for diagnosis in diagnoses if diagnosis.verdict == "usual")
+        diagnoses = [diagnosis for diagnosis in diagnoses if not _is_as_fast(diagnosis, slowest_usual)]
+    return min(diagnoses, key=urgency, default=Diagnosis("idle", node))
+
+
+def _is_as_fast(diagnosis: Diagnosis, usual_ms: float) -> bool:
+    return diagnosis.doubt == "no-past" and not _is_slow(diagnosis.latency_ms or 0, usual_ms)
+
+
+def _of_disk(disk: DiskLoad, own_usual: Usual | None, node: str, measured: Measurements) -> Iterator[Diagnosis]:
+    """Yield a diagnosis for each LUN and direction that has enough requests."""
+    for wwid in disk.luns:
+        lun = measured.loads[node].by_wwid.get(wwid)
+        if lun and lun.is_stalled:
+            yield Diagnosis("stalled", node, wwid=wwid)
+            continue
+        io = lun.io if lun and disk.is_shared else disk.io
+        if lun is None or io is None:
+            yield Diagnosis("unknown", node, doubt="no-samples", wwid=wwid)
+            continue
+        for direction in DIRECTIONS:
+            if io.flow(direction).is_measured and lun.at_paths(direction).iops:
+                yield _diagnosis(_Case(node, lun, direction, io.flow(direction), disk.is_shared, own_usual), measured)
+
+
+def _diagnosis(case: _Case, measured: Measurements) -> Diagnosis:
+    usual_ms, usual_seconds = _usual_latency(case, measured)
+    facts = Diagnosis(
+        "usual",
+        case.node,
+        wwid=case.lun.wwid,
+        direction=case.direction,
+        latency_ms=case.flow.latency_ms,
+        san_ms=round(case.san_ms, 3),
+        queue_ms=_queue_ms(case),
+        usual_ms=None if usual_ms is None else round(usual_ms, 3),
+        usual_seconds=usual_seconds,
+        is_shared=case.is_shared,
+    )
+    if on_path := _on_slow_path(case, facts, measured):
+        return on_path
+    if usual_ms is not None and _is_slow(case.san_ms, usual_ms) and case.exceeds(usual_ms):
+        in_san = _in_san(case, facts, usual_ms, measured)
+        return _in_queue(case, facts, measured) if _fills_own_queue(case, in_san) else in_san
+    if facts.queue_ms:
+        return _in_queue(case, facts, measured)
+    own_ms = case.own_usual.latency_ms(case.direction) if case.own_usual else None
+    if own_ms is not None and case.exceeds(max(own_ms, case.san_ms)):
+        return replace(facts, verdict="unknown", doubt="unexplained", compared_ms=round(own_ms, 3))
+    if usual_seconds < CONCLUSIVE_SECONDS:
+        return replace(facts, verdict="unknown", doubt="no-past")
+    return facts
+
+
+def _is_slow(latency_ms: float, other_ms: float) -> bool:
+    return latency_ms >= max(_SLOW_TIMES * other_ms, other_ms + _SLOW_MS)
+
+
+def _usual_latency(case: _Case, measured: Measurements) -> tuple[float | None, int]:
+    """Return the LUN's median latency and its time. After a migration, only other nodes may have a past of it."""
+    usual = case.lun.usual
+    if usual is None or usual.seconds(case.direction) < CONCLUSIVE_SECONDS:
+        pasts = [lun.usual for _, lun in _on_other_nodes(case, measured) if lun.usual]
+        usual = max([usual or Usual(), *pasts], key=lambda past: past.seconds(case.direction))
+    return usual.latency_ms(case.direction), usual.seconds(case.direction)
+
+
+def _on_other_nodes(case: _Case, measured: Measurements) -> Iterator[tuple[str, LunLoad]]:
+    for node, load in measured.loads.items():
+        if node != case.node and (lun := load.by_wwid.get(case.lun.wwid)):
+            yield node, lun
+
+
+def _has_full_queue(lun: LunLoad, direction: Direction) -> bool:
+    return lun.queue_ms(direction) >= max(_QUEUE_MS, lun.at_paths(direction).mean_ms)
+
+
+def _queue_ms(case: _Case) -> float | None:
+    """Return the wait of a disk in a full queue. Its own figures alone may only show that its requests differ."""
+    wait_ms = case.flow.mean_ms - case.san_ms
+    waits_long = wait_ms >= max(_QUEUE_MS, case.san_ms)
+    return round(wait_ms, 3) if waits_long and _has_full_queue(case.lun, case.direction) else None
+
+
+def _on_slow_path(case: _Case, facts: Diagnosis, measured: Measurements) -> Diagnosis | None:
+    """Return the diagnosis if paths that are known to be slow take enough requests to matter."""
+    slow_paths = [path for path in case.lun.paths if path.is_slow]
+    slow = flow_sum(path.io.flow(case.direction) for path in slow_paths)
+    others = flow_sum(path.io.flow(case.direction) for path in case.lun.paths if not path.is_slow)
+    if not slow.iops or case.san_ms < max(_PATH_TIMES * others.mean_ms, others.mean_ms + _SLOW_MS):
+        return None
+    parts = {measured.slow_parts.get((case.node, path.initiator, path.target)) for path in slow_paths}
+    return replace(
+        facts,
+        verdict="path",
+        slow_ms=round(slow.mean_ms, 3),
+        compared_ms=others.latency_ms,
+        parts=tuple(sorted(part for part in parts if part)),
+    )
+
+
+def _in_san(case: _Case, facts: Diagnosis, usual_ms: float, measured: Measurements) -> Diagnosis:
+    """Return which part is slow: what is as slow on all paths and nodes is at the array."""
+    of_paths = _latencies([path.io.flow(case.direction) for path in case.lun.paths])
+    if _is_fast_beside(of_paths, case.san_ms, usual_ms):
+        return replace(
+            facts, verdict="unknown", doubt="uneven-paths", compared_ms=min(of_paths), slow_ms=max(of_paths)
+        )
+    array_luns = _luns_of_same_array(case.lun.wwid, measured)
+    elsewhere = flow_sum(lun.at_paths(case.direction) for _, lun in _on_other_nodes(case, measured))
+    if _is_fast_beside(_latencies([elsewhere]), case.san_ms, usual_ms):
+        sources = leading(sources_on({case.node: measured.loads[case.node]}, array_luns), only_unusual=True)
+        return replace(facts, verdict="node", compared_ms=elsewhere.latency_ms, sources=sources)
+    are_slow = [*_compare_with_usual(array_luns - {case.lun.wwid}, case.direction, measured)]
+    is_whole_array = 2 * sum(are_slow) > len(are_slow)
+    loaded = array_luns if is_whole_array else {case.lun.wwid}
+    return replace(
+        facts,
+        verdict="array" if is_whole_array else "lun",
+        other_luns=len(are_slow),
+        slow_luns=sum(are_slow),
+        has_one_path=len(of_paths) < 2,
+        sources=leading(sources_on(measured.loads, loaded), only_unusual=True),
+        unheard=measured.unheard,
+    )
+
+
+def _latencies(flows: Sequence[Flow]) -> list[float]:
+    return [flow.latency_ms for flow in flows if flow.latency_ms is not None]
+
+
+def _is_fast_beside(latencies: Sequence[float], slow_ms: float, usual_ms: float) -> bool:
+    """Return whether one of some latencies is as usual, and far below a slow one."""
+    return any(_is_slow(slow_ms, latency) and not _is_slow(latency, usual_ms) for latency in latencies)
+
+
+def _luns_of_same_array(wwid: str, measured: Measurements) -> set[str]:
+    array = measured.arrays.get(wwid)
+    return {wwid, *(other for other, its_array in measured.arrays.items() if its_array == array)}
+
+
+def _compare_with_usual(wwids: set[str], direction: Direction, measured: Measurements) -> Iterator[bool]:
+    """Yield for each of these LUNs that is busy and has a past whether it is slow, on the node that uses it most."""
+    busiest: dict[str, tuple[Flow, float]] = {}
+    for load in measured.loads.values():
+        for wwid in load.by_wwid.keys() & wwids:
+            lun = load.by_wwid[wwid]
+            flow, usual_ms = lun.at_paths(direction), (lun.usual or Usual()).latency_ms(direction)
+            if (
+                usual_ms is not None
+                and flow.is_measured
+                and (wwid not in busiest or flow.iops > busiest[wwid][0].iops)
+            ):
+                busiest[wwid] = flow, usual_ms
+    return (_is_slow(flow.mean_ms, usual_ms) for flow, usual_ms in busiest.values())
+
+
+def _fills_own_queue(case: _Case, in_san: Diagnosis) -> bool:
+    """Return whether a full queue is the cause, although the SAN is slow too. Otherwise it is only its effect."""
+    return bool(in_san.queue_ms and in_san.sources) and in_san.sources[0].node == case.node
+
+
+def _in_queue(case: _Case, facts: Diagnosis, measured: Measurements) -> Diagnosis:
+    """Return the diagnosis of a full queue. It can be that of an HBA or a session, which several LUNs share."""
+    load = measured.loads[case.node]
+    near = (load.by_wwid[wwid] for wwid in load.by_wwid.keys() & _luns_of_same_array(case.lun.wwid, measured))
+    queued = {lun.wwid for lun in near if any(_has_full_queue(lun, direction) for direction in DIRECTIONS)}
+    sources = leading(sources_on({case.node: load}, queued), only_unusual=False)
+    return replace(facts, verdict="host-queue", sources=sources)

@@ -1,0 +1,132 @@
+"""A diagnosis in words."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import NamedTuple
+
+from pathfleet.core._load.document import Diagnosis, LoadShare
+from pathfleet.core._load.usual import CONCLUSIVE_SECONDS
+from pathfleet.core._load.window import WINDOW_SECONDS
+from pathfleet.core._text.quantities import duration_text
+from pathfleet.core._text.words import count, listed
+
+
+class Names(NamedTuple):
+    """The names of LUNs and their arrays by WWID, and of components by id. `silent`: why nodes have no figures."""
+
+    lun: Callable[[str], str]
+    arrays: Mapping[str, str]
+    part: Callable[[str], str]
+    silent: Mapping[str, str]
+
+
+def text_of(diagnosis: Diagnosis, names: Names) -> str:
+    """Return the answer with its numbers in one sentence. Further ones add the load and what is unknown."""
+    return " ".join((_answer(diagnosis, names), *_remarks(diagnosis)))
+
+
+def _answer(diagnosis: Diagnosis, names: Names) -> str:
+    lun = f"LUN {names.lun(diagnosis.wwid)}" if diagnosis.wwid else "its LUNs"
+    if diagnosis.verdict == "idle":
+        return f"Too few requests in the last {WINDOW_SECONDS} s for a latency, so nothing waits for storage."
+    if diagnosis.verdict == "stalled":
+        return f"I/O to {lun} stands still on {diagnosis.node}. `pathfleet status` has the cause."
+    if diagnosis.doubt == "no-samples":
+        why = names.silent.get(diagnosis.node) or f"{diagnosis.node} has no samples of {lun} yet"
+        return f"Cannot tell whether storage is slow: {why}."
+    takes = f"{diagnosis.direction}s take {milliseconds(diagnosis.latency_ms)}"
+    if diagnosis.verdict == "usual":
+        return f"Storage is as fast as usual: {takes}, and {lun} answers in {_against_usual(diagnosis)}."
+    if diagnosis.verdict == "unknown":
+        return _doubt(diagnosis, takes, lun)
+    return f"{takes.capitalize()}{_place(diagnosis, lun, names)}."
+
+
+def _doubt(diagnosis: Diagnosis, takes: str, lun: str) -> str:
+    if diagnosis.doubt == "uneven-paths":
+        spread = f"from {milliseconds(diagnosis.compared_ms)} to {milliseconds(diagnosis.slow_ms)}"
+        return f"Cannot tell yet why {takes}: the paths of {lun} take {spread}, but none is known to be slow."
+    if diagnosis.doubt == "unexplained":
+        return (
+            f"Cannot tell why {takes} instead of {milliseconds(diagnosis.compared_ms)}: no queue is known to be full,"
+            f" and {lun} answers in {_against_usual(diagnosis)}."
+        )
+    return f"Cannot tell whether it is usual that {takes}, because {lun} has had I/O for less than an hour."
+
+
+def _place(diagnosis: Diagnosis, lun: str, names: Names) -> str:
+    """Return the rest of a sentence that begins with the latency."""
+    node, in_san = diagnosis.node, _against_usual(diagnosis)
+    if diagnosis.verdict == "host-queue":
+        return (
+            f", and wait {milliseconds(diagnosis.queue_ms)} of that in the queue of {node}: {lun} answers in {in_san}"
+        )
+    if diagnosis.verdict == "path":
+        slow = listed(map(names.part, diagnosis.parts)) or f"a path of {node}"
+        others = f", and {milliseconds(diagnosis.compared_ms)} on the others" if diagnosis.compared_ms else ""
+        return f" because of {slow}: {lun} answers in {milliseconds(diagnosis.slow_ms)} on those paths{others}"
+    if diagnosis.verdict == "node":
+        elsewhere = milliseconds(diagnosis.compared_ms)
+        return f" on all paths of {node}: {lun} answers in {in_san}, but in {elsewhere} for other nodes"
+    array = names.arrays.get(diagnosis.wwid or "")
+    return f" at {f'array {array}' if array else 'the array'}: {lun} answers in {in_san}, and {_other_luns(diagnosis)}"
+
+
+def _other_luns(diagnosis: Diagnosis) -> str:
+    others = diagnosis.other_luns
+    if not others:
+        return "no other LUN there has enough I/O to compare"
+    if others == 1:
+        return f"the other busy LUN there is {'slow too' if diagnosis.slow_luns else 'as fast as usual'}"
+    if not diagnosis.slow_luns:
+        return f"the {others:,} other busy LUNs there are as fast as usual"
+    verb = "is" if diagnosis.slow_luns == 1 else "are"
+    return f"{diagnosis.slow_luns:,} of {count(others, 'other busy LUN')} there {verb} slow too"
+
+
+def _against_usual(diagnosis: Diagnosis) -> str:
+    now = milliseconds(diagnosis.san_ms)
+    if diagnosis.usual_ms is None:
+        return now
+    if diagnosis.usual_seconds < CONCLUSIVE_SECONDS:
+        return f"{now} ({milliseconds(diagnosis.usual_ms)} over {duration_text(diagnosis.usual_seconds)} before)"
+    return f"{now} (usually {milliseconds(diagnosis.usual_ms)})"
+
+
+def _remarks(diagnosis: Diagnosis) -> Iterator[str]:
+    if diagnosis.queue_ms and diagnosis.verdict != "host-queue":
+        yield f"As a result, they wait {milliseconds(diagnosis.queue_ms)} in the queue of {diagnosis.node}."
+    if diagnosis.sources:
+        yield f"Most of the load comes from {listed(_source(source, diagnosis) for source in diagnosis.sources)}."
+    elif diagnosis.verdict in ("lun", "array", "node"):
+        yield "No guest stands out with unusual load."
+    if diagnosis.unheard:
+        yield f"The load on {listed(diagnosis.unheard)} is unknown."
+    if diagnosis.has_one_path:
+        yield "Only one path has enough I/O, so it may also be that path."
+    if diagnosis.doubt == "no-past":
+        yield "No queue is full, and no slow path matters."
+    if diagnosis.is_shared:
+        yield "Its disk is shared, so these are the figures of all I/O on the LUN."
+    if diagnosis.guest and diagnosis.guest.startswith("VM") and diagnosis.verdict in ("usual", "idle"):
+        yield "A limit or cache in QEMU does not show here."
+
+
+def _source(source: LoadShare, diagnosis: Diagnosis) -> str:
+    load = f"{source.share * 100:.0f} %, {source.iops:,.0f} IOPS, {source.bytes / 1e6:,.0f} MB/s"
+    if not source.guests:
+        return f"I/O on {source.node} that is of no guest ({load})"
+    if source.guests == (diagnosis.guest,) and source.node == diagnosis.node:
+        return f"this guest itself ({load})"
+    if len(source.guests) == 1:
+        return f"{source.guests[0]} on {source.node} ({load})"
+    return f"the files of {listed(source.guests)} on {source.node} ({load})"
+
+
+def milliseconds(value: float | None) -> str:
+    """Return a latency with two or three digits, such as `0.42 ms`, `8.1 ms` or `658 ms`."""
+    if value is None:
+        return "an unknown time"
+    decimals = 0 if value >= 10 else 1 if value >= 1 else 2
+    return f"{value:,.{decimals}f} ms"

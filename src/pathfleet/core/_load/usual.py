@@ -1,0 +1,48 @@
+"""What is usual for a guest or LUN: the medians of its own last day."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from statistics import median
+from typing import Final
+
+from pathfleet.core._load.flows import Direction
+from pathfleet.core._load.node_load import Usual
+from pathfleet.core._load.rings import LoadRings, Point, SeriesKey
+from pathfleet.core._traffic.history import SCALES, Span
+
+#: A shorter past may be nothing but the slowdown itself. It can show that something is slow, but not that it is usual.
+CONCLUSIVE_SECONDS: Final = 3600
+_FEWEST_POINTS: Final = 3
+#: The newest points have the I/O that is to be judged.
+_LEFT_OUT: Final[dict[Span, int]] = {"day": 1, "hour": 3}
+
+
+def usual_of(rings: LoadRings, key: SeriesKey, now: float) -> Usual | None:
+    """Return the medians of a series, None if the node has too few samples."""
+    past = {
+        span: [point for point in rings.points(key, span, now)[:-newest] if point]
+        for span, newest in _LEFT_OUT.items()
+    }
+    has_long_past = len(past["day"]) * SCALES["day"].interval >= CONCLUSIVE_SECONDS
+    loads = [point.io.both for point in past["day" if has_long_past else "hour"]]
+    if len(loads) < _FEWEST_POINTS:
+        return None
+    read_ms, read_seconds = _usual_latency(past["day"], past["hour"], "read")
+    write_ms, write_seconds = _usual_latency(past["day"], past["hour"], "write")
+    iops, size = median(load.iops for load in loads), median(load.bytes for load in loads)
+    return Usual(iops, size, read_ms, write_ms, read_seconds, write_seconds)
+
+
+def _usual_latency(day: Sequence[Point], hour: Sequence[Point], direction: Direction) -> tuple[float | None, int]:
+    """Return the median latency and the time on which it rests. A short past needs the finer points of the hour."""
+    for points, scale in ((day, SCALES["day"]), (hour, SCALES["hour"])):
+        latencies = _latencies(points, direction)
+        if len(latencies) >= _FEWEST_POINTS:
+            return median(latencies), len(latencies) * scale.interval
+    return None, 0
+
+
+def _latencies(points: Sequence[Point], direction: Direction) -> list[float]:
+    flows = (point.at_paths.flow(direction) for point in points)
+    return [flow.mean_ms for flow in flows if flow.is_measured]
