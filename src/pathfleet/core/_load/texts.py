@@ -114,7 +114,9 @@ def _remarks(diagnosis: Diagnosis) -> Iterator[str]:
 
 
 def _source(source: LoadShare, diagnosis: Diagnosis) -> str:
-    load = f"{source.share * 100:.0f} %, {source.iops:,.0f} IOPS, {source.bytes / 1e6:,.0f} MB/s"
+    megabytes = source.bytes / 1e6
+    throughput = f"{megabytes:,.0f}" if megabytes >= 10 else f"{megabytes:.1f}"
+    load = f"{source.share * 100:.0f} %, {source.iops:,.0f} IOPS, {throughput} MB/s"
     if not source.guests:
         return f"I/O on {source.node} that is of no guest ({load})"
     if source.guests == (diagnosis.guest,) and source.node == diagnosis.node:

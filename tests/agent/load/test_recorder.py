@@ -1,0 +1,91 @@
+"""From the counters of a map, its path and its volumes to the figures of a node."""
+
+from collections import Counter
+
+import pytest
+
+from pathfleet.agent._load.recorder import NAME, LoadRecorder
+from pathfleet.agent._traffic.path_samples import PathSamples
+from pathfleet.core._fabric.measured import Measured
+from pathfleet.core._report.users import GuestDisk, Users
+from pathfleet.errors import CannotTell
+from tests.lab.bench import SMALL, Bench
+
+
+class Host:
+    def __init__(self, directory):
+        self.now, self.counters, self.reads = 1_800_000_000, Counter(), Counter()
+        maps = Bench(SMALL).maps("pve1")
+        self.wwid, self.map, self.path = maps[0].uuid, maps[0].sysfs, maps[0].path_groups[0].paths[0].dev
+        self.paths = PathSamples(self.stat)
+        self.paths.assume(maps, {})
+        clocks = {"clock": lambda: self.now, "wall_clock": lambda: self.now}
+        self.recorder = LoadRecorder(self.stat, Measured, directory, **clocks)
+        disks = GuestDisk("VM 101", "vg/a", (self.wwid,), "dm-91"), GuestDisk("VM 102", "/srv", (self.wwid,))
+        self.recorder.see_users(Users((), guest_disks=disks))
+
+    def stat(self, device):
+        self.reads[device] += 1
+        requests, milliseconds = self.counters[device, "requests"], self.counters[device, "ms"]
+        return f"{requests} 0 {requests * 8} {milliseconds} 0 0 0 0 0 0 0\n".encode()
+
+    def sample(self, requests=0, *, ms=1, queue_ms=0):
+        self.now += 10
+        for device, latency in {self.path: ms, self.map: ms + queue_ms, "dm-91": ms + queue_ms}.items():
+            self.counters.update({(device, "requests"): requests, (device, "ms"): requests * latency})
+        self.paths.read(self.now)
+        self.recorder.sample(self.paths.luns, self.now)
+
+    def of_guest(self, name="VM 101"):
+        io = self.recorder.load().guest(name).io
+        return io and (io.read.iops, io.read.latency_ms)
+
+
+@pytest.fixture
+def host(tmp_path):
+    sampled = Host(tmp_path)
+    sampled.sample()
+    return sampled
+
+
+def test_figures_are_the_mean_of_three_samples(host):
+    assert host.of_guest() is None
+    for requests, ms in ((9000, 50), (1000, 2), (1000, 2), (4000, 5)):
+        host.sample(requests, ms=ms, queue_ms=10)
+    assert host.of_guest() == host.of_guest("VM 102") == (200, 14)
+    assert host.recorder.load().by_wwid[host.wwid].queue_ms("read") == pytest.approx(10)
+    for _ in range(3):
+        host.sample()
+    assert host.of_guest() == (0, None)
+
+
+def test_too_few_requests_give_no_latency(host):
+    host.sample(3, ms=40)
+    assert host.of_guest() == (0.3, None)
+
+
+def test_maps_and_volumes_without_io_are_not_read(host):
+    host.reads.clear()
+    host.sample()
+    assert not [device for device in host.reads if device.startswith("dm-")]
+
+
+def test_counters_that_were_reset_give_no_figure(host):
+    host.sample(9000)
+    host.counters["dm-91", "requests"] = 0
+    host.sample(100)
+    assert host.of_guest() is None
+
+
+def test_old_samples_are_not_current(host):
+    host.now += 100
+    with pytest.raises(CannotTell):
+        host.recorder.load()
+
+
+async def test_the_past_outlasts_a_restart_but_not_a_damaged_file(host, tmp_path):
+    host.sample(1000)
+    await host.recorder.file.keep()
+    assert Host(tmp_path).recorder.history(("guest", "101"), "day").has_series
+    (tmp_path / NAME).write_bytes(b"pathfleet-load 1\nx")
+    assert not Host(tmp_path).recorder.history(("guest", "101"), "day").has_series

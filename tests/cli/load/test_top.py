@@ -1,0 +1,44 @@
+"""`top` and `status` name a noisy neighbor in the demo."""
+
+import json
+
+from pathfleet.api._load import operations
+from pathfleet.errors import NotFound
+from pathfleet.lab._fabric.faults import inflict
+from tests.cli.commands import run_beside
+from tests.lab.demos import furnished
+from tests.patience import until
+
+
+async def test_a_neighbor_on_another_node_is_named_until_that_node_is_silent(tmp_path, monkeypatch):
+    monkeypatch.setattr("pathfleet.agent._report.loop.FIRST_SAMPLES_SECONDS", ())
+    monkeypatch.setattr("pathfleet.agent._report.loop.INTERVAL", 0.5)
+    demo = furnished(tmp_path)
+    inflict(demo.san, "noisy", "vm1", "pve1")
+
+    async def command(*words):
+        return await run_beside("--config", str(demo.settings_file("pve3")), *words)
+
+    async def is_named():
+        return "Most of the load comes from VM 101 (web) on pve1" in (await command("top", "mail")).out
+
+    async with demo.running():
+        await until(is_named)
+        assert "VM 101 (web) on pve1" in (await command("status", "102")).out
+        assert (await command("top", "--guests")).out.splitlines()[1].startswith("VM 101 (web)")
+        assert (await command("top", "--luns")).out.splitlines()[1].startswith("vm-prod")
+        assert {line.split()[0] for line in (await command("top", "102", "--paths")).out.splitlines()[1:]} == {"pve2"}
+        of_storage = await command("top", "vm-prod", "-o", "json")
+        assert (of_storage.code, json.loads(of_storage.out)["diagnoses"][0]["verdict"]) == (1, "host-queue")
+        assert "it is no guest, LUN or storage either" in (await command("top", "nosuch")).err
+
+        async def of_older_node(call, node, *arguments, forwarded=operations.forwarded, **options):
+            if node == "pve1":
+                raise NotFound("no such route")
+            return await forwarded(call, node, *arguments, **options)
+
+        monkeypatch.setattr(operations, "forwarded", of_older_node)
+        assert "The load on pve1 is unknown." in (await command("top", "102")).out
+        of_its_guest = await command("top", "101")
+        assert of_its_guest.code == 3
+        assert "Cannot tell whether storage is slow: pathfleet on node pve1 is too old" in of_its_guest.out
