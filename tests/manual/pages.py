@@ -22,7 +22,7 @@ PROGRAM = re.compile(
 #: What differs between two runs: times, ages, digests, ports, and the rates of `top`.
 VARYING = re.compile(
     r"\d{4}-\d\d-\d\d|\b\d\d:\d\d(:\d\d)?|((?<=, )|(?<=for )|(?<=  ))\d+ (s|min)\b|\b[\d.]+ ms\b"
-    r"|\b[0-9a-f]{40}\b|(?<=127\.0\.0\.1:)\d+|(?<=  )\d+( +\d+\.\d+){3}"
+    r"|\b[0-9a-f]{40}\b|(?<=127\.0\.0\.1:)\d+|(?<=  )\d+( +\d+\.\d+){3,4}|\d+ %, [\d,]+ IOPS, \d+(?=\sMB/s)"
 )
 
 

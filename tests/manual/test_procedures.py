@@ -135,6 +135,11 @@ async def troubleshooting(page, lab):
         patch.setattr(render, "terminal_width", lambda **_: 120)
         await page.runs("top", 1)
     await lab.repairs("array1-ct0-p0", "lag", wait=0)
+    await lab.breaks("vm1", "noisy", "pve1", wait=70)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(render, "terminal_width", lambda **_: 120)
+        await page.runs("top 102", 1)
+    await lab.repairs("vm1", "noisy", "pve1", wait=0)
     await lab.breaks("pve4", "agent", wait=40)
     await page.runs("status")
     await page.runs("maps", on="pve4")

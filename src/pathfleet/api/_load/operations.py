@@ -16,7 +16,7 @@ from pathfleet.api._view.matrix import ready
 from pathfleet.api._view.nodes import forwarded, own_maps
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.core._load.cluster_load import cluster_load, diagnoses_of, san_facts
-from pathfleet.core._load.document import ClusterLoad, Diagnosis
+from pathfleet.core._load.document import ClusterLoad, LoadDiagnosis
 from pathfleet.core._load.history import LoadHistory, NodeLoadHistory, merged
 from pathfleet.core._load.node_load import NodeLoad, guest_key
 from pathfleet.core._load.rings import Kind
@@ -73,7 +73,7 @@ async def load_of_cluster(call: Call, query: LoadQuery) -> ClusterLoad:
 @operation(
     "GET", "/cluster/multipath/load/diagnosis", needs=Role.AUDITOR, summary="Where a guest's time goes", tag="cluster"
 )
-async def diagnosis(call: Call, query: DiagnosisQuery) -> list[Diagnosis]:
+async def diagnosis(call: Call, query: DiagnosisQuery) -> list[LoadDiagnosis]:
     """Return only the `diagnoses`, within 4 seconds. For a guest, other nodes are queried only if they matter."""
     live = call.service.live
     selection = await _selection(call, query.name)
@@ -88,7 +88,7 @@ async def diagnosis(call: Call, query: DiagnosisQuery) -> list[Diagnosis]:
     return await asyncio.to_thread(lambda: [*diagnoses_of(selection, loads | more_loads, silent | more_silent, san)])
 
 
-def _needs_other_nodes(diagnosis: Diagnosis) -> bool:
+def _needs_other_nodes(diagnosis: LoadDiagnosis) -> bool:
     return diagnosis.verdict in ("lun", "array", "host-queue") or diagnosis.doubt in ("no-past", "unexplained")
 
 

@@ -104,7 +104,7 @@ Plan maintenance:
   pathfleet maintenance start {planned} --for 1h --reason firmware
   pathfleet maintenance end           # wait until all paths are back
 
-{_planted(cluster)}{_storages(cluster)}Configure all hosts, and find other problems:
+{_planted(cluster)}{_noisy_neighbor(cluster)}{_storages(cluster)}Configure all hosts, and find other problems:
   pathfleet config set no-path-retry=24 && pathfleet config status
   pathfleet doctor
 
@@ -124,6 +124,21 @@ Find the fault that waits for a reboot of {host}:
   pathfleet lab break {host} && pathfleet lab mend {host}    # reboot it
 
 """
+
+
+def _noisy_neighbor(cluster: Demo) -> str:
+    """Return commands for the first LUN that has guests on two hosts, empty without one."""
+    topology = cluster.san.topology
+    for lun in topology.luns:
+        guests = [(host.name, id_) for host in topology.hosts for id_ in cluster.groups.guests_on(lun.wwid, host.name)]
+        if guests and guests[0][0] != guests[-1][0]:
+            return f"""\
+Find out why a guest is slow:
+  pathfleet lab break {shlex.quote(lun.name)} {guests[0][0]} --fault noisy
+  pathfleet top {guests[-1][1]}                   # names its neighbor within 30 s
+
+"""
+    return ""
 
 
 def _storages(cluster: Demo) -> str:

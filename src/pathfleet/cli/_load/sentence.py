@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from pathfleet.api._client.ask import Asker
 from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.render import Line
-from pathfleet.core._load.document import SLOW_VERDICTS, Diagnosis
+from pathfleet.core._load.document import SLOW_VERDICTS, LoadDiagnosis
 
 #: The agent waits twice for other nodes.
 _MORE_SECONDS = 2.0
 
 
-def sentence_lines(diagnosis: Diagnosis, *, with_subject: bool = False) -> Iterator[Line]:
+def sentence_lines(diagnosis: LoadDiagnosis, *, with_subject: bool = False) -> Iterator[Line]:
     """Yield a diagnosis, on request after its guest and node."""
     style = "yellow" if diagnosis.verdict in SLOW_VERDICTS else "magenta" if diagnosis.verdict == "unknown" else ""
     subject = ""
@@ -26,7 +26,7 @@ def sentence_lines(diagnosis: Diagnosis, *, with_subject: bool = False) -> Itera
 
 def print_diagnosis(asker: Asker, guest: str, node: str) -> None:
     """Print where the time of a guest goes. Only an agent has the samples for that."""
-    diagnoses = asker.of_agent("load/diagnosis", list[Diagnosis], {"name": guest}, more_seconds=_MORE_SECONDS)
+    diagnoses = asker.of_agent("load/diagnosis", list[LoadDiagnosis], {"name": guest}, more_seconds=_MORE_SECONDS)
     for diagnosis in diagnoses or ():
         if diagnosis.node == node:
             render.print_lines(sentence_lines(diagnosis))

@@ -8,7 +8,7 @@ from typing import Final
 from pathfleet.cli._load.sentence import sentence_lines
 from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.render import Line
-from pathfleet.core._load.document import ClusterLoad, Figures, GuestRow
+from pathfleet.core._load.document import ClusterLoad, Figures, GuestLoadRow
 from pathfleet.core._load.node_load import guest_key
 from pathfleet.core._text.words import count, listed
 
@@ -62,7 +62,7 @@ def _luns_by_node(load: ClusterLoad) -> list[Line]:
     return _table(("LUN", "NODE", *_HEADS, "QUEUE MS"), rows) if rows else []
 
 
-def _disks(guests: Iterable[GuestRow], labels: Mapping[str, str]) -> list[Line]:
+def _disks(guests: Iterable[GuestLoadRow], labels: Mapping[str, str]) -> list[Line]:
     rows = [
         [_marked(disk.name, is_shared=disk.shared), _luns(disk.luns, labels), *_cells(disk.figures)]
         for guest in guests
@@ -71,7 +71,7 @@ def _disks(guests: Iterable[GuestRow], labels: Mapping[str, str]) -> list[Line]:
     return _table(("DISK", "LUN", *_HEADS), rows)
 
 
-def _guests(guests: Iterable[GuestRow], labels: Mapping[str, str], head: str) -> list[Line]:
+def _guests(guests: Iterable[GuestLoadRow], labels: Mapping[str, str], head: str) -> list[Line]:
     rows = []
     for guest in guests:
         luns = _luns(dict.fromkeys(wwid for disk in guest.disks for wwid in disk.luns), labels)
@@ -79,7 +79,7 @@ def _guests(guests: Iterable[GuestRow], labels: Mapping[str, str], head: str) ->
     return _table((head, "NODE", *_HEADS, "LUNS"), rows)
 
 
-def _legend(guests: Iterable[GuestRow]) -> Iterator[Line]:
+def _legend(guests: Iterable[GuestLoadRow]) -> Iterator[Line]:
     if any(guest.shared for guest in guests):
         text = "shared: a disk such as a file has no counters, so it has the figures of all I/O on its LUN and node"
         yield from ([(line, "dim")] for line in render.wrapped(text, render.terminal_width(), 0))

@@ -15,7 +15,15 @@ from pathfleet.core._fabric.san import Fabric
 from pathfleet.core._guests.located import Located
 from pathfleet.core._load import diagnosis
 from pathfleet.core._load.diagnosis import Measurements, Way
-from pathfleet.core._load.document import ClusterLoad, Diagnosis, DiskRow, Figures, GuestRow, LunRow, figures_of
+from pathfleet.core._load.document import (
+    ClusterLoad,
+    DiskLoadRow,
+    Figures,
+    GuestLoadRow,
+    LoadDiagnosis,
+    LunLoadRow,
+    figures_of,
+)
 from pathfleet.core._load.flows import DIRECTIONS, NO_IO, io_sum
 from pathfleet.core._load.node_load import GuestLoad, LunLoad, NodeLoad
 from pathfleet.core._load.selection import Selection
@@ -66,7 +74,7 @@ def cluster_load(
 
 def diagnoses_of(
     selection: Selection, loads: Mapping[str, NodeLoad], silent: Mapping[str, str], san: SanFacts
-) -> Iterator[Diagnosis]:
+) -> Iterator[LoadDiagnosis]:
     """Yield a diagnosis for each selected guest, or one for the worst LUN of a storage."""
     array_ids = {wwid: array_id for wwid, (array_id, _) in san.arrays.items()}
     array_names = {wwid: name for wwid, (_, name) in san.arrays.items()}
@@ -78,18 +86,18 @@ def diagnoses_of(
         of_luns = filter(None, (diagnosis.of_lun(wwid, measured) for wwid in sorted(selection.wwids or ())))
         worst = min(of_luns, key=diagnosis.urgency, default=None)
         if silent and (worst is None or worst.verdict == "idle"):
-            worst = Diagnosis("unknown", measured.unheard[0], doubt="no-samples")
+            worst = LoadDiagnosis("unknown", measured.unheard[0], doubt="no-samples")
         if worst:
             worst = replace(worst, unheard=measured.unheard if worst.direction else ())
             yield replace(worst, text=text_of(worst, names))
 
 
-def _of_guest(guest: Located, measured: Measurements, names: Names) -> Diagnosis:
+def _of_guest(guest: Located, measured: Measurements, names: Names) -> LoadDiagnosis:
     if guest.state == "stopped":
-        return Diagnosis("idle", guest.node, guest.name, "It is stopped, so it has no I/O.")
+        return LoadDiagnosis("idle", guest.node, guest.name, "It is stopped, so it has no I/O.")
     if not guest.luns and guest.node not in names.silent:
         text = "Cannot tell whether storage is slow: none of its disks is known to be on a LUN."
-        return Diagnosis("unknown", guest.node, guest.name, text, "no-samples")
+        return LoadDiagnosis("unknown", guest.node, guest.name, text, "no-samples")
     found = diagnosis.of_guest(guest.name, guest.node, measured)
     return replace(found, text=text_of(found, names))
 
@@ -98,18 +106,18 @@ def _busiest_first(figures: Figures | None) -> float:
     return -figures.iops if figures else 0
 
 
-def _guest_rows(selection: Selection, loads: Mapping[str, NodeLoad]) -> Iterator[GuestRow]:
+def _guest_rows(selection: Selection, loads: Mapping[str, NodeLoad]) -> Iterator[GuestLoadRow]:
     """Yield the guests on the selected LUNs. For a guest, these are its neighbors."""
     for node, load in loads.items():
         for guest in load.guests:
             disks = tuple(disk for disk in guest.disks if any(map(selection.has_lun, disk.luns)))
             if disks:
-                rows = tuple(DiskRow(disk.name, disk.luns, figures_of(disk.io), disk.is_shared) for disk in disks)
+                rows = tuple(DiskLoadRow(disk.name, disk.luns, figures_of(disk.io), disk.is_shared) for disk in disks)
                 figures = figures_of(GuestLoad(guest.name, disks).io)
-                yield GuestRow(guest.name, node, figures, any(row.shared for row in rows), rows)
+                yield GuestLoadRow(guest.name, node, figures, any(row.shared for row in rows), rows)
 
 
-def _lun_rows(selection: Selection, loads: Mapping[str, NodeLoad]) -> Iterator[LunRow]:
+def _lun_rows(selection: Selection, loads: Mapping[str, NodeLoad]) -> Iterator[LunLoadRow]:
     by_wwid = defaultdict[str, dict[str, LunLoad]](dict)
     for node in in_order(loads):
         for lun in loads[node].luns:
@@ -117,7 +125,7 @@ def _lun_rows(selection: Selection, loads: Mapping[str, NodeLoad]) -> Iterator[L
                 by_wwid[lun.wwid][node] = lun
     for wwid, by_node in by_wwid.items():
         nodes = {node: _lun_figures([lun]) for node, lun in by_node.items() if lun.io != NO_IO}
-        yield LunRow(wwid, _lun_figures([*by_node.values()]), nodes)
+        yield LunLoadRow(wwid, _lun_figures([*by_node.values()]), nodes)
 
 
 def _lun_figures(on_nodes: list[LunLoad]) -> Figures | None:

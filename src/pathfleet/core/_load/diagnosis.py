@@ -8,7 +8,7 @@ from typing import Final, NamedTuple, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core._load.document import SLOW_VERDICTS, Diagnosis, Verdict
+from pathfleet.core._load.document import SLOW_VERDICTS, LoadDiagnosis, Verdict
 from pathfleet.core._load.flows import DIRECTIONS, Direction, Flow, flow_sum
 from pathfleet.core._load.node_load import DiskLoad, GuestLoad, LunLoad, NodeLoad, Usual
 from pathfleet.core._load.sources import leading, sources_on
@@ -57,16 +57,16 @@ class _Case(NamedTuple):
         return _is_slow(self.flow.mean_ms - self.flow.request_bytes / SLOWEST_BYTES_PER_MS, usual_ms)
 
 
-def of_guest(name: str, node: str, measured: Measurements) -> Diagnosis:
+def of_guest(name: str, node: str, measured: Measurements) -> LoadDiagnosis:
     """Return where the time of a running guest goes."""
     load = measured.loads.get(node)
     guest = load.guest(name) if load else None
     if guest is None:
-        return Diagnosis("unknown", node, name, doubt="no-samples")
+        return LoadDiagnosis("unknown", node, name, doubt="no-samples")
     return replace(_of_disks(guest, node, measured), guest=name)
 
 
-def of_lun(wwid: str, measured: Measurements) -> Diagnosis | None:
+def of_lun(wwid: str, measured: Measurements) -> LoadDiagnosis | None:
     """Return where the time of a LUN goes on the node where it is worst, None if no node that has it has answered."""
     by_node = []
     for node, load in measured.loads.items():
@@ -75,46 +75,46 @@ def of_lun(wwid: str, measured: Measurements) -> Diagnosis | None:
     return min(by_node, key=urgency, default=None)
 
 
-def urgency(diagnosis: Diagnosis) -> tuple[int, float]:
+def urgency(diagnosis: LoadDiagnosis) -> tuple[int, float]:
     """Return a sort key: a stall first, then the slow ones, then those that are unknown. The longest latency leads."""
     verdict: Verdict = diagnosis.verdict
     is_slow = verdict in SLOW_VERDICTS and verdict != "stalled"
     return get_args(Verdict).index("path" if is_slow else verdict), -(diagnosis.latency_ms or 0)
 
 
-def _of_disks(guest: GuestLoad, node: str, measured: Measurements) -> Diagnosis:
+def _of_disks(guest: GuestLoad, node: str, measured: Measurements) -> LoadDiagnosis:
     diagnoses = [diagnosis for disk in guest.disks for diagnosis in _of_disk(disk, guest.usual, node, measured)]
     is_known_usual = any(diagnosis.verdict == "usual" for diagnosis in diagnoses)
     if is_known_usual:
         # a few rare writes without a past must not hide that all else is as usual
         slowest_usual = max(diagnosis.latency_ms or 0 for diagnosis in diagnoses if diagnosis.verdict == "usual")
         diagnoses = [diagnosis for diagnosis in diagnoses if not _is_as_fast(diagnosis, slowest_usual)]
-    return min(diagnoses, key=urgency, default=Diagnosis("idle", node))
+    return min(diagnoses, key=urgency, default=LoadDiagnosis("idle", node))
 
 
-def _is_as_fast(diagnosis: Diagnosis, usual_ms: float) -> bool:
+def _is_as_fast(diagnosis: LoadDiagnosis, usual_ms: float) -> bool:
     return diagnosis.doubt == "no-past" and not _is_slow(diagnosis.latency_ms or 0, usual_ms)
 
 
-def _of_disk(disk: DiskLoad, own_usual: Usual | None, node: str, measured: Measurements) -> Iterator[Diagnosis]:
+def _of_disk(disk: DiskLoad, own_usual: Usual | None, node: str, measured: Measurements) -> Iterator[LoadDiagnosis]:
     """Yield a diagnosis for each LUN and direction that has enough requests."""
     for wwid in disk.luns:
         lun = measured.loads[node].by_wwid.get(wwid)
         if lun and lun.is_stalled:
-            yield Diagnosis("stalled", node, wwid=wwid)
+            yield LoadDiagnosis("stalled", node, wwid=wwid)
             continue
         io = lun.io if lun and disk.is_shared else disk.io
         if lun is None or io is None:
-            yield Diagnosis("unknown", node, doubt="no-samples", wwid=wwid)
+            yield LoadDiagnosis("unknown", node, doubt="no-samples", wwid=wwid)
             continue
         for direction in DIRECTIONS:
             if io.flow(direction).is_measured and lun.at_paths(direction).iops:
                 yield _diagnosis(_Case(node, lun, direction, io.flow(direction), disk.is_shared, own_usual), measured)
 
 
-def _diagnosis(case: _Case, measured: Measurements) -> Diagnosis:
+def _diagnosis(case: _Case, measured: Measurements) -> LoadDiagnosis:
     usual_ms, usual_seconds = _usual_latency(case, measured)
-    facts = Diagnosis(
+    facts = LoadDiagnosis(
         "usual",
         case.node,
         wwid=case.lun.wwid,
@@ -171,7 +171,7 @@ def _queue_ms(case: _Case) -> float | None:
     return round(wait_ms, 3) if waits_long and _has_full_queue(case.lun, case.direction) else None
 
 
-def _on_slow_path(case: _Case, facts: Diagnosis, measured: Measurements) -> Diagnosis | None:
+def _on_slow_path(case: _Case, facts: LoadDiagnosis, measured: Measurements) -> LoadDiagnosis | None:
     """Return the diagnosis if paths that are known to be slow take enough requests to matter."""
     slow_paths = [path for path in case.lun.paths if path.is_slow]
     slow = flow_sum(path.io.flow(case.direction) for path in slow_paths)
@@ -188,7 +188,7 @@ def _on_slow_path(case: _Case, facts: Diagnosis, measured: Measurements) -> Diag
     )
 
 
-def _in_san(case: _Case, facts: Diagnosis, usual_ms: float, measured: Measurements) -> Diagnosis:
+def _in_san(case: _Case, facts: LoadDiagnosis, usual_ms: float, measured: Measurements) -> LoadDiagnosis:
     """Return which part is slow: what is as slow on all paths and nodes is at the array."""
     of_paths = _latencies([path.io.flow(case.direction) for path in case.lun.paths])
     if _is_fast_beside(of_paths, case.san_ms, usual_ms):
@@ -244,12 +244,12 @@ def _compare_with_usual(wwids: set[str], direction: Direction, measured: Measure
     return (_is_slow(flow.mean_ms, usual_ms) for flow, usual_ms in busiest.values())
 
 
-def _fills_own_queue(case: _Case, in_san: Diagnosis) -> bool:
+def _fills_own_queue(case: _Case, in_san: LoadDiagnosis) -> bool:
     """Return whether a full queue is the cause, although the SAN is slow too. Otherwise it is only its effect."""
     return bool(in_san.queue_ms and in_san.sources) and in_san.sources[0].node == case.node
 
 
-def _in_queue(case: _Case, facts: Diagnosis, measured: Measurements) -> Diagnosis:
+def _in_queue(case: _Case, facts: LoadDiagnosis, measured: Measurements) -> LoadDiagnosis:
     """Return the diagnosis of a full queue. It can be that of an HBA or a session, which several LUNs share."""
     load = measured.loads[case.node]
     near = (load.by_wwid[wwid] for wwid in load.by_wwid.keys() & _luns_of_same_array(case.lun.wwid, measured))

@@ -55,7 +55,7 @@ class LoadShare(Struct, frozen=True, rename="kebab"):
     bytes: float
 
 
-class Diagnosis(Struct, frozen=True, rename="kebab"):
+class LoadDiagnosis(Struct, frozen=True, rename="kebab"):
     """Where the time of a guest or LUN goes. `text` says it in words.
 
     `verdict`: its I/O is `stalled`; it is slow on a `path`, on all paths of its `node`, at its `lun`, at the whole
@@ -94,7 +94,7 @@ class Diagnosis(Struct, frozen=True, rename="kebab"):
     unheard: tuple[str, ...] = ()
 
 
-class DiskRow(Struct, frozen=True, rename="kebab"):
+class DiskLoadRow(Struct, frozen=True, rename="kebab"):
     """A disk with the WWIDs of its LUNs. `shared`: it has no counters, as a file, and has the figures of its LUNs."""
 
     name: str
@@ -103,17 +103,17 @@ class DiskRow(Struct, frozen=True, rename="kebab"):
     shared: bool
 
 
-class GuestRow(Struct, frozen=True, rename="kebab"):
+class GuestLoadRow(Struct, frozen=True, rename="kebab"):
     """A running guest with the sum of its disks on LUNs. `shared`: one of them is. Unknown `figures` are null."""
 
     name: str
     node: str
     figures: Figures | None
     shared: bool
-    disks: tuple[DiskRow, ...]
+    disks: tuple[DiskLoadRow, ...]
 
 
-class LunRow(Struct, frozen=True, rename="kebab"):
+class LunLoadRow(Struct, frozen=True, rename="kebab"):
     """A LUN with the sum of the nodes that have figures. `nodes`: those with I/O, and those whose I/O is unknown."""
 
     wwid: str
@@ -130,8 +130,8 @@ class ClusterLoad(Struct, frozen=True, rename="kebab"):
 
     seconds: int
     subject: Literal["cluster", "guest", "lun", "storage", "component"]
-    diagnoses: tuple[Diagnosis, ...]
-    guests: tuple[GuestRow, ...]
-    luns: tuple[LunRow, ...]
+    diagnoses: tuple[LoadDiagnosis, ...]
+    guests: tuple[GuestLoadRow, ...]
+    luns: tuple[LunLoadRow, ...]
     labels: Mapping[str, str]
     silent: Mapping[str, str]

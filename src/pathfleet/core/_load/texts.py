@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
-from pathfleet.core._load.document import Diagnosis, LoadShare
+from pathfleet.core._load.document import LoadDiagnosis, LoadShare
 from pathfleet.core._load.usual import CONCLUSIVE_SECONDS
 from pathfleet.core._load.window import WINDOW_SECONDS
 from pathfleet.core._text.quantities import duration_text
@@ -21,12 +21,12 @@ class Names(NamedTuple):
     silent: Mapping[str, str]
 
 
-def text_of(diagnosis: Diagnosis, names: Names) -> str:
+def text_of(diagnosis: LoadDiagnosis, names: Names) -> str:
     """Return the answer with its numbers in one sentence. Further ones add the load and what is unknown."""
     return " ".join((_answer(diagnosis, names), *_remarks(diagnosis)))
 
 
-def _answer(diagnosis: Diagnosis, names: Names) -> str:
+def _answer(diagnosis: LoadDiagnosis, names: Names) -> str:
     lun = f"LUN {names.lun(diagnosis.wwid)}" if diagnosis.wwid else "its LUNs"
     if diagnosis.verdict == "idle":
         return f"Too few requests in the last {WINDOW_SECONDS} s for a latency, so nothing waits for storage."
@@ -43,7 +43,7 @@ def _answer(diagnosis: Diagnosis, names: Names) -> str:
     return f"{takes.capitalize()}{_place(diagnosis, lun, names)}."
 
 
-def _doubt(diagnosis: Diagnosis, takes: str, lun: str) -> str:
+def _doubt(diagnosis: LoadDiagnosis, takes: str, lun: str) -> str:
     if diagnosis.doubt == "uneven-paths":
         spread = f"from {milliseconds(diagnosis.compared_ms)} to {milliseconds(diagnosis.slow_ms)}"
         return f"Cannot tell yet why {takes}: the paths of {lun} take {spread}, but none is known to be slow."
@@ -55,7 +55,7 @@ def _doubt(diagnosis: Diagnosis, takes: str, lun: str) -> str:
     return f"Cannot tell whether it is usual that {takes}, because {lun} has had I/O for less than an hour."
 
 
-def _place(diagnosis: Diagnosis, lun: str, names: Names) -> str:
+def _place(diagnosis: LoadDiagnosis, lun: str, names: Names) -> str:
     """Return the rest of a sentence that begins with the latency."""
     node, in_san = diagnosis.node, _against_usual(diagnosis)
     if diagnosis.verdict == "host-queue":
@@ -73,7 +73,7 @@ def _place(diagnosis: Diagnosis, lun: str, names: Names) -> str:
     return f" at {f'array {array}' if array else 'the array'}: {lun} answers in {in_san}, and {_other_luns(diagnosis)}"
 
 
-def _other_luns(diagnosis: Diagnosis) -> str:
+def _other_luns(diagnosis: LoadDiagnosis) -> str:
     others = diagnosis.other_luns
     if not others:
         return "no other LUN there has enough I/O to compare"
@@ -85,7 +85,7 @@ def _other_luns(diagnosis: Diagnosis) -> str:
     return f"{diagnosis.slow_luns:,} of {count(others, 'other busy LUN')} there {verb} slow too"
 
 
-def _against_usual(diagnosis: Diagnosis) -> str:
+def _against_usual(diagnosis: LoadDiagnosis) -> str:
     now = milliseconds(diagnosis.san_ms)
     if diagnosis.usual_ms is None:
         return now
@@ -94,7 +94,7 @@ def _against_usual(diagnosis: Diagnosis) -> str:
     return f"{now} (usually {milliseconds(diagnosis.usual_ms)})"
 
 
-def _remarks(diagnosis: Diagnosis) -> Iterator[str]:
+def _remarks(diagnosis: LoadDiagnosis) -> Iterator[str]:
     if diagnosis.queue_ms and diagnosis.verdict != "host-queue":
         yield f"As a result, they wait {milliseconds(diagnosis.queue_ms)} in the queue of {diagnosis.node}."
     if diagnosis.sources:
@@ -113,7 +113,7 @@ def _remarks(diagnosis: Diagnosis) -> Iterator[str]:
         yield "A limit or cache in QEMU does not show here."
 
 
-def _source(source: LoadShare, diagnosis: Diagnosis) -> str:
+def _source(source: LoadShare, diagnosis: LoadDiagnosis) -> str:
     megabytes = source.bytes / 1e6
     throughput = f"{megabytes:,.0f}" if megabytes >= 10 else f"{megabytes:.1f}"
     load = f"{source.share * 100:.0f} %, {source.iops:,.0f} IOPS, {throughput} MB/s"

@@ -8,7 +8,8 @@ from typing import Final, NamedTuple
 from pathfleet.lab._fabric.fabric import Fabric, LiveLun, Nexus
 
 REQUEST_BYTES: Final = 16_384
-READ_SHARE: Final = 0.7
+#: The share of reads and of writes in the requests, and in their time. An array's cache makes writes faster.
+SHARES: Final = (0.7, 0.75), (0.3, 0.25)
 #: Only the first LUNs of an array have I/O, which keeps a large lab cheap.
 _BUSY_LUNS: Final = 10
 _LAG_MS: Final = 8.0

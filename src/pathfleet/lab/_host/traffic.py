@@ -11,10 +11,9 @@ from pathfleet.core._fabric.report import Initiator
 from pathfleet.core._maps.timers import Timers
 from pathfleet.core._traffic.link_errors import OF_INITIATOR, OF_TARGET
 from pathfleet.lab._fabric.fabric import LiveLun, Nexus
-from pathfleet.lab._host.load import READ_SHARE, REQUEST_BYTES, Rate, flood_iops, has_load, on_connection, queue_ms
+from pathfleet.lab._host.load import REQUEST_BYTES, SHARES, Rate, flood_iops, has_load, on_connection, queue_ms
 from pathfleet.lab._host.node import LabSysfs, Node
 
-_SHARES = READ_SHARE, 1 - READ_SHARE
 _SECTORS = REQUEST_BYTES // 512
 #: That of a LUN which never has I/O.
 _NO_LOAD = Rate()
@@ -60,7 +59,9 @@ class LabCounters:
         requests, ms = requests + new, ms + new * rate.latency_ms
         if rate is not _NO_LOAD or device in self._counted:
             self._counted[device] = now, requests, ms
-        fields = (share * each for share in _SHARES for each in (requests, 0, requests * _SECTORS, ms))
+        fields: list[float] = []
+        for of_requests, of_time in SHARES:
+            fields += (requests * of_requests, 0, requests * of_requests * _SECTORS, ms * of_time)
         return b" ".join(b"%d" % each for each in (*fields, device in self._open, ms, ms))
 
     def _rate_of_path(self, device: str, now: float) -> Rate | None:

@@ -10,7 +10,7 @@ from pathfleet.core._load.rings import LoadRings, Point, SeriesKey
 from pathfleet.core._traffic.history import SCALES
 from pathfleet.lab._fabric.fabric import LiveLun
 from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.load import READ_SHARE, REQUEST_BYTES, Rate, has_load, healthy_rate
+from pathfleet.lab._host.load import REQUEST_BYTES, SHARES, Rate, has_load, healthy_rate
 from pathfleet.lab._storage.lvm import Groups
 
 
@@ -46,5 +46,8 @@ def _sample(guests_by_lun: dict[LiveLun, list[int]], host: str, time: int) -> di
 
 
 def _io(rate: Rate) -> Io:
-    reads, writes = rate.iops * READ_SHARE, rate.iops * (1 - READ_SHARE)
-    return Io(*(Flow(0, iops, iops * REQUEST_BYTES, iops * rate.latency_ms / 1000) for iops in (reads, writes)))
+    flows = []
+    for of_requests, of_time in SHARES:
+        iops = rate.iops * of_requests
+        flows.append(Flow(0, iops, iops * REQUEST_BYTES, rate.iops * rate.latency_ms / 1000 * of_time))
+    return Io(*flows)
