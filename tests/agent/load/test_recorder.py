@@ -27,7 +27,8 @@ class Host:
     def stat(self, device):
         self.reads[device] += 1
         requests, milliseconds = self.counters[device, "requests"], self.counters[device, "ms"]
-        return f"{requests} 0 {requests * 8} {milliseconds} 0 0 0 0 0 0 0\n".encode()
+        busy_ms = self.counters[device, "busy"]
+        return f"{requests} 0 {requests * 8} {milliseconds} 0 0 0 0 {int(busy_ms > 0)} {busy_ms} 0\n".encode()
 
     def sample(self, requests=0, *, ms=1, queue_ms=0):
         self.now += 10
@@ -75,6 +76,14 @@ def test_counters_that_were_reset_give_no_figure(host):
     host.counters["dm-91", "requests"] = 0
     host.sample(100)
     assert host.of_guest() is None
+
+
+def test_requests_that_hang_above_the_map_are_a_stall(host):
+    host.sample(1000)
+    host.counters["dm-91", "busy"] = 9000
+    assert not host.recorder.load().guest("VM 101").disks[0].is_stalled
+    host.counters["dm-91", "busy"] = 11_000
+    assert host.recorder.load().guest("VM 101").disks[0].is_stalled
 
 
 def test_old_samples_are_not_current(host):

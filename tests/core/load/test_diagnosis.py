@@ -92,6 +92,27 @@ def test_load_that_is_of_no_guest_blames_none():
     assert answer([vm(1, 100, 9), lun("data", 100, 9)], on_b) == ("lun", [("b",)])
 
 
+def test_guests_are_only_victims_if_the_load_has_fallen():
+    without_past = GuestLoad("VM 2", (DiskLoad("disk", ("data",), reads(12, 120)),))
+    assert answer([vm(1, 5, 120), without_past, lun("data", 17, 40, queue_ms=80)]) == ("lun", [])
+
+
+def test_a_guest_with_files_is_not_blamed_for_all_other_io():
+    with_files = GuestLoad("VM 2", (DiskLoad("/srv", ("data",), is_shared=True),))
+    assert "the files of VM 2 or other I/O on a" in sentence([vm(1, 100, 9), with_files, lun("data", 9000, 9)])
+
+
+def test_scans_of_other_nodes_do_not_clear_the_array():
+    assert answer([vm(1, 100, 9), lun("data", 100, 9)], [lun("data", 2, 0.4)]) == ("lun", [])
+
+
+def test_a_guest_that_is_always_slower_than_its_lun_is_as_usual():
+    guest = GuestLoad("VM 1", (DiskLoad("disk", ("data",), reads(100, 3)),), Usual(read_ms=3, read_seconds=86_400))
+    assert sentence([guest, lun("data", 100, 3)]).startswith(
+        "Storage is as fast as usual: reads take 3.0 ms (usually 3.0"
+    )
+
+
 def test_a_silent_node_is_named_as_a_possible_source():
     assert "The load on c is unknown." in sentence([vm(1, 100, 9), lun("data", 100, 9)], unheard=("c",))
 
@@ -109,14 +130,17 @@ def test_a_slow_path_that_the_selector_avoids_slows_nobody():
     assert answer([vm(1, 51, 1.2), uneven(1, 9, is_known=True, slow_iops=1)]) == ("usual", [])
 
 
-def test_large_requests_may_take_longer():
-    assert answer([vm(1, 100, 8, size=2**20), lun("data", 100, 8, size=2**20)]) == ("usual", [])
+def test_large_requests_are_neither_slow_nor_usual():
+    assert answer([vm(1, 100, 8, size=2**20), lun("data", 100, 8, size=2**20)]) == ("large-requests", [])
 
 
 @pytest.mark.parametrize(
     ("on_a", "verdict"),
     [
-        ([vm(1, 0.1, 900), lun("data", 0.1, 900)], "idle"),
+        ([vm(1, 0.1, 20), lun("data", 0.1, 20)], "idle"),
+        ([vm(1, 0.4, 900), lun("data", 0.4, 900)], "few-requests"),
+        ([GuestLoad("VM 1", (DiskLoad("disk", ("data",), reads(100, 25)),)), lun("data", 10_000, 1)], "unexplained"),
+        ([GuestLoad("VM 1", (DiskLoad("disk", ("data",), Io(), is_stalled=True),)), lun("data", 9, 1)], "stalled"),
         ([vm(1, 100, 1), lun("data", 100, 1, usual=None)], "no-past"),
         ([vm(1, 100, 1), lun("data", 100, 1, usual=Usual(read_ms=1, read_seconds=600))], "no-past"),
         ([vm(1, 100, 9), lun("data", 10_000, 1)], "unexplained"),

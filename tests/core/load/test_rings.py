@@ -62,6 +62,15 @@ def test_a_slowdown_of_hours_does_not_become_usual():
     assert usual_of(rings, VM, NOW).read_ms == pytest.approx(1, rel=0.01)
 
 
+def test_office_hours_are_usual_and_the_scans_of_the_night_are_not():
+    rings, lun = LoadRings(), ("lun", "36")
+    for step in SCALES["day"].steps(NOW):
+        time = step * SCALES["day"].interval
+        rings.add(time, {lun: point(300, 6) if time > NOW - 9 * 3600 else point(2, 0.4)})
+    usual = usual_of(rings, lun, NOW)
+    assert (usual.read_ms, usual.iops) == pytest.approx((6, 300), rel=0.01)
+
+
 def history(of_nodes, silent):
     histories = {node: NodeLoadHistory(0, points, has_series=True) for node, points in of_nodes.items()}
     return merged("guest", histories, silent, present_on={"b"}, start=0, scale=Scale(20, 2))

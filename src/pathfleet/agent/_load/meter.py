@@ -12,6 +12,7 @@ from typing import Final
 
 from pathfleet.agent._traffic.path_samples import SampledLun
 from pathfleet.core._fabric.report import Pair
+from pathfleet.core._load.clones import as_requests_of_map, flushes_between
 from pathfleet.core._load.flows import NO_IO, Io, io_of, io_sum
 from pathfleet.core._load.node_load import DiskLoad, GuestLoad, LunLoad, NodeLoad, PathLoad, guest_key, known_sum
 from pathfleet.core._load.rings import Point, SeriesKey
@@ -25,29 +26,49 @@ from pathfleet.core._traffic.rates import NOTHING, Stat, added, growth
 ReadStat = Callable[[str], bytes | None]
 
 _UNKNOWN_PORTS: Final[Pair] = ("", "")
+#: A volume stands still if it has had open requests for this time, and has completed none.
+_STILL_MS: Final = 10_000
+#: The places in `stat` of the open requests, and of the completed reads, writes and discards.
+_OPEN_FIELD, _COMPLETED_FIELDS = 8, (0, 4, 11)
 
 
 class _Device:
     """A map or volume. Its counters were `content` at the time `at`."""
 
-    __slots__ = ("at", "content", "name", "window")
+    __slots__ = ("_at_last_request", "at", "content", "name", "window")
 
     def __init__(self, name: str, stat: ReadStat, now: float) -> None:
         self.name = name
         self.content, self.at = stat(name), now
+        self._at_last_request = self.content
         self.window = Window(now)
 
-    def sample(self, stat: ReadStat, now: float) -> Io:
-        """Read the counters, and return the I/O since the last sample."""
+    def sample(self, stat: ReadStat, now: float) -> Stat | None:
+        """Read the counters, and return how they have grown since the last sample."""
         before, self.content = self.content, stat(self.name)
         grown = growth(before, self.content)
         self.window.add(self.at, now, grown)
-        start, self.at = self.at, now
-        return io_of(grown, now - start) if grown else NO_IO
+        self.at = now
+        if _completed(self.content) != _completed(before):
+            self._at_last_request = self.content
+        return grown
+
+    def stands_still(self, stat: ReadStat) -> bool:
+        """Return whether requests hang. Those never reach the counters of latency, and perhaps no path."""
+        content = stat(self.name)
+        grown = growth(self._at_last_request, content)
+        if content is None or grown is None or _completed(content) != _completed(self._at_last_request):
+            return False
+        return grown.busy_ms >= _STILL_MS and int(content.split()[_OPEN_FIELD]) > 0
 
     @property
     def io(self) -> Io | None:
         return self.window.io(self.at) if self.content else None
+
+
+def _completed(content: bytes | None) -> list[bytes]:
+    fields = (content or b"").split()
+    return [fields[place] for place in _COMPLETED_FIELDS if place < len(fields)]
 
 
 class _Lun:
@@ -71,10 +92,16 @@ class _Lun:
             if self.map:
                 self.map.at = now
             return None
-        for ports, grown in grown_by_ports.items():
-            self.paths.setdefault(ports, Window(self.since)).add(start, now, added(grown))
-        at_paths = io_of(added(grown for of_ports in grown_by_ports.values() for grown in of_ports), now - start)
-        return Point(self.map.sample(stat, now) if self.map else at_paths, at_paths)
+        by_ports = {ports: added(grown) for ports, grown in grown_by_ports.items()}
+        of_lun = added(by_ports.values())
+        if self.map:
+            before = self.map.content
+            if of_map := self.map.sample(stat, now):
+                by_ports = as_requests_of_map(by_ports, of_map, flushes_between(before, self.map.content))
+                of_lun = of_map
+        for ports, of_path in by_ports.items():
+            self.paths.setdefault(ports, Window(self.since)).add(start, now, of_path)
+        return Point(io_of(of_lun, now - start), io_of(added(by_ports.values()), now - start))
 
     def path_loads(self, slow: Collection[Pair]) -> Iterator[PathLoad]:
         for ports, window in self.paths.items():
@@ -143,8 +170,9 @@ class LoadMeter:
                 if below:
                     parts_by_guest[disk.guest] += below
             elif below:
-                if volume.at < now:
-                    parts_by_guest[disk.guest].append(volume.sample(self._stat, now))
+                seconds = now - volume.at
+                if seconds and (grown := volume.sample(self._stat, now)):
+                    parts_by_guest[disk.guest].append(io_of(grown, seconds))
             elif self._were_read(disk.luns, now):
                 volume.at = now
         return {guest: io_sum(parts) for guest, parts in parts_by_guest.items()}
@@ -162,7 +190,7 @@ class LoadMeter:
         for wwid, lun in self._luns.items():
             paths = tuple(lun.path_loads(slow))
             io = lun.map.io if lun.map else io_sum(path.io for path in paths) if lun.since < lun.at else None
-            volumes = io_sum(volumes_by_lun[wwid]) if wwid in volumes_by_lun else None
+            volumes = io_sum(volumes_by_lun[wwid]) if wwid in volumes_by_lun and not lun.map else None
             has_path = any(usable(path.path) for path in self._sampled[wwid].paths)
             luns[wwid] = LunLoad(wwid, io, paths, volumes, is_stalled=wwid in stalled or not has_path)
         return NodeLoad(tuple(luns.values()), tuple(self._guests(luns)))
@@ -171,7 +199,9 @@ class LoadMeter:
         disks_by_guest = defaultdict[str, list[DiskLoad]](list)
         for disk, volume in self._volumes.items():
             io = volume.io if volume else known_sum(luns[wwid].io if wwid in luns else None for wwid in disk.luns)
-            disks_by_guest[disk.guest].append(DiskLoad(disk.name, disk.luns, io, is_shared=disk.device is None))
+            is_stalled = volume is not None and volume.stands_still(self._stat)
+            load = DiskLoad(disk.name, disk.luns, io, is_shared=disk.device is None, is_stalled=is_stalled)
+            disks_by_guest[disk.guest].append(load)
         return (GuestLoad(guest, tuple(disks)) for guest, disks in disks_by_guest.items())
 
     def totals(self) -> Totals:

@@ -9,9 +9,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core._load.document import SLOW_VERDICTS, LoadDiagnosis, Verdict
-from pathfleet.core._load.flows import DIRECTIONS, Direction, Flow, flow_sum
+from pathfleet.core._load.flows import DIRECTIONS, Direction, Flow, flow_sum, tells_latency_of_lun
 from pathfleet.core._load.node_load import DiskLoad, GuestLoad, LunLoad, NodeLoad, Usual
-from pathfleet.core._load.sources import leading, sources_on
+from pathfleet.core._load.sources import leading, overloading, sources_on
 from pathfleet.core._load.usual import CONCLUSIVE_SECONDS
 from pathfleet.core._traffic.siblings import SLOWEST_BYTES_PER_MS
 
@@ -21,6 +21,8 @@ _SLOW_TIMES, _SLOW_MS = 2.0, 1.0
 _QUEUE_MS: Final = 2.0
 #: Slow paths are the cause if the LUN's latency is this multiple of that on its other paths.
 _PATH_TIMES: Final = 1.5
+#: Too few requests for a latency can still keep a guest waiting, if they take this time.
+_LONG_MS: Final = 100.0
 
 #: A node, an initiator port and a target port.
 Way = tuple[str, str, str]
@@ -52,6 +54,12 @@ class _Case(NamedTuple):
     def san_ms(self) -> float:
         return self.lun.at_paths(self.direction).mean_ms
 
+    @property
+    def own_usual_ms(self) -> float | None:
+        """The usual latency of the guest, None unless its past is long enough."""
+        usual = self.own_usual or Usual()
+        return usual.latency_ms(self.direction) if usual.seconds(self.direction) >= CONCLUSIVE_SECONDS else None
+
     def exceeds(self, usual_ms: float) -> bool:
         """Return whether the requests are slow, even for their size."""
         return _is_slow(self.flow.mean_ms - self.flow.request_bytes / SLOWEST_BYTES_PER_MS, usual_ms)
@@ -70,9 +78,9 @@ def of_lun(wwid: str, measured: Measurements) -> LoadDiagnosis | None:
     """Return where the time of a LUN goes on the node where it is worst, None if no node that has it has answered."""
     by_node = []
     for node, load in measured.loads.items():
-        if lun := load.by_wwid.get(wwid):
-            by_node.append(_of_disks(GuestLoad("", (DiskLoad("", (wwid,), lun.io),)), node, measured))
-    return min(by_node, key=urgency, default=None)
+        if wwid in load.by_wwid:
+            by_node.append(_of_disks(GuestLoad("", (DiskLoad("", (wwid,), is_shared=True),)), node, measured))
+    return min((replace(diagnosis, is_shared=False) for diagnosis in by_node), key=urgency, default=None)
 
 
 def urgency(diagnosis: LoadDiagnosis) -> tuple[int, float]:
@@ -103,13 +111,21 @@ def _of_disk(disk: DiskLoad, own_usual: Usual | None, node: str, measured: Measu
         if lun and lun.is_stalled:
             yield LoadDiagnosis("stalled", node, wwid=wwid)
             continue
+        if disk.is_stalled:
+            yield LoadDiagnosis("stalled", node, wwid=wwid, disk=disk.name)
+            continue
         io = lun.io if lun and disk.is_shared else disk.io
         if lun is None or io is None:
             yield LoadDiagnosis("unknown", node, doubt="no-samples", wwid=wwid)
             continue
         for direction in DIRECTIONS:
-            if io.flow(direction).is_measured and lun.at_paths(direction).iops:
-                yield _diagnosis(_Case(node, lun, direction, io.flow(direction), disk.is_shared, own_usual), measured)
+            flow = io.flow(direction)
+            has_latency = tells_latency_of_lun(flow, direction) if disk.is_shared else flow.is_measured
+            if has_latency and lun.at_paths(direction).iops:
+                yield _diagnosis(_Case(node, lun, direction, flow, disk.is_shared, own_usual), measured)
+            elif flow.mean_ms >= _LONG_MS:
+                doubt = LoadDiagnosis("unknown", node, doubt="few-requests", wwid=wwid, direction=direction)
+                yield replace(doubt, latency_ms=round(flow.mean_ms, 3))
 
 
 def _diagnosis(case: _Case, measured: Measurements) -> LoadDiagnosis:
@@ -128,17 +144,21 @@ def _diagnosis(case: _Case, measured: Measurements) -> LoadDiagnosis:
     )
     if on_path := _on_slow_path(case, facts, measured):
         return on_path
-    if usual_ms is not None and _is_slow(case.san_ms, usual_ms) and case.exceeds(usual_ms):
+    own_ms = case.own_usual_ms
+    is_lun_slow = usual_ms is not None and _is_slow(case.san_ms, usual_ms)
+    expected_ms = own_ms or usual_ms or 0
+    if usual_ms is not None and is_lun_slow and case.exceeds(expected_ms):
         in_san = _in_san(case, facts, usual_ms, measured)
         return _in_queue(case, facts, measured) if _fills_own_queue(case, in_san) else in_san
     if facts.queue_ms:
         return _in_queue(case, facts, measured)
-    own_ms = case.own_usual.latency_ms(case.direction) if case.own_usual else None
-    if own_ms is not None and case.exceeds(max(own_ms, case.san_ms)):
-        return replace(facts, verdict="unknown", doubt="unexplained", compared_ms=round(own_ms, 3))
+    if is_lun_slow and _is_slow(case.flow.mean_ms, expected_ms):
+        return replace(facts, verdict="unknown", doubt="large-requests")
+    if case.exceeds(max(own_ms or 0, case.san_ms)):
+        return replace(facts, verdict="unknown", doubt="unexplained", compared_ms=own_ms and round(own_ms, 3))
     if usual_seconds < CONCLUSIVE_SECONDS:
         return replace(facts, verdict="unknown", doubt="no-past")
-    return facts
+    return replace(facts, compared_ms=round(expected_ms, 3)) if is_lun_slow else facts
 
 
 def _is_slow(latency_ms: float, other_ms: float) -> bool:
@@ -196,9 +216,10 @@ def _in_san(case: _Case, facts: LoadDiagnosis, usual_ms: float, measured: Measur
             facts, verdict="unknown", doubt="uneven-paths", compared_ms=min(of_paths), slow_ms=max(of_paths)
         )
     array_luns = _luns_of_same_array(case.lun.wwid, measured)
-    elsewhere = flow_sum(lun.at_paths(case.direction) for _, lun in _on_other_nodes(case, measured))
+    of_other_nodes = (lun.at_paths(case.direction) for _, lun in _on_other_nodes(case, measured))
+    elsewhere = flow_sum(flow for flow in of_other_nodes if tells_latency_of_lun(flow, case.direction))
     if _is_fast_beside(_latencies([elsewhere]), case.san_ms, usual_ms):
-        sources = leading(sources_on({case.node: measured.loads[case.node]}, array_luns), only_unusual=True)
+        sources = overloading({case.node: measured.loads[case.node]}, array_luns)
         return replace(facts, verdict="node", compared_ms=elsewhere.latency_ms, sources=sources)
     are_slow = [*_compare_with_usual(array_luns - {case.lun.wwid}, case.direction, measured)]
     is_whole_array = 2 * sum(are_slow) > len(are_slow)
@@ -209,7 +230,7 @@ def _in_san(case: _Case, facts: LoadDiagnosis, usual_ms: float, measured: Measur
         other_luns=len(are_slow),
         slow_luns=sum(are_slow),
         has_one_path=len(of_paths) < 2,
-        sources=leading(sources_on(measured.loads, loaded), only_unusual=True),
+        sources=overloading(measured.loads, loaded),
         unheard=measured.unheard,
     )
 
@@ -235,11 +256,9 @@ def _compare_with_usual(wwids: set[str], direction: Direction, measured: Measure
         for wwid in load.by_wwid.keys() & wwids:
             lun = load.by_wwid[wwid]
             flow, usual_ms = lun.at_paths(direction), (lun.usual or Usual()).latency_ms(direction)
-            if (
-                usual_ms is not None
-                and flow.is_measured
-                and (wwid not in busiest or flow.iops > busiest[wwid][0].iops)
-            ):
+            if usual_ms is None or not tells_latency_of_lun(flow, direction):
+                continue
+            if wwid not in busiest or flow.iops > busiest[wwid][0].iops:
                 busiest[wwid] = flow, usual_ms
     return (_is_slow(flow.mean_ms, usual_ms) for flow, usual_ms in busiest.values())
 

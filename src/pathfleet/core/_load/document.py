@@ -10,7 +10,7 @@ from msgspec import Struct
 from pathfleet.core._load.flows import Direction, Io
 
 Verdict = Literal["stalled", "path", "node", "lun", "array", "host-queue", "unknown", "usual", "idle"]
-Doubt = Literal["no-samples", "no-past", "uneven-paths", "unexplained"]
+Doubt = Literal["no-samples", "no-past", "few-requests", "large-requests", "uneven-paths", "unexplained"]
 SLOW_VERDICTS: Final[tuple[Verdict, ...]] = ("stalled", "path", "node", "lun", "array", "host-queue")
 
 
@@ -45,7 +45,7 @@ def figures_of(io: Io | None, queue_ms: float | None = None) -> Figures | None:
 class LoadShare(Struct, frozen=True, rename="kebab"):
     """A source of load, with its share from 0 to 1 of the time that all requests take.
 
-    `guests`: one guest, or those whose disks are files on the LUN. Without any, it is other I/O of the node.
+    `guests`: one guest. If it `is-shared`, it is the rest of the node's I/O, with the guests whose disks are files.
     """
 
     node: str
@@ -53,6 +53,7 @@ class LoadShare(Struct, frozen=True, rename="kebab"):
     share: float
     iops: float
     bytes: float
+    is_shared: bool = False
 
 
 class LoadDiagnosis(Struct, frozen=True, rename="kebab"):
@@ -65,7 +66,7 @@ class LoadDiagnosis(Struct, frozen=True, rename="kebab"):
     SAN and the array, and `queue-ms` in a full queue of the host. `usual-ms`: the median of `san-ms` over
     `usual-seconds` of the last day.
 
-    `compared-ms`: the latency of the faster paths or nodes, or with `unexplained` the guest's own usual one.
+    `compared-ms`: the latency of the faster paths or nodes, or else the guest's own usual one.
     `slow-ms`: that of the slow paths. `parts`: the ids of their slow components.
     `other-luns`: the busy LUNs of the same array, of which `slow-luns` are slow too. `sources`: those of most of the
     load, if that is the cause. `unheard`: the nodes whose load is unknown.
@@ -77,6 +78,8 @@ class LoadDiagnosis(Struct, frozen=True, rename="kebab"):
     text: str = ""
     doubt: Doubt | None = None
     wwid: str | None = None
+    #: The disk that is stalled although its LUN is not.
+    disk: str | None = None
     direction: Direction | None = None
     latency_ms: float | None = None
     san_ms: float | None = None

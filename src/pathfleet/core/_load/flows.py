@@ -16,6 +16,8 @@ DIRECTIONS: Final[tuple[Direction, ...]] = ("read", "write")
 _ENOUGH_REQUESTS: Final = 20
 #: Fewer count too if their user has waited for half of the time, because slow requests cannot be many.
 _ENOUGH_DEPTH: Final = 0.5
+#: Proxmox VE scans LVM every 10 s on each node. Those reads hit the array's cache, and stay below this rate.
+_SCAN_IOPS: Final = 5.0
 
 
 class Flow(Struct, frozen=True, gc=False, omit_defaults=True):
@@ -64,6 +66,12 @@ class Io(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 NO_IO: Final = Io()
+
+
+def tells_latency_of_lun(flow: Flow, direction: Direction) -> bool:
+    """Return whether the reads or writes of a node on a LUN are enough for a latency, and more than scans."""
+    may_be_scans = direction == "read" and flow.iops < _SCAN_IOPS and flow.depth < _ENOUGH_DEPTH
+    return flow.is_measured and not may_be_scans
 
 
 def io_of(grown: Stat, seconds: float) -> Io:

@@ -12,7 +12,10 @@ from pathfleet.core._report.users import GUEST, User, number_of
 
 
 class Usual(Struct, frozen=True, omit_defaults=True, rename="kebab"):
-    """The medians of the last day. `read-seconds` and `write-seconds`: how much of it had enough for a latency."""
+    """The median latencies of the last day, and the load that only a quarter of it exceeded.
+
+    `read-seconds` and `write-seconds`: how much of the day had enough requests for a latency.
+    """
 
     iops: float = 0.0
     bytes: float = 0.0
@@ -42,7 +45,7 @@ class PathLoad(Struct, frozen=True, omit_defaults=True, rename="kebab"):
 class LunLoad(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """A LUN on a node. `io`: that of its map or namespace, null if unknown. `paths`: those with I/O.
 
-    `volumes`: the I/O of the guests' volumes that lie only on it. `usual`: at its paths.
+    `volumes`: for a namespace, the I/O of the guests' volumes that lie only on it. `usual`: at its paths.
     `is-stalled`: it has no usable path, or its I/O stands still.
     """
 
@@ -63,20 +66,22 @@ class LunLoad(Struct, frozen=True, omit_defaults=True, rename="kebab"):
         A map counts that time. A namespace does not, so only its volumes show it.
         """
         below = self.at_paths(direction)
-        layers = (layer.flow(direction) for layer in (self.io, self.volumes) if layer)
-        return max((wait_ms(above, below) for above in layers if above.is_measured), default=0.0)
+        above = (self.volumes or self.io or Io()).flow(direction)
+        return wait_ms(above, below) if above.is_measured else 0.0
 
 
 class DiskLoad(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """A disk of a guest with the WWIDs of its LUNs. `io` is null if unknown.
 
     `is-shared`: it has no counters, as a file, so its I/O is that of its LUNs.
+    `is-stalled`: the requests of its volume hang.
     """
 
     name: str
     luns: tuple[str, ...]
     io: Io | None = None
     is_shared: bool = False
+    is_stalled: bool = False
 
 
 class GuestLoad(Struct, frozen=True, omit_defaults=True):

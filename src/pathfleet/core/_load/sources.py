@@ -13,7 +13,7 @@ from pathfleet.core._load.node_load import GuestLoad, LunLoad, NodeLoad, Usual
 #: The named sources together cause this much of the load. If that takes more of them, none stands out.
 _MOST: Final = 0.5
 _NAMED: Final = 3
-#: A load is unusual from this multiple of its median.
+#: A load is unusual from this multiple of the usual one.
 _UNUSUAL: Final = 2.0
 
 
@@ -25,6 +25,7 @@ class Source(NamedTuple):
     depth: float
     flow: Flow
     is_unusual: bool
+    is_shared: bool = False
 
 
 def sources_on(loads: Mapping[str, NodeLoad], wwids: Collection[str]) -> list[Source]:
@@ -42,6 +43,7 @@ def sources_on(loads: Mapping[str, NodeLoad], wwids: Collection[str]) -> list[So
             sum(part.depth for part in on_luns),
             flow_sum(part.flow for part in on_luns),
             any(part.is_unusual for part in on_luns),
+            any(part.is_shared for part in on_luns),
         )
         for (node, guests), on_luns in parts.items()
     ]
@@ -73,7 +75,7 @@ def _sources_of_lun(node: str, lun: LunLoad, guests: Collection[GuestLoad]) -> I
         rest = 1 - explained
         with_files = tuple(guest.name for guest in guests if _has_shared_disk(guest, lun.wwid))
         flow = Flow(0, max(total.iops - of_guests.iops, total.iops * rest), total.bytes * rest)
-        yield Source(node, with_files, total.depth * rest, flow, _is_unusual(total, lun.usual))
+        yield Source(node, with_files, total.depth * rest, flow, _is_unusual(total, lun.usual), is_shared=True)
 
 
 def _own_flow(guest: GuestLoad, wwid: str) -> Flow:
@@ -91,8 +93,18 @@ def _has_shared_disk(guest: GuestLoad, wwid: str) -> bool:
 
 
 def _is_unusual(flow: Flow, usual: Usual | None) -> bool:
-    """Return whether a load is far above its median, or has none."""
+    """Return whether a load is far above the usual one, or has none."""
     return usual is None or flow.iops >= _UNUSUAL * usual.iops or flow.bytes >= _UNUSUAL * usual.bytes
+
+
+def overloading(loads: Mapping[str, NodeLoad], wwids: Collection[str]) -> tuple[LoadShare, ...]:
+    """Return the sources that can have made these LUNs slow. Below their usual load, all guests are only victims."""
+    luns = [load.by_wwid[wwid] for load in loads.values() for wwid in load.by_wwid.keys() & wwids]
+    now = io_sum(path.io for lun in luns for path in lun.paths).both
+    usual = [lun.usual for lun in luns if lun.usual]
+    if now.iops < sum(past.iops for past in usual) and now.bytes < sum(past.bytes for past in usual):
+        return ()
+    return leading(sources_on(loads, wwids), only_unusual=True)
 
 
 def leading(sources: Iterable[Source], *, only_unusual: bool) -> tuple[LoadShare, ...]:
@@ -103,7 +115,7 @@ def leading(sources: Iterable[Source], *, only_unusual: bool) -> tuple[LoadShare
     shares: list[LoadShare] = []
     for source in candidates[:_NAMED]:
         rates = round(source.flow.iops, 2), round(source.flow.bytes)
-        shares.append(LoadShare(source.node, source.guests, round(source.depth / total, 3), *rates))
+        shares.append(LoadShare(source.node, source.guests, round(source.depth / total, 3), *rates, source.is_shared))
         if sum(share.share for share in shares) > _MOST:
             return tuple(shares)
     return ()

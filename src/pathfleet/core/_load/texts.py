@@ -29,13 +29,20 @@ def text_of(diagnosis: LoadDiagnosis, names: Names) -> str:
 def _answer(diagnosis: LoadDiagnosis, names: Names) -> str:
     lun = f"LUN {names.lun(diagnosis.wwid)}" if diagnosis.wwid else "its LUNs"
     if diagnosis.verdict == "idle":
-        return f"Too few requests in the last {WINDOW_SECONDS} s for a latency, so nothing waits for storage."
+        return f"Storage is almost idle: too few requests in the last {WINDOW_SECONDS} s for a latency."
+    if diagnosis.disk:
+        return (
+            f"I/O to disk {diagnosis.disk} stands still on {diagnosis.node}, but {lun} is not known to be stalled."
+            " Check for a full thin pool."
+        )
     if diagnosis.verdict == "stalled":
         return f"I/O to {lun} stands still on {diagnosis.node}. `pathfleet status` has the cause."
     if diagnosis.doubt == "no-samples":
         why = names.silent.get(diagnosis.node) or f"{diagnosis.node} has no samples of {lun} yet"
         return f"Cannot tell whether storage is slow: {why}."
     takes = f"{diagnosis.direction}s take {milliseconds(diagnosis.latency_ms)}"
+    if diagnosis.verdict == "usual" and diagnosis.compared_ms:
+        return f"Storage is as fast as usual: {takes} (usually {milliseconds(diagnosis.compared_ms)})."
     if diagnosis.verdict == "usual":
         return f"Storage is as fast as usual: {takes}, and {lun} answers in {_against_usual(diagnosis)}."
     if diagnosis.verdict == "unknown":
@@ -47,12 +54,20 @@ def _doubt(diagnosis: LoadDiagnosis, takes: str, lun: str) -> str:
     if diagnosis.doubt == "uneven-paths":
         spread = f"from {milliseconds(diagnosis.compared_ms)} to {milliseconds(diagnosis.slow_ms)}"
         return f"Cannot tell yet why {takes}: the paths of {lun} take {spread}, but none is known to be slow."
-    if diagnosis.doubt == "unexplained":
+    if diagnosis.doubt == "few-requests":
+        return f"Cannot tell why {takes} on {lun}: there were too few in the last {WINDOW_SECONDS} s."
+    if diagnosis.doubt == "large-requests":
         return (
-            f"Cannot tell why {takes} instead of {milliseconds(diagnosis.compared_ms)}: no queue is known to be full,"
+            f"Cannot tell whether storage is slow: {takes}, and {lun} answers in {_against_usual(diagnosis)},"
+            " but the requests are large, as in a backup."
+        )
+    if diagnosis.doubt == "unexplained":
+        instead = f" instead of {milliseconds(diagnosis.compared_ms)}" if diagnosis.compared_ms else ""
+        return (
+            f"Cannot tell why {takes}{instead}: no queue is known to be full,"
             f" and {lun} answers in {_against_usual(diagnosis)}."
         )
-    return f"Cannot tell whether it is usual that {takes}, because {lun} has had I/O for less than an hour."
+    return f"Cannot tell whether it is usual that {takes}, because {lun} has had such I/O for less than an hour."
 
 
 def _place(diagnosis: LoadDiagnosis, lun: str, names: Names) -> str:
@@ -119,11 +134,11 @@ def _source(source: LoadShare, diagnosis: LoadDiagnosis) -> str:
     load = f"{source.share * 100:.0f} %, {source.iops:,.0f} IOPS, {throughput} MB/s"
     if not source.guests:
         return f"I/O on {source.node} that is of no guest ({load})"
+    if source.is_shared:
+        return f"the files of {listed(source.guests)} or other I/O on {source.node} ({load})"
     if source.guests == (diagnosis.guest,) and source.node == diagnosis.node:
         return f"this guest itself ({load})"
-    if len(source.guests) == 1:
-        return f"{source.guests[0]} on {source.node} ({load})"
-    return f"the files of {listed(source.guests)} on {source.node} ({load})"
+    return f"{source.guests[0]} on {source.node} ({load})"
 
 
 def milliseconds(value: float | None) -> str:

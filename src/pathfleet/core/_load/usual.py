@@ -1,14 +1,14 @@
-"""What is usual for a guest or LUN: the medians of its own last day."""
+"""What is usual for a guest or LUN: the latency and the load of its own last day."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from statistics import median
+from collections.abc import Iterable, Mapping, Sequence
+from statistics import median, quantiles
 from typing import Final
 
-from pathfleet.core._load.flows import Direction
+from pathfleet.core._load.flows import Direction, tells_latency_of_lun
 from pathfleet.core._load.node_load import Usual
-from pathfleet.core._load.rings import LoadRings, Point, SeriesKey
+from pathfleet.core._load.rings import Kind, LoadRings, Point, SeriesKey
 from pathfleet.core._traffic.history import SCALES, Span
 
 #: A shorter past may be nothing but the slowdown itself. It can show that something is slow, but not that it is usual.
@@ -19,7 +19,7 @@ _LEFT_OUT: Final[dict[Span, int]] = {"day": 1, "hour": 3}
 
 
 def usual_of(rings: LoadRings, key: SeriesKey, now: float) -> Usual | None:
-    """Return the medians of a series, None if the node has too few samples."""
+    """Return what is usual for a series, None if the node has too few samples."""
     past = {
         span: [point for point in rings.points(key, span, now)[:-newest] if point]
         for span, newest in _LEFT_OUT.items()
@@ -28,21 +28,29 @@ def usual_of(rings: LoadRings, key: SeriesKey, now: float) -> Usual | None:
     loads = [point.io.both for point in past["day" if has_long_past else "hour"]]
     if len(loads) < _FEWEST_POINTS:
         return None
-    read_ms, read_seconds = _usual_latency(past["day"], past["hour"], "read")
-    write_ms, write_seconds = _usual_latency(past["day"], past["hour"], "write")
-    iops, size = median(load.iops for load in loads), median(load.bytes for load in loads)
+    kind, _ = key
+    read_ms, read_seconds = _usual_latency(kind, past, "read")
+    write_ms, write_seconds = _usual_latency(kind, past, "write")
+    iops, size = _usual_load(load.iops for load in loads), _usual_load(load.bytes for load in loads)
     return Usual(iops, size, read_ms, write_ms, read_seconds, write_seconds)
 
 
-def _usual_latency(day: Sequence[Point], hour: Sequence[Point], direction: Direction) -> tuple[float | None, int]:
+def _usual_load(rates: Iterable[float]) -> float:
+    """Return the upper quartile. It includes the load of office hours, but not that of a nightly backup."""
+    return quantiles(rates, n=4, method="inclusive")[-1]
+
+
+def _usual_latency(kind: Kind, past: Mapping[Span, Sequence[Point]], direction: Direction) -> tuple[float | None, int]:
     """Return the median latency and the time on which it rests. A short past needs the finer points of the hour."""
-    for points, scale in ((day, SCALES["day"]), (hour, SCALES["hour"])):
-        latencies = _latencies(points, direction)
+    for span, points in past.items():
+        latencies = _latencies(kind, points, direction)
         if len(latencies) >= _FEWEST_POINTS:
-            return median(latencies), len(latencies) * scale.interval
+            return median(latencies), len(latencies) * SCALES[span].interval
     return None, 0
 
 
-def _latencies(points: Sequence[Point], direction: Direction) -> list[float]:
+def _latencies(kind: Kind, points: Sequence[Point], direction: Direction) -> list[float]:
     flows = (point.at_paths.flow(direction) for point in points)
+    if kind == "lun":
+        return [flow.mean_ms for flow in flows if tells_latency_of_lun(flow, direction)]
     return [flow.mean_ms for flow in flows if flow.is_measured]
