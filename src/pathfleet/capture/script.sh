@@ -592,7 +592,9 @@ Buffer I/O error on dev .* page write|EXT4-fs warning [(]device [^ ]+ ext4_end_b
 connection[0-9:]+ (ping timeout|detected conn error)|session[0-9]+: session recovery
 nvme nvme[0-9]+: .*([Cc]onnect|authentication.* failed|IDs|identifiers|cntlid|timeout|recovery|controller|new ctrl|dev_loss_tmo)
 (nvme.fabrics: )?found same host|block nvme[0-9n]+: no |blk_[A-Za-z0-9_]+: over max
-rport-[0-9:-]+ blocked|qla2xxx .*(LOOP|Dropped frame|Abort command)|lpfc .*(Link Up|Link Down|Devloss)
+rport-[0-9:-]+ blocked|qla2xxx .*LOOP|lpfc .*(Link Up|Link Down|Devloss)
+qla2xxx .*(Dropped frame|Abort command)|lpfc .*(SCSI layer issued|abort handler timed out)|scsi host[0-9]+: hdr status = FCPIO
+(sd|scsi) [0-9:]+ .*Power-on or device reset
 [^ ]+ [0-9a-f:.]+ [^ ]+: .*Link (is )?([Uu]p|[Dd]own)|[^ ]+ [(]slave [^ ]+ link status definitely
 device-mapper: (multipath: .*(Failing|Reinstating) path|table: [0-9:]+ multipath: )'
 daemon_messages='((connection|session ?)[0-9:-]+ )?(conn [0-9]+ )?login rejected: |Login [a-z ]+ with target
@@ -607,6 +609,7 @@ checker failed path |[0-9:]+ reinstated
 
 # condense SOURCE PATTERNS: read a log, newest first. For equal messages without a pause of 15 minutes, print one line:
 # SOURCE MICROSECONDS-SINCE-BOOT FIRST LAST COUNT TEXT. Print `cut` if some are missing.
+# Transport errors get a line for each of their last 64 minutes, which tells a lasting fault from a few bursts.
 condense() {
     patterns=$2 awk -v source="$1" -v booted="$booted" '
     function field(name) {
@@ -628,13 +631,17 @@ condense() {
         # leave out what differs between repeats
         sub(/tag#[0-9]+ /, "", text); sub(/ sector [0-9]+/, " sector 0", text); sub(/ block [0-9]+/, " block 0", text)
         sub(/LBA [0-9]+, [0-9]+/, "LBA 0, 0", text); sub(/ phys_seg .*|, last rx .*| after recovery .*/, "", text)
-        if (match(text, /^Linux version [0-9.]+|Failed reconnect attempt|: addmap .|command issued|mounted filesystem| (to|on) inode/))
+        if (match(text, /^Linux version [0-9.]+|Failed reconnect attempt|: addmap .|mounted filesystem| (to|on) inode/) ||
+            match(text, /issued nexus=[0-9:]+|Dropped frame.s. detected|abort handler timed out|Link (Up|Down) Event/))
             text = substr(text, 1, RSTART + RLENGTH - 1)
 
         # iscsiadm names the portal and the reason in two lines, which must stay together
         is_pair = text ~ /^(Could not login|initiator reported)/
-        if (!is_pair && text in run && first[run[text]] - time < 900) { first[run[text]] = time; count[run[text]]++; next }
-        if (!is_pair && text in runs && runs[text] >= 16) next
+        minutes = text ~ /^(qla2xxx|lpfc|scsi host)|[Ll]ink |Power-on|timing out|(handler|checker) timed out|[0-9]:? timeout|error .10(14|15|21)/ ? 64 : 0
+        is_repeat = !is_pair && text in run && first[run[text]] - time < 900
+        if (is_repeat && runs[text] < minutes) is_repeat = int(first[run[text]] / 60) == int(time / 60)
+        if (is_repeat) { first[run[text]] = time; count[run[text]]++; next }
+        if (!is_pair && text in runs && runs[text] >= minutes + 16) next
         for (row = 1; text !~ "^(" rows[row] ")"; row++) continue
         if ((bytes[row] += length(text) + 50) > 400000) { cut = 1; next }
         run[text] = ++n; runs[text]++

@@ -13,6 +13,7 @@ from pathfleet.agent._maps.collector import Collector
 from pathfleet.core._fabric.report import Initiator, PhysicalPort
 from pathfleet.core._logs.binding import bound
 from pathfleet.core._logs.events import Event
+from pathfleet.core._logs.repeats import minutes_of
 from pathfleet.core._logs.selection import selected
 from pathfleet.core._maps.health import Facts, judge_all
 from pathfleet.core._maps.maps import Daemon, Map
@@ -43,14 +44,18 @@ FILES = {
     "class/nvme/nvme0/transport": "pcie",
     "class/nvme/nvme1/transport": "tcp",
     "class/nvme/nvme1/address": "traddr=10.0.0.9,trsvcid=4420,src_addr=10.0.0.1",
-    "class/fc_host/host3/port_name": "0x1",
+    "devices/0000:00:02.0/0000:5e:00.1/host3/port_name": "0x1",
     "class/fc_remote_ports/rport-3:0-1/port_name": "0x2",
     "class/iscsi_host/host2/ipaddress": "10.0.0.1",
     "devices/host2/session1/targetname": "iqn.x",
     "class/iscsi_connection/connection1:0/persistent_address": "10.0.0.9",
     "class/iscsi_connection/connection1:0/persistent_port": "3260",
 }
-LINKS = {"dev/block/8:16": "block/sdb", "class/iscsi_session/session1": "devices/host2/session1"}
+LINKS = {
+    "dev/block/8:16": "block/sdb",
+    "class/iscsi_session/session1": "devices/host2/session1",
+    "class/fc_host/host3": "devices/0000:00:02.0/0000:5e:00.1/host3",
+}
 
 
 @pytest.fixture(scope="module")
@@ -87,6 +92,8 @@ def bind(sysfs, name, age=0):
         ("nvme1", 0, "10.0.0.1 10.0.0.9:4420"),
         ("rport-3:0-1", 0, "0x1 0x2"),
         ("host3", 0, "0x1"),
+        ("0000:5e:00.1", 0, "0x1"),
+        ("0000:5e:00.0", 0, ""),
         ("eth1", 0, "10.0.0.1"),
     ],
 )
@@ -228,3 +235,20 @@ async def test_an_old_executor_is_no_fault_during_an_upgrade(sysfs):
         assert node.log.fault_since is None
         await asyncio.sleep(120)
         assert node.log.fault_since
+
+
+@in_simulated_time
+async def test_resets_are_written_only_if_they_keep_coming(sysfs):
+    async with Node(sysfs).running() as node:
+        for minute in range(8):
+            assert minute > 5 or not node.store.writes
+            await node.logs(Event("device-reset", "session1"))
+            await asyncio.sleep(58)
+        assert [event.kind for event in node.log.events] == ["device-reset"]
+
+
+def test_the_timeouts_of_many_luns_keep_their_minutes_and_their_sum():
+    times = [NOW - 60 * number for number in reversed(range(9))]
+    events = [Event("command-timeout", first=at, last=at, luns=(str(at),), initiator="0x1") for at in times]
+    (event,) = selected(events, NOW)
+    assert (event.count, event.first, minutes_of(event)) == (9, times[0], {at // 60 for at in times})

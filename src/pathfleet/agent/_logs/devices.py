@@ -16,6 +16,7 @@ from pathfleet.core._maps.ports import Port
 from pathfleet.core._report.snapshot import Snapshot
 from pathfleet.system._fabric.connections import fc_host_of
 from pathfleet.system._fabric.nvme import PATH_NAME
+from pathfleet.system._fabric.ports import pci_function
 from pathfleet.system._maps import udev
 from pathfleet.system._maps.sysfs import Sysfs
 from pathfleet.system._storage.stack import DEPTH
@@ -135,12 +136,15 @@ class Devices:
 
     @cached_property
     def _host_ports(self) -> Mapping[str, str]:
-        """The name of an initiator port by each `hostN` and network interface that carries storage traffic."""
+        """The name of an initiator port by each `hostN`, PCI function and interface that carries storage traffic."""
         names = dict[str, str]()
         for port in self._initiators:
             names |= {interface.name: port.name for interface in port.physical or ()}
             if port.host:
                 names[port.host] = port.name
+            is_physical_hba = port.host and not port.parent
+            if is_physical_hba and (function := pci_function(self._sysfs.real_path(f"class/fc_host/{port.host}"))):
+                names[function] = port.name
         return names
 
     @cached_property

@@ -15,6 +15,7 @@ from pathfleet.core._config.vendors import REQUIREMENTS
 from pathfleet.core._fabric import report
 from pathfleet.core._facts.failover import ARP_SETTINGS, SANLOCK, SBD
 from pathfleet.core._logs.hints import KINDS_AND_HINTS
+from pathfleet.core._logs.kinds import PCI_FUNCTION
 from pathfleet.core._maps import nvme
 from pathfleet.core._maps.health import Flag
 from pathfleet.core._maps.maps import UNKNOWN_WORDS, Daemon
@@ -24,7 +25,9 @@ from pathfleet.system._maps.dropins import TRIAL
 #: The parts of a value of multipath.conf, of a product name, and of a pattern for one.
 WORD: Final = re.compile(r"[A-Za-z0-9\x7f-\U0010ffff]+")
 KERNEL_NAME: Final = re.compile(r"(?:sd|vd|xvd|dasd)[a-z]{1,4}[0-9]*|nvme[0-9cnp]+|(?:dm-|md|loop|bcache|host)[0-9]+")
-LOGGED_DEVICE: Final = re.compile(rf"{KERNEL_NAME.pattern}|session[0-9]+|rport-[0-9:-]+|[0-9]+(?::[0-9]+){{1,3}}")
+LOGGED_DEVICE: Final = re.compile(
+    rf"{KERNEL_NAME.pattern}|{PCI_FUNCTION}|session[0-9]+|rport-[0-9:-]+|[0-9]+(?::[0-9]+){{1,3}}"
+)
 SECTIONS_AND_KEYWORDS: Final = frozenset(word for place, rows in KEYWORDS.items() for word in (*place, *rows))
 #: Rules know these files by their names.
 DROP_INS: Final = frozenset((*OUR_FILES, retired.FILE, TRIAL, *proxmox.DROP_INS))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from functools import cache
+from functools import cache, cached_property
 from typing import Final
 
 from msgspec.structs import replace
@@ -16,7 +16,8 @@ from pathfleet.capture._sysfs.tree import Tree
 from pathfleet.core._logs.binding import Device, bound, device_number, devices_of
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import rank_with_hints
-from pathfleet.core._logs.kinds import MOUNT_CHANGED, STOPPED, kind_of
+from pathfleet.core._logs.kinds import MOUNT_CHANGED, PCI_FUNCTION, STOPPED, kind_of
+from pathfleet.core._logs.repeats import is_usual_reset
 from pathfleet.core._maps.health import Facts, judge_all
 from pathfleet.core._maps.maps import Daemon
 from pathfleet.core._report.log import VERSION, NodeLog
@@ -68,6 +69,8 @@ def _counts(event: Event) -> bool:
     """Return whether an event is a fault, or a mark that rules compare with faults."""
     if event.kind == MOUNT_CHANGED:
         return bool(event.luns)
+    if is_usual_reset(event):
+        return False
     return kind_of(event).role != "mark" or event.kind in ("logged-in", "session-ended")
 
 
@@ -82,6 +85,8 @@ class _Devices:
         luns = (*capture.maps, *map(with_disk, capture.namespaces))
         volumes = {volume.device: Device(volume.luns) for volume in capture.volumes if volume.luns}
         self._listed = volumes | devices_of(luns, capture.ports)
+        self._ports = capture.ports
+        self._names_ports = bool(capture.sessions or capture.lost)
         disks = (path.dev for path in paths(*capture.maps) if re.fullmatch(r"sd[a-z]{1,4}", path.dev))
         self._disks = {device_number(disk): disk for disk in disks}
         facts = Facts(ports=capture.ports)
@@ -92,7 +97,23 @@ class _Devices:
 
     def look_up(self, name: str) -> Device | None:
         name = self._disks.get(name, name)
-        return self._in_sysfs.look_up(name) or self._listed.get(name) or self._in_subsystem(name)
+        device = self._in_sysfs.look_up(name) or self._listed.get(name) or self._in_subsystem(name)
+        if self._names_ports or (device and device.initiator):
+            return device
+        host = self._scsi_hosts.get(name, "")
+        if re.fullmatch(PCI_FUNCTION, name):  # only drivers for Fibre Channel give a device this name
+            host = name
+        return replace(device or Device(), initiator=host) if host else device
+
+    @cached_property
+    def _scsi_hosts(self) -> dict[str, str]:
+        """The `hostN` of each path by all their names. It stands for the port in a capture that names none."""
+        hosts = {}
+        for disk, port in self._ports.items():
+            if port.hctl:
+                host = f"host{port.hctl.partition(':')[0]}"
+                hosts |= dict.fromkeys((disk, port.hctl, host), host)
+        return hosts
 
     def _in_subsystem(self, name: str) -> Device | None:
         """Return the row of a whole NVMe subsystem, whose devices have the namespace number 0."""

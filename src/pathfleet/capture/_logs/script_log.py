@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from pathfleet.capture._logs.overlap import Excerpt, HostLog, joined
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.reader import Message, event_of
+from pathfleet.core._logs.repeats import evenly_spread
 
 SECTION: Final = "condensed"
 _REPEATS: Final = re.compile(
@@ -53,5 +54,6 @@ def _events(rows: Iterable[re.Match[str]], booted: int | None) -> tuple[Event, .
         uptime = int(row["microseconds"]) // 1_000_000
         if booted and abs(booted + uptime - last) > _CLOCK_STEP:
             last = booted + uptime
-        events.append(replace(event, count=int(row["count"]), first=max(last - duration, 0), last=last))
+        event = replace(event, count=int(row["count"]), first=max(last - duration, 0), last=last)
+        events.append(evenly_spread(event))  # the script of release 0.6 has no line for each minute
     return tuple(events)

@@ -60,7 +60,9 @@ _LUNS_ALONE: Final = 50
 #: So are the LUNs with these problems, which one restart of a controller gives to many, and one command repairs.
 _AS_ONE: Final = ("luns-non-optimal",)
 #: These codes have no alert beside a node with an earlier release, which would end it again and again.
-FIRST_RELEASES: Final = dict.fromkeys((NOT_MAPPED, "no-notification-target", "serial-differs"), (0, 7))
+FIRST_RELEASES: Final = dict.fromkeys(
+    (NOT_MAPPED, "no-notification-target", "serial-differs", "transport-errors"), (0, 7)
+)
 
 
 class Condition(Struct, frozen=True):

@@ -16,9 +16,10 @@ from pathfleet.core._logs.binding import device_number
 from pathfleet.core._logs.clock import period_text
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import kind_or_hint, rank_with_hints
-from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE
+from pathfleet.core._logs.kinds import PCI_FUNCTION, RESET, STOPPED_SOMEWHERE
 from pathfleet.core._logs.lun_errors import KIND_OF_STATUS, is_unsupported, looks_like_medium_error
 from pathfleet.core._logs.reasons import LOGIN_REASONS, loops
+from pathfleet.core._logs.repeats import is_usual_reset
 from pathfleet.core._text.typed_names import in_order
 from pathfleet.core._text.words import first_few
 
@@ -26,13 +27,13 @@ from pathfleet.core._text.words import first_few
 _NEAR_SECONDS: Final = 150
 _OF_LOCAL_DISKS_TOO: Final = (
     *("write-protected", "medium-error", "back-end-fails", "nvme-internal-error", "other-answer"),
-    *("nvme-access-denied", "nvme-ids-conflict", "command-timeout", "path-request-failed"),
+    *("nvme-access-denied", "nvme-ids-conflict", "command-timeout", "path-request-failed", RESET),
 )
 _DISK: Final = re.compile(r"sd[a-z]+|nvme.*|\d+:\d+:\d+:\d+|")
 _LOSSES: Final = ("ping-timeout", "session-failed", "command-timeout", "path-failed", "path-down")
 #: These cause no other message.
 _WITHOUT_EFFECT: Final = (
-    *("pool-nearly-full", "port-not-serving", "path-not-added", "size-mismatch", "login-failed"),
+    *("pool-nearly-full", "port-not-serving", "path-not-added", "size-mismatch", "login-failed", RESET),
     STOPPED_SOMEWHERE,
 )
 #: These need their step even after the reason is repaired.
@@ -155,6 +156,11 @@ def digest(events: Sequence[Event], is_wanted: Callable[[Event], bool]) -> list[
     return [_described(group, wanted, _step(group, events)) for group, wanted in shown if wanted]
 
 
+def is_of_interface(link_loss: Event) -> bool:
+    """Return whether a lost link is that of a network interface, and not of a Fibre Channel port."""
+    return not re.fullmatch(rf"host\d+|{PCI_FUNCTION}|", link_loss.device)
+
+
 def _session(event: Event) -> str:
     return event.device if event.device.startswith("session") else ""
 
@@ -174,13 +180,12 @@ def _without_noise(events: Sequence[Event]) -> list[Event]:
         if event.kind == "discard-refused":
             return not failed_paths.is_near(event)
         if event.kind == "link-down":
-            is_ethernet = not re.fullmatch(r"host\d+|", event.device)
-            return is_ethernet and not losses.is_near(event)
+            return is_of_interface(event) and not losses.is_near(event)
         if is_unsupported(event):
             return not needed_requests.is_near(event)
         if event.code == "critical target" and not event.operation:
             return refusals.is_near(event)
-        return kind_or_hint(event).role == "mark"
+        return kind_or_hint(event).role == "mark" or is_usual_reset(event)
 
     return [event for event in events if not is_noise(event)]
 

@@ -14,8 +14,11 @@ FIRST_DATE: Final = 900_000_000
 QUIET_SECONDS: Final = 900
 #: An agent publishes an event for this time after its last message.
 KEPT_SECONDS: Final = 3600
+#: An event has the minutes of its messages for this time before the last one.
+KEPT_MINUTES: Final = 60
 #: An event with this many messages is a loop. One failover and its return cause two.
 LOOP_COUNT: Final = 3
+COUNT_LIMIT: Final = (1 << 31) - 1
 
 _Text = Annotated[str, Meta(max_length=300)]
 
@@ -27,6 +30,7 @@ class Event(Struct, frozen=True, rename="kebab", omit_defaults=True):
     `code`: the reason or status in the messages, such as a sense code. `operation`: `READ`, `WRITE` or `FLUSH`.
     `luns`, `initiator` and `target`: what the device stood for at that time, as far as that is known.
     `is_over`: a later message has ended it, such as a login. `is_former`: the device's name has been given anew.
+    `earlier_minutes`: for transport errors, bit N is set if a message came N + 1 minutes before the last one.
     """
 
     kind: _Text
@@ -41,6 +45,7 @@ class Event(Struct, frozen=True, rename="kebab", omit_defaults=True):
     target: _Text = ""
     is_over: bool = False
     is_former: bool = False
+    earlier_minutes: Annotated[int, Meta(ge=0, lt=1 << KEPT_MINUTES)] = 0
 
     @property
     def is_dated(self) -> bool:

@@ -25,6 +25,9 @@ STOPPED_SOMEWHERE: Final = "pool-or-cluster-stopped"
 MOUNT_CHANGED: Final = "mount-changed"
 RESERVED: Final = "reservation-conflict"
 UNMAPPED: Final = "lun-unmapped"
+RESET: Final = "device-reset"
+#: The code of a timeout after which the kernel has set the disk offline.
+OFFLINED: Final = "Device offlined"
 #: A problem shows no more events.
 MOST_EVENTS: Final = 6
 
@@ -53,6 +56,8 @@ class Kind(Struct, frozen=True):
     action: str = ""
     #: The patterns of a row in `hints`, for any source.
     pasted: tuple[str, ...] = ()
+    #: For a transport error: it keeps coming if so many minutes of a quarter of an hour have one.
+    too_often: int = 0
 
 
 _ADDRESS: Final = r"\d+:\d+:\d+:\d+"
@@ -64,10 +69,12 @@ _PORTAL: Final = r"\[?(?P<portal>[\w.:%-]+)\]?:(?P<port>\d+)"
 _CONNECT: Final = r"(?:(?:connection|session ?)(?:(?P<session>\d+)|-1)(?::\d+)?:? )?"
 _LOGIN: Final = rf"{_CONNECT}(?:conn \d+ )?login rejected: "
 NVME: Final = r"nvme (?P<device>nvme\d+): (?:NVME-FC\{\d+\}: )?"
-_PCI: Final = r"[0-9a-f]+:[0-9a-f]{2}:[0-9a-f]{2}\.\d"
-QLOGIC: Final = rf"qla2xxx (?:\[{_PCI}\]-\w+:(?P<host>\d+)|{_PCI}): "
-EMULEX: Final = rf"lpfc {_PCI}: (?:\d+: ?)(?:\(\d+\):)?"
-_INTERFACE: Final = rf"\w+ {_PCI}:? (?P<device>[\w.-]+): (?:\w+: [\w.-]+ )?(?:NIC )?Link (?:is )?"
+PCI_FUNCTION: Final = r"[0-9a-f]+:[0-9a-f]{2}:[0-9a-f]{2}\.\d"
+QLOGIC: Final = rf"qla2xxx (?:\[{PCI_FUNCTION}\]-\w+:(?P<host>\d+)|(?P<device>{PCI_FUNCTION})): "
+#: Its numbers are those of the board and the virtual port, and not that of the SCSI host.
+EMULEX: Final = rf"lpfc (?P<device>{PCI_FUNCTION}): (?:\d+: ?)(?:\(\d+\):)?"
+_FNIC: Final = r"scsi host(?P<host>\d+): hdr status = FCPIO_"
+_INTERFACE: Final = rf"\w+ {PCI_FUNCTION}:? (?P<device>[\w.-]+): (?:\w+: [\w.-]+ )?(?:NIC )?Link (?:is )?"
 _BONDED: Final = r"[\w.-]+: \(slave (?P<device>[\w.-]+)\): link status definitely "
 _BLOCK: Final = r"(?:(?:blk_update_request|print_req_error|end_request): )?"
 DEVICE: Final = r"(?P<device>[a-z][a-z0-9-]*)"
@@ -329,6 +336,7 @@ KINDS: Final = (
             rf"{_BONDED}down",
         ),
         action="check cable and SFP",
+        too_often=5,  # an admin who replaces a cable and both SFPs takes it down three times
     ),
     Kind(
         "connection-refused",
@@ -370,9 +378,11 @@ KINDS: Final = (
         "Check the CRC error counters of the switch, then SFPs and cables.",
         kernel=(
             rf"{QLOGIC}.*Dropped frame\(s\) detected",
+            rf"{_FNIC}DATA_CNT_MISMATCH",
             rf"{_CONNECTION}detected conn error \((?P<code>101[45])\)",
         ),
         action="check error counters and cables",
+        too_often=3,  # a sound link has none, except at the moment at which it is unplugged
     ),
     Kind(
         "request-too-large",
@@ -490,12 +500,23 @@ KINDS: Final = (
         "commands get no answer in time",
         "Check the load and the log of the array, then the error counters of the switch.",
         kernel=(
-            rf"{SCSI}(?:timing out command|Device offlined - not ready after error recovery)",
-            rf"{QLOGIC}Abort command issued",
+            rf"{SCSI}(?:timing out command|(?P<code>{OFFLINED}) - not ready after error recovery)",
+            rf"{QLOGIC}Abort command issued(?: nexus=(?P<nexus>\d+:\d+:\d+))?",
+            rf"{EMULEX}(?:07[12]3 SCSI layer issued (?:Device|Target) Reset|0748 abort handler timed out)",
+            rf"{_FNIC}TIMEOUT",
             rf"{_CONNECTION}detected conn error \(1021\)",
             rf"{NVME}(?:queue \d+: timeout|I/O .*QID \d+ timeout)",
         ),
         daemon=(rf"{PATH}\w+ checker timed out",),
+        too_often=6,  # a failover of three minutes touches four
+    ),
+    Kind(
+        RESET,
+        "symptom",
+        "a LUN reports that it was reset",
+        "That is normal after a login or a failover. Otherwise look in the log of the array for what resets it.",
+        kernel=(rf"{SCSI}Power-on or device reset occurred",),
+        too_often=6,
     ),
     Kind(
         "controller-removed",

@@ -113,6 +113,8 @@ def _plain(value: str) -> str:
 
 def _device(values: Mapping[str, str]) -> str:
     """Return the most exact name in a message, as sysfs has it."""
+    if "nexus" in values:  # Fibre Channel has only the channel 0
+        return values["nexus"].replace(":", ":0:", 1)
     for numbered in ("session", "host"):
         if numbered in values:
             return numbered + values[numbered]

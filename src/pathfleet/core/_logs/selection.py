@@ -9,8 +9,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core._logs.events import KEPT_SECONDS, Event
-from pathfleet.core._logs.kinds import kind_of, rank
+from pathfleet.core._logs.events import COUNT_LIMIT, KEPT_SECONDS, Event
+from pathfleet.core._logs.kinds import RESET, kind_of, rank
+from pathfleet.core._logs.repeats import repeats, with_minutes
 
 _LOGIN_FAULTS: Final = kind_of(Event("logged-in")).ends
 #: These are about the SAN, even if nothing tells which part.
@@ -51,6 +52,9 @@ def is_of_storage(event: Event) -> bool:
 def selected(events: Iterable[Event], now: int) -> list[Event]:
     """Return the events to publish. Kinds take turns, so that none crowds out another, and symptoms come last."""
     current = [event for event in events if _is_current(event, now)]
+    # healthy nodes have resets too, and must not write them
+    repeated = {event for errors in repeats(current, now) for event in errors.events}
+    current = [event for event in current if event.kind != RESET or event in repeated]
     # only its logins tell a session that keeps dropping from one that is rejected
     dropping = {event.device for event in current if event.kind == "connection-closed" and event.is_loop}
     groups = defaultdict[object, list[Event]](list)
@@ -79,6 +83,9 @@ def _merged(group: list[Event]) -> list[Event]:
     if len(group) <= _SINGLE_EVENTS:
         return group
     last = group[-1]
+    if last.luns and kind_of(last).too_often:
+        total = min(sum(event.count for event in group), COUNT_LIMIT)
+        last = with_minutes(replace(last, first=min(event.first or 0 for event in group), count=total), group)
     if not last.luns:  # readers compare the events of a session, so each kind keeps the same ones
         return sorted(group, key=lambda event: event.device)[:_SINGLE_EVENTS]
     newest_luns = dict.fromkeys(wwid for event in reversed(group) for wwid in event.luns)

@@ -9,14 +9,14 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from pathfleet.core._fabric.report import portal_of
-from pathfleet.core._logs.events import QUIET_SECONDS, Event
+from pathfleet.core._logs.events import COUNT_LIMIT, QUIET_SECONDS, Event
 from pathfleet.core._logs.kinds import Kind, kind_of
 from pathfleet.core._logs.reader import Message, event_of
+from pathfleet.core._logs.repeats import with_minutes
 
 #: Beyond these, the oldest events give way. Each kind has its own room, so that a storm of one hides no other.
 _DEVICES_OF_KIND: Final = 2048
 _EVENTS_OF_DEVICE: Final = 16
-_COUNT_LIMIT: Final = (1 << 31) - 1
 
 
 class _Entry(NamedTuple):
@@ -128,7 +128,8 @@ class Tally:
             earlier = group[index].event
             if _continues(earlier, event):
                 del group[index]
-                event = replace(event, first=earlier.first, count=min(earlier.count + event.count, _COUNT_LIMIT))
+                both = replace(event, first=earlier.first, count=min(earlier.count + event.count, COUNT_LIMIT))
+                event = with_minutes(both, (earlier, event))
                 break
         self._place += 1
         by_device = self._entries[event.kind]

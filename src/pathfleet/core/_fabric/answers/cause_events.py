@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
@@ -18,6 +19,7 @@ from pathfleet.core._fabric.report import DOWN, GONE, UP, FabricReport, Initiato
 from pathfleet.core._fabric.state.snapshot import Snapshot
 from pathfleet.core._logs import reasons
 from pathfleet.core._logs.events import QUIET_SECONDS, Event
+from pathfleet.core._logs.kinds import PCI_FUNCTION
 from pathfleet.core._report.log import NodeLog
 
 #: An agent can notice a loss this much later than the kernel.
@@ -104,7 +106,13 @@ def _since_loss(events: Iterable[Event], connection: _Connection) -> list[Event]
 def _of_port(events: Iterable[Event], port: Initiator) -> list[Event]:
     """Return the events about the adapter or the interfaces of an initiator port."""
     devices = {port.host, *(interface.name for interface in port.physical or ())}
-    return [event for event in events if event.device and event.device in devices and not event.is_former]
+    current = (event for event in events if event.device and not event.is_former)
+    return [event for event in current if event.device in devices or _is_of_function(event, port)]
+
+
+def _is_of_function(event: Event, port: Initiator) -> bool:
+    """Return whether an event names an initiator port by its PCI function, as lpfc does."""
+    return event.initiator == port.name and bool(re.fullmatch(PCI_FUNCTION, event.device))
 
 
 def _link_loss(connection: _Connection, events: Iterable[Event]) -> Event | None:

@@ -1,0 +1,65 @@
+"""Transport errors on working paths, from the journals of the lab's hosts to status, alerts and the history."""
+
+import asyncio
+
+from tests.truth import admin
+from tests.truth.test_refusals import messages_about
+from tests.truth.timelapse import in_simulated_time
+from tests.truth.two_hosts import output, running
+
+CODE = "transport-errors"
+
+
+def first_path(fleet, host):
+    return next(iter(fleet.san.nodes[host].kernel.maps.values())).groups[0][0]
+
+
+def abort(fleet, host):
+    number, _, target, lun = first_path(fleet, host).hctl.split(":")
+    return f"qla2xxx [0000:5e:00.0]-801c:{number}: Abort command issued nexus={number}:{target}:{lun} -- 2002."
+
+
+async def logs(fleet, text_by_host, minutes):
+    for _ in range(2 * minutes):
+        for host, text in text_by_host.items():
+            fleet.san.nodes[host].journal.of_kernel(text)
+        await asyncio.sleep(30)
+
+
+@in_simulated_time
+async def test_dropped_frames_send_one_alert_that_ends(tmp_path):
+    async with running(admin.FC, tmp_path) as fleet:
+        number = first_path(fleet, "pve1").hctl.partition(":")[0]
+        dropped = f"qla2xxx [0000:5e:00.0]-301d:{number}: Dropped frame(s) detected (0x0 of 0x1000 bytes)."
+        title = f"Frames keep getting lost or damaged at pve1 host{number}"
+        await logs(fleet, {"pve1": dropped}, minutes=6)
+        for command in ("status", "status pve1"):
+            assert title in await output(fleet, command)
+        assert " damaged transfers, " in await output(fleet, "doctor")
+        await asyncio.sleep(17 * 60)
+        assert not await fleet.admin.problems(CODE)
+        assert [message.event for message in messages_about(fleet, CODE)] == ["begin", "end"]
+        assert title in await output(fleet, "history")
+
+
+@in_simulated_time
+async def test_timeouts_of_two_nodes_name_their_target_port(tmp_path):
+    async with running(admin.FC, tmp_path) as fleet:
+        aborts = {host: abort(fleet, host) for host in fleet.hosts}
+        await logs(fleet, aborts, minutes=3)
+        assert not await fleet.admin.problems(CODE)
+        await logs(fleet, aborts, minutes=5)
+        (problem,) = await fleet.admin.problems(CODE)
+        assert problem["nodes"] == ["pve1", "pve2"]
+        assert " to target port " in problem["title"]
+
+
+@in_simulated_time
+async def test_timeouts_during_an_outage_are_no_second_problem(tmp_path):
+    async with running(admin.FC, tmp_path) as fleet:
+        aborts = {"pve1": abort(fleet, "pve1")}
+        await fleet.admin.breaks("cable:pve1-hba0", wait=5)
+        await logs(fleet, aborts, minutes=7)
+        await fleet.admin.repairs("cable:pve1-hba0", wait=130)
+        assert not await fleet.admin.problems(CODE)
+        assert not messages_about(fleet, CODE)
