@@ -63,3 +63,19 @@ async def test_timeouts_during_an_outage_are_no_second_problem(tmp_path):
         await fleet.admin.repairs("cable:pve1-hba0", wait=130)
         assert not await fleet.admin.problems(CODE)
         assert not messages_about(fleet, CODE)
+
+
+@in_simulated_time
+async def test_disks_that_timeouts_have_set_offline_keep_their_reason(tmp_path):
+    async with running(admin.FC, tmp_path) as fleet:
+        node = fleet.san.nodes["pve1"]
+        for path in (path for map_ in node.kernel.maps.values() for path in map_.groups[1]):
+            node.journal.of_kernel(f"sd {path.hctl}: Device offlined - not ready after error recovery")
+            node.kernel.set_offline(path, offline=True)
+        await asyncio.sleep(60)
+        problems = await fleet.admin.problems("lun-not-served")
+        assert problems
+        for problem in problems:
+            assert problem["title"].endswith(": commands timed out, and the kernel has set the disks offline")
+            assert "echo running" in problem["remedy"]
+            assert "Map " not in problem["remedy"]

@@ -252,3 +252,8 @@ def test_the_timeouts_of_many_luns_keep_their_minutes_and_their_sum():
     events = [Event("command-timeout", first=at, last=at, luns=(str(at),), initiator="0x1") for at in times]
     (event,) = selected(events, NOW)
     assert (event.count, event.first, minutes_of(event)) == (9, times[0], {at // 60 for at in times})
+
+
+def test_the_reason_of_an_offline_disk_stays_as_long_as_that():
+    old = [Event("command-timeout", "2:0:0:1", "Device offlined", last=NOW - 86400, luns=("a",))]
+    assert (selected(old, NOW, {"2:0:0:1"}), selected(old, NOW, {"2:0:0:2"})) == (old, [])

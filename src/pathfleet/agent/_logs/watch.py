@@ -17,9 +17,9 @@ from pathfleet.agent._logs.devices import GONE_SECONDS, Devices
 from pathfleet.agent._maps.collector import Collector
 from pathfleet.core._fabric.observation import Portals
 from pathfleet.core._logs import selection
-from pathfleet.core._logs.binding import bound
+from pathfleet.core._logs.binding import bound, offline_disks
 from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE, kind_of
+from pathfleet.core._logs.kinds import OFFLINED, STOPPED_SOMEWHERE, kind_of
 from pathfleet.core._logs.lun_errors import shows_failure
 from pathfleet.core._logs.tally import Tally
 from pathfleet.core._report import log as _log
@@ -151,7 +151,12 @@ class LogWatch:
                 self._tally.add(event)
         events = self._tally.events()
         named = (replace(event, target=portals.name(event.target)) if event.initiator else event for event in events)
-        return tuple(selection.selected(named, int(time.time())))
+        offline = self._offline_disks() if any(event.code == OFFLINED for event in events) else ()
+        return tuple(selection.selected(named, int(time.time()), offline))
+
+    def _offline_disks(self) -> set[str]:
+        luns = self._snapshot.luns if self._snapshot else None
+        return offline_disks((lun.map for lun in luns.verdicts), luns.facts.ports) if luns else set()
 
     def _change(self, changed: NodeLog) -> None:
         if changed != self._log:

@@ -117,7 +117,7 @@ class _Captured(View):
             replace(cause, effect=" ".join((cause.effect, *self._times)), since=None, settled=True)
             for cause in found.causes
         )
-        return replace(found, causes=tuple(scsi.with_passing_check(cause, self.captures or {}) for cause in causes))
+        return replace(found, causes=tuple(scsi.with_path_states(cause, found) for cause in causes))
 
     def _column(self, node: str, now: int) -> column.Column:
         found, why = super()._column(node, now), self._reasons.get(node)
@@ -177,6 +177,7 @@ class Audited:
                 users=users_in(each).users,
                 on_one_adapter=frozenset(scsi.on_one_adapter(each)),
                 passing_check=scsi.passing_check(each),
+                offline=scsi.offline(each),
                 often_failed=tuple(often_failed(each)),
                 unjudged=unjudged_harm(each),
             )

@@ -13,10 +13,10 @@ from pathfleet.agent._logs.devices import Devices
 from pathfleet.capture._bundle.model import Capture, paths
 from pathfleet.capture._maps.subsystems import WHOLE, with_disk
 from pathfleet.capture._sysfs.tree import Tree
-from pathfleet.core._logs.binding import Device, bound, device_number, devices_of
+from pathfleet.core._logs.binding import Device, bound, device_number, devices_of, offline_disks
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import rank_with_hints
-from pathfleet.core._logs.kinds import MOUNT_CHANGED, PCI_FUNCTION, STOPPED, kind_of
+from pathfleet.core._logs.kinds import MOUNT_CHANGED, OFFLINED, PCI_FUNCTION, STOPPED, kind_of
 from pathfleet.core._logs.repeats import is_usual_reset
 from pathfleet.core._maps.health import Facts, judge_all
 from pathfleet.core._maps.maps import Daemon
@@ -43,6 +43,8 @@ def with_log(
     """
     if sysfs:
         events = _with_ended_stops(events, capture, sysfs)
+    if capture.maps:
+        events = _with_running_disks(events, capture)
     look_up = cache(_Devices(capture, sysfs, booted).look_up)
     kept = sorted(filter(_counts, bound(events, look_up)), key=_importance)
     log = NodeLog(VERSION, events=tuple(kept[:_EVENTS_LIMIT]), cut=len(kept[_EVENTS_LIMIT:]), as_of=as_of)
@@ -61,6 +63,15 @@ def _with_ended_stops(events: Sequence[Event], capture: Capture, sysfs: Sysfs) -
         mounted.update(sysfs.names(f"fs/btrfs/{uuid}/devices") or ())
     return [
         replace(event, is_over=True) if event.kind == STOPPED and event.device not in mounted else event
+        for event in events
+    ]
+
+
+def _with_running_disks(events: Sequence[Event], capture: Capture) -> Sequence[Event]:
+    """End the events that have set a path offline, if it is no longer."""
+    running = devices_of(capture.maps, capture.ports).keys() - offline_disks(capture.maps, capture.ports)
+    return [
+        replace(event, is_over=True) if event.code == OFFLINED and event.device in running else event
         for event in events
     ]
 

@@ -8,16 +8,18 @@ from __future__ import annotations
 import math
 import re
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 
 from msgspec.structs import replace
 
 from pathfleet.capture._bundle.model import Capture, paths
 from pathfleet.core._fabric.causes.document import CHECK_POOL, PASSES_CHECK, REMOVE_DELETED, CauseEntry, Cells
+from pathfleet.core._fabric.causes.titles import failing_paths
+from pathfleet.core._logs.reasons import OFFLINE_ACTION, SET_RUNNING
 from pathfleet.core._maps.health import ends_of, initiator_of, stale_disks, usable
 from pathfleet.core._maps.maps import Map, Path, PathGroup
 from pathfleet.core._maps.siblings import way_of, wider
-from pathfleet.core._problems.examined import Captured
+from pathfleet.core._problems.examined import Captured, Examined
 from pathfleet.core._problems.remedy import step, worded
 from pathfleet.core._text.words import count, listed
 
@@ -89,13 +91,40 @@ def passing_check(capture: Capture) -> frozenset[str]:
     return frozenset(luns)
 
 
+def offline(capture: Capture) -> frozenset[str]:
+    """Return the LUNs whose failed paths all have an offline disk. Those with an old LUN number need no repair."""
+    luns = set()
+    for map_ in capture.maps:
+        states = {path.dev_st for path in paths(map_) if not usable(path)}
+        if states == {"offline"} and not stale_disks(map_, capture.ports):
+            luns.add(map_.uuid)
+    return frozenset(luns)
+
+
+def with_path_states(cause: CauseEntry, examined: Examined) -> CauseEntry:
+    """Return LUNs that fail over working connections with other words, if their paths do not point to the mapping."""
+    captures = examined.captures or {}
+    worded, detail = with_passing_check(cause, captures), ""
+    if worded is cause and _holds_for_all(cause, lambda node: captures[node].offline):
+        remedy = f"Look for timeouts in `dmesg`, and check the log of the array. {SET_RUNNING}"
+        worded, detail = replace(cause, remedy=remedy, action=OFFLINE_ACTION), ": the disks are offline"
+    if worded is cause:
+        return cause
+    return replace(worded, title=failing_paths(listed(sorted(map(examined.label, cause.luns))), cause) + detail)
+
+
 def with_passing_check(cause: CauseEntry, captures: Mapping[str, Captured]) -> CauseEntry:
     """Return LUNs that are not served without the advice to map them, if their paths pass their check."""
-    if cause.kind != "lun" or cause.events or not cause.cells:
-        return cause
-    if all(captures[node].passing_check.issuperset(cells.luns) for cells in cause.cells for node in cells.nodes):
+    if _holds_for_all(cause, lambda node: captures[node].passing_check):
         return replace(cause, remedy=PASSES_CHECK, action=CHECK_POOL)
     return cause
+
+
+def _holds_for_all(cause: CauseEntry, luns_of: Callable[[str], frozenset[str]]) -> bool:
+    """Return whether a cause is about LUNs, has no reason in a log, and has only these LUNs of each node."""
+    if cause.kind != "lun" or cause.events or not cause.cells:
+        return False
+    return all(luns_of(node).issuperset(cells.luns) for cells in cause.cells for node in cells.nodes)
 
 
 def paths_of_siblings(capture: Capture) -> dict[str, int]:

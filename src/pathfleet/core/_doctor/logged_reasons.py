@@ -12,7 +12,7 @@ from pathfleet.core._doctor.findings import Examined, Match, Rule, listed
 from pathfleet.core._fabric.report import portal_of
 from pathfleet.core._logs import reasons
 from pathfleet.core._logs.events import QUIET_SECONDS, Event, LogEvent
-from pathfleet.core._logs.kinds import MOST_EVENTS, as_evidence, kind_of, rank
+from pathfleet.core._logs.kinds import MOST_EVENTS, as_evidence, rank
 from pathfleet.core._maps import nvme
 from pathfleet.core._problems.remedy import Steps, step, verbatim
 
@@ -31,7 +31,7 @@ def _events(node: str, examined: Examined, seconds: int | None = None) -> list[E
         return []
     now = log.as_of if examined.is_audit else examined.now
     start = None if now is None or seconds is None else now - seconds
-    return [event for event in reasons.since(log.events, start) if not event.is_former]
+    return [event for event in reasons.since_or_offline(log.events, start) if not event.is_former]
 
 
 def _first_step(node: str, reason: Event, examined: Examined) -> str:
@@ -58,7 +58,7 @@ def _with_reasons(
     if rest:
         return replace(match, steps=(*steps, step("For the rest:"), *rest), events=_evidence(logged))
     best = min((reason for _, reason in logged), key=rank)
-    return replace(match, steps=steps, action=kind_of(best).action, events=_evidence(logged))
+    return replace(match, steps=steps, action=reasons.words_for(best).action, events=_evidence(logged))
 
 
 def _places(logged: Iterable[_Logged]) -> str:

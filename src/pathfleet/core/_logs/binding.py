@@ -46,6 +46,13 @@ def devices_of(luns: Iterable[Map], ports: Mapping[str, Port]) -> dict[str, Devi
     return by_alias | devices
 
 
+def offline_disks(luns: Iterable[Map], ports: Mapping[str, Port]) -> set[str]:
+    """Return the names and SCSI addresses of the paths whose disks are offline."""
+    paths = (path for lun in luns for group in lun.path_groups for path in group.paths)
+    disks = [path.dev for path in paths if path.dev_st == "offline"]
+    return {*disks, *filter(None, (ports[disk].hctl for disk in disks if disk in ports))}
+
+
 def device_number(disk: str) -> str:
     """Return `MAJOR:MINOR` of a SCSI disk. The kernel derives it and the name from one index."""
     index = -1

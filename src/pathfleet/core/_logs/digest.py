@@ -18,7 +18,7 @@ from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import kind_or_hint, rank_with_hints
 from pathfleet.core._logs.kinds import PCI_FUNCTION, RESET, STOPPED_SOMEWHERE
 from pathfleet.core._logs.lun_errors import KIND_OF_STATUS, is_unsupported, looks_like_medium_error
-from pathfleet.core._logs.reasons import LOGIN_REASONS, loops
+from pathfleet.core._logs.reasons import LOGIN_REASONS, SET_RUNNING, has_set_offline, loops
 from pathfleet.core._logs.repeats import is_usual_reset
 from pathfleet.core._text.typed_names import in_order
 from pathfleet.core._text.words import first_few
@@ -220,6 +220,8 @@ def _step(group: _Group, log: Sequence[Event]) -> str | None:
         return None
     if group.may_be_local and kind.name != "path-request-failed":
         return f"Check with `lsblk -o NAME,TRAN,MODEL` whether it is a LUN. If so: {kind.step}"
+    if any(map(has_set_offline, group.events)):
+        return f"{kind.step} {SET_RUNNING}"
     if not group.is_loop:
         return kind.step
     most_often = max(group.unexplained, key=lambda event: event.count)

@@ -13,7 +13,7 @@ from pathfleet.core._boot.facts import ip_of
 from pathfleet.core._fabric.report import portal_of
 from pathfleet.core._facts.failover import StorageNetwork
 from pathfleet.core._logs.events import LOOP_COUNT, Event
-from pathfleet.core._logs.kinds import UNMAPPED, kind_of, rank
+from pathfleet.core._logs.kinds import OFFLINED, UNMAPPED, Kind, kind_of, rank
 from pathfleet.core._problems.remedy import is_plain
 
 #: A fault that repeats itself is over after this time without a message.
@@ -35,6 +35,18 @@ LOGIN_REASONS: Final = (
 LOOPS: Final = ("ping-timeout", "connection-closed")
 #: The answers for a LUN that is mapped, and whose paths can fail. Others, such as a full pool, fail no path.
 OF_BACK_END: Final = ("back-end-fails", "nvme-internal-error")
+SET_RUNNING: Final = (
+    "The disks stay offline after the repair. For each one that `lsblk -S -o +STATE` shows as offline, run "
+    "`echo running > /sys/block/DEV/device/state`."
+)
+OFFLINE_ACTION: Final = "repair, then set the disks running"
+_OFFLINE: Final = Kind(
+    "command-timeout",
+    "reason",
+    "commands timed out, and the kernel has set the disks offline",
+    f"{kind_of(Event('command-timeout')).step} {SET_RUNNING}",
+    action=OFFLINE_ACTION,
+)
 
 #: The messages of one attempt to log in are no further apart.
 _ATTEMPT_SECONDS: Final = 10
@@ -44,6 +56,16 @@ _USUAL_MTU: Final = 1500
 def since(events: Iterable[Event], start: float | None) -> list[Event]:
     """Return the events that are not known to have stopped before a time."""
     return [event for event in events if start is None or event.last is None or event.last >= start]
+
+
+def has_set_offline(event: Event) -> bool:
+    """Return whether an event has set a disk offline, which is not known to run again. No message repeats that."""
+    return event.code == OFFLINED and not (event.is_over or event.is_former)
+
+
+def since_or_offline(events: Sequence[Event], start: float | None) -> list[Event]:
+    """Return the events of an audit since a time, and the earlier ones whose disks are still offline."""
+    return list(dict.fromkeys([*since(events, start), *filter(has_set_offline, events)]))
 
 
 def recent(events: Iterable[Event], now: float | None) -> list[Event]:
@@ -102,7 +124,7 @@ def login_reason(events: Iterable[Event]) -> Event | None:
 
 def lun_reason(events: Iterable[Event]) -> Event | None:
     """Return why paths fail over a working connection, from events about one LUN."""
-    return _latest([event for event in events if event.kind in (*OF_BACK_END, UNMAPPED)])
+    return _latest([event for event in events if event.kind in (*OF_BACK_END, UNMAPPED) or has_set_offline(event)])
 
 
 def _latest(events: Collection[Event]) -> Event | None:
@@ -148,9 +170,14 @@ def _is_of_session(event: Event, drops: Event) -> bool:
     return bool(event.target) and event.target == portal_of(drops.target)
 
 
+def words_for(reason: Event) -> Kind:
+    """Return the row with the meaning and the steps of a reason."""
+    return _OFFLINE if reason.code == OFFLINED else kind_of(reason)
+
+
 def clause(reason: Event) -> str:
     """Return a reason in words that stay the same while it lasts."""
-    kind = kind_of(reason)
+    kind = words_for(reason)
     return kind.loop_meaning or kind.meaning
 
 
@@ -171,7 +198,7 @@ def mtu_of(event: Event, networks: Iterable[StorageNetwork]) -> int | None:
 
 def first_step(reason: Event, mtu: int | None = None) -> str:
     """Return the first step against a reason. `mtu`: that of the host's interface, if it is known."""
-    kind = kind_of(reason)
+    kind = words_for(reason)
     if reason.kind != "ping-timeout":
         return kind.in_loop or kind.step
     address = _address(reason) or "PORTAL"

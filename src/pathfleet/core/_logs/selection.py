@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from typing import Final
 
 from msgspec.structs import replace
 
 from pathfleet.core._logs.events import COUNT_LIMIT, KEPT_SECONDS, Event
-from pathfleet.core._logs.kinds import RESET, kind_of, rank
+from pathfleet.core._logs.kinds import OFFLINED, RESET, kind_of, rank
 from pathfleet.core._logs.repeats import repeats, with_minutes
 
 _LOGIN_FAULTS: Final = kind_of(Event("logged-in")).ends
@@ -49,9 +49,12 @@ def is_of_storage(event: Event) -> bool:
     return bool(event.luns or event.initiator or event.target) or event.kind in _WITHOUT_DEVICE
 
 
-def selected(events: Iterable[Event], now: int) -> list[Event]:
-    """Return the events to publish. Kinds take turns, so that none crowds out another, and symptoms come last."""
-    current = [event for event in events if _is_current(event, now)]
+def selected(events: Iterable[Event], now: int, offline: Container[str] = ()) -> list[Event]:
+    """Return the events to publish. Kinds take turns, so that none crowds out another, and symptoms come last.
+
+    `offline`: the disks that are offline now, whose reason stays.
+    """
+    current = [event for event in events if _is_current(event, now, offline)]
     # healthy nodes have resets too, and must not write them
     repeated = {event for errors in repeats(current, now) for event in errors.events}
     current = [event for event in current if event.kind != RESET or event in repeated]
@@ -69,8 +72,9 @@ def selected(events: Iterable[Event], now: int) -> list[Event]:
     return sorted(places, key=places.__getitem__)
 
 
-def _is_current(event: Event, now: int) -> bool:
+def _is_current(event: Event, now: int, offline: Container[str]) -> bool:
     is_lasting = event.kind in _LOGIN_FAULTS and not event.is_over
+    is_lasting |= event.code == OFFLINED and event.device in offline
     return is_lasting or abs(now - (event.last or 0)) < KEPT_SECONDS  # the clock may have been set back
 
 

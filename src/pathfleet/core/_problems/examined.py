@@ -143,6 +143,8 @@ class Captured(Struct, frozen=True):
     unjudged: tuple[Event, ...] = ()
     #: The LUNs of whose paths only a shared adapter is known.
     on_one_adapter: Collection[str] = ()
+    #: The LUNs whose failed paths all have a disk that is offline.
+    offline: frozenset[str] = frozenset()
 
 
 class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`

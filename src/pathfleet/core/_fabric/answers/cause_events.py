@@ -177,13 +177,18 @@ def failed_luns(entry: CauseEntry, cause: Cause | None, san: Snapshot, now: floa
             yield Failure(node, "")
             continue
         by_lun = defaultdict[str, list[Event]](list)
-        for event in reasons.since(log.events, _earliest_answer(entry, log, san, now)):
+        since = reasons.since if san.has_agents else reasons.since_or_offline
+        for event in since(log.events, _earliest_answer(entry, log, san, now)):
             if not (cause and event.target) or portal_of(event.target) in portals[node]:
                 for wwid in event.luns:
                     by_lun[wwid].append(event)
-        for wwid in (wwid for cells in entry.cells if node in cells.nodes for wwid in cells.luns):
+        luns = [wwid for cells in entry.cells if node in cells.nodes for wwid in cells.luns]
+        # an agent names only a few of the LUNs whose disks the kernel has set offline together
+        offlined = (event for wwid in luns for event in by_lun[wwid] if reasons.has_set_offline(event))
+        for_all = next((event for event in offlined if event.luns[1:]), None)
+        for wwid in luns:
             unknown_answer = next((event for event in by_lun[wwid] if event.kind == "other-answer"), None)
-            yield Failure(node, wwid, reasons.lun_reason(by_lun[wwid]), unknown_answer)
+            yield Failure(node, wwid, reasons.lun_reason(by_lun[wwid]) or for_all, unknown_answer)
 
 
 def _earliest_answer(entry: CauseEntry, log: NodeLog, san: Snapshot, now: float) -> float | None:

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from pathfleet.core._fabric.answers.cause_events import Failure, failed_connections, failed_luns
 from pathfleet.core._fabric.causes import remedies, titles
 from pathfleet.core._fabric.causes.causes import Cause
-from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._fabric.causes.document import CauseEntry, without_io
 from pathfleet.core._fabric.causes.users import name_or_count
 from pathfleet.core._fabric.model.ids import LOGIN, LUN_KINDS, Mode
 from pathfleet.core._fabric.model.naming import Names
@@ -21,7 +21,7 @@ from pathfleet.core._fabric.report import GONE
 from pathfleet.core._fabric.state.snapshot import Snapshot
 from pathfleet.core._logs import reasons
 from pathfleet.core._logs.events import Event, LogEvent
-from pathfleet.core._logs.kinds import MOST_EVENTS, UNMAPPED, as_evidence, kind_of, rank
+from pathfleet.core._logs.kinds import MOST_EVENTS, UNMAPPED, as_evidence, rank
 from pathfleet.core._text.typed_names import in_order
 from pathfleet.core._text.words import listed
 
@@ -75,7 +75,7 @@ def with_reason(entry: CauseEntry, cause: Cause | None, san: Snapshot, names: Na
         steps = [*quicker_way, *steps, *remedies.after_reason(cause, san.graph, names)]
         steps += remedies.port_address(cause.part, san.graph, names)
     best = groups[0].reason
-    action = kind_of(best).action if is_explained else entry.action
+    action = reasons.words_for(best).action if is_explained else entry.action
     return replace(entry, remedy=" ".join(steps), action=action, reason=best.kind)
 
 
@@ -113,6 +113,10 @@ def _events(groups: Iterable[_Group], failures: Sequence[Failure]) -> tuple[LogE
 
 def _title(entry: CauseEntry, cause: Cause | None, group: _Group, san: Snapshot, names: Names) -> str:
     why = reasons.clause(group.reason)
+    if cause and cause.kind in LUN_KINDS:
+        return f"{titles.title(cause, san.graph, names, is_mapped=True)}: {why}"
+    if cause is None and without_io(entry.cells):
+        return f"{titles.failing_paths(names.luns(entry.luns), entry)}: {why}"
     if cause is None or cause.hangs or group.reason.kind not in (*reasons.LOGIN_REASONS, *reasons.LOOPS):
         return f"{entry.title}: {why}"
     nodes = name_or_count(group.nodes)

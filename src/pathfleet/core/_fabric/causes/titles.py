@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathfleet.core._fabric.causes import signs
 from pathfleet.core._fabric.causes.causes import Cause, shows_only_sessions
+from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._fabric.causes.users import name_or_count
 from pathfleet.core._fabric.model import path_states
 from pathfleet.core._fabric.model.graph import Graph, Part, members, union
 from pathfleet.core._fabric.model.ids import LOGIN, LUN_KINDS
@@ -15,11 +17,14 @@ from pathfleet.core._maps import nvme
 from pathfleet.core._text.words import count, listed, plural
 
 
-def title(cause: Cause, graph: Graph, names: Names) -> str:
-    """Return the title of a cause, such as `Switch 1 of fabric A is down`."""
+def title(cause: Cause, graph: Graph, names: Names, *, is_mapped: bool = False) -> str:
+    """Return the title of a cause, such as `Switch 1 of fabric A is down`.
+
+    `is_mapped`: its LUNs are known to fail for another reason than their mapping.
+    """
     if cause.kind == LOGIN:
         return _login_title(cause, graph, names)
-    text = _special_title(cause, graph, names)
+    text = _special_title(cause, graph, names, is_mapped=is_mapped)
     if text is None:
         subject = _subject(cause, graph, names)
         # releases up to 0.4 look for the last two words
@@ -27,6 +32,11 @@ def title(cause: Cause, graph: Graph, names: Names) -> str:
     if cause.access:
         text += f" ({_access_states(cause)})"
     return _capitalized(text, cause)
+
+
+def failing_paths(labels: str, entry: CauseEntry) -> str:
+    """Return the title for LUNs that fail for another reason than their mapping, from an entry alone."""
+    return f"Paths of {plural(len(entry.luns), 'LUN')} {labels} fail on {name_or_count(entry.nodes)}"
 
 
 def down_part(cause: Cause, graph: Graph, names: Names) -> str:
@@ -95,10 +105,10 @@ def _lun_names(cause: Cause, names: Names) -> str:
     return f"{plural(len(cause.luns), 'LUN')} {names.luns(cause.luns)}"
 
 
-def _special_title(cause: Cause, graph: Graph, names: Names) -> str | None:
+def _special_title(cause: Cause, graph: Graph, names: Names, *, is_mapped: bool = False) -> str | None:
     """Return the title without its capital letter, or None if `PART is down` describes the cause."""
     if cause.kind in LUN_KINDS:
-        return _lun_title(cause, graph, names)
+        return _lun_title(cause, graph, names, is_mapped=is_mapped)
     if cause.part is None:
         return cause.id
     name = part_name(cause.part, graph, names)
@@ -122,7 +132,7 @@ def _sessions_title(cause: Cause, name: str, graph: Graph) -> str | None:
     return f"the sessions {'to' if cause.kind in AT_ARRAY else 'through'} {name} have failed"
 
 
-def _lun_title(cause: Cause, graph: Graph, names: Names) -> str:
+def _lun_title(cause: Cause, graph: Graph, names: Names, *, is_mapped: bool) -> str:
     """Return the title for LUNs that fail over working connections."""
     luns = _lun_names(cause, names)
     verb = "is" if len(cause.luns) == 1 else "are"
@@ -134,6 +144,11 @@ def _lun_title(cause: Cause, graph: Graph, names: Names) -> str:
         return f"the NVMe connections of {luns} have failed{where}"
     if signs.is_unanswered(cause, graph, names):
         return f"requests to {luns} get no answer{where}"
+    if is_mapped and cause.kind != "path":
+        is_of_nodes = part is None or part.kind == "node"
+        return f"paths of {luns} fail" + (
+            f" on {name_or_count(signs.nodes_of(cause, graph))}" if is_of_nodes else where
+        )
     if part is None:
         nodes = "any reporting node" if _worked_on_silent_node(cause, graph) else "any node"
         return f"{luns} {verb} not presented to {nodes}"

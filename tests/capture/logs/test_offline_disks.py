@@ -1,0 +1,42 @@
+"""An audit does not blame the mapping for disks that the kernel has set offline."""
+
+import pytest
+
+from tests.capture.hosts import DOWN, UP, audit_of, listing
+from tests.capture.logs.test_pasted_logs import DATE, journal
+
+OFFLINE = "failed faulty offline"
+SET_RUNNING = "`echo running > /sys/block/DEV/device/state`"
+WEB = listing(UP, UP, lun=2, name="web")
+
+
+def offlined(*hosts, day):
+    lines = (f"kernel: sd {host}:0:0:1: Device offlined - not ready after error recovery" for host in hosts)
+    return DATE + journal(*lines, day=day)
+
+
+@pytest.mark.parametrize("day", ["Dec 20", "Dec 11"])
+@pytest.mark.parametrize("text", [listing(OFFLINE, UP), listing(OFFLINE, OFFLINE) + WEB], ids=["path", "lun"])
+def test_the_timeouts_are_the_reason_while_the_disks_are_offline(text, day):
+    (problem,) = audit_of(n1=text + offlined(7, 8, day=day)).problems
+    assert problem.title.endswith(": commands timed out, and the kernel has set the disks offline")
+    assert "presented" not in problem.title
+    assert SET_RUNNING in problem.remedy
+    assert problem.events[0].kind == "command-timeout"
+
+
+def test_the_state_of_the_disks_is_enough():
+    (problem,) = audit_of(n1=listing(OFFLINE, OFFLINE) + WEB).problems
+    assert problem.title == "Paths of LUN db fail on n1: the disks are offline"
+    assert SET_RUNNING in problem.remedy
+
+
+def test_disks_that_run_again_do_not_explain_a_later_failure():
+    (problem,) = audit_of(n1=listing(DOWN, DOWN) + WEB + offlined(7, 8, day="Dec 20")).problems
+    assert problem.title == "LUN db is not presented to n1"
+
+
+def test_a_lun_with_a_failing_back_end_is_presented():
+    answer = journal("kernel: sd 7:0:0:1: Add. Sense: Logical unit communication failure")
+    (problem,) = audit_of(n1=listing(DOWN, DOWN) + WEB + answer).problems
+    assert problem.title == "Paths of LUN db fail on n1: the storage behind the LUN fails"
