@@ -38,6 +38,7 @@ def advice(section: Section, place: Place, cluster: Cluster) -> Iterator[Diagnos
     """Yield the findings about a section and its keywords, but not those about its subsections."""
     yield from _section_since(section, place, cluster)
     yield from _timeouts(section)
+    yield from _one_group_with_alua(section, cluster)
     for entry in section.assignments:
         keyword = KEYWORDS[place].get(entry.keyword)
         if keyword is None:
@@ -66,6 +67,21 @@ def _timeouts(section: Section) -> Iterator[Diagnostic]:
         )
         entry = next(each for each in reversed(section.assignments) if each.keyword == "fast_io_fail_tmo")
         yield warning(entry, "fast-io-fail-off", message)
+
+
+def _one_group_with_alua(section: Section, cluster: Cluster) -> Iterator[Diagnostic]:
+    """Warn unless `detect_pgpolicy` replaces the policy on all nodes (select_pgpolicy in libmultipath/propsel.c)."""
+    if section.value("path_grouping_policy") != "multibus" or section.value("prio") != "alua":
+        return
+    all_can_detect = cluster.oldest is not None and cluster.oldest >= release("0.9.6")
+    if all_can_detect and section.value("detect_pgpolicy") not in ("no", "0"):
+        return
+    message = (
+        "multibus ignores the priorities of ALUA, so it also sends I/O over non-optimized paths; "
+        "set group_by_prio, which gives one group too if all paths are optimized"
+    )
+    entry = next(each for each in reversed(section.assignments) if each.keyword == "path_grouping_policy")
+    yield warning(entry, "multibus-with-alua", message)
 
 
 def _number(value: str | None) -> int:

@@ -98,6 +98,7 @@ def test_reserved_alias_is_an_error(alias: str) -> None:
         ('blacklist {\ndevnode "^sd[a-b]"\n}', "hides-by-name"),
         ("devices {\ndevice {\nvendor 'A'\nproduct B\n}\n}", "single-quotes"),
         ("overrides {\nfast_io_fail_tmo 15\ndev_loss_tmo 15\n}", "fast-io-fail-off"),
+        ("overrides {\npath_grouping_policy multibus\nprio alua\n}", "multibus-with-alua"),
         ('blacklist {\ndevnode ".*"\n}', "hides-everything"),
         ('blacklist {\nwwid ""\n}', "hides-everything"),
         ('overrides {\nprotocol {\ntype "scsi:fcp"\n}\n}', "section-too-new"),
@@ -107,6 +108,13 @@ def test_risky_text_is_a_warning(text: str, code: str) -> None:
     findings = lint(text)
     assert errors(findings) == []
     assert warnings(findings) == [code]
+
+
+def test_multibus_is_harmless_where_multipathd_detects_the_policy() -> None:
+    text = "overrides {\npath_grouping_policy multibus\nprio alua\n}"
+    assert lint(text, versions=["0.9.6"]) == ()
+    assert warnings(lint(text, versions=["0.9.4", "0.9.6"])) == ["multibus-with-alua"]
+    assert warnings(lint(text.replace("}", "detect_pgpolicy no\n}"), versions=["0.9.6"])) == ["multibus-with-alua"]
 
 
 def test_message_suggests_a_similar_word() -> None:
