@@ -9,7 +9,7 @@ from pathfleet.core._logs.digest import digest
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import KINDS_AND_HINTS, kind_or_hint
 from pathfleet.core._logs.journal import entry_of
-from pathfleet.core._logs.reader import Message, event_of
+from pathfleet.core._logs.reader import Message, event_of, quoted_error
 
 SD = "sd 2:0:0:1: [sdb] tag#7 "
 NVME = "nvme1c3n1: I/O Cmd(0x2) @ LBA 8, 8 blocks, I/O Error "
@@ -161,7 +161,9 @@ def test_a_message_counts_only_from_its_source(source, other, rows):
 
 
 def test_each_kind_has_an_example():
-    assert {kind.name for kind in KINDS_AND_HINTS} == {kind for _, kind, _ in OF_KERNEL + OF_DAEMONS} | {*HINTS}
+    quoted = quoted_error("MESSAGE=I/O error, dev dm-1, sector 8")
+    examples = {kind for _, kind, _ in OF_KERNEL + OF_DAEMONS} | {*HINTS, quoted.kind}
+    assert {kind.name for kind in KINDS_AND_HINTS} == examples
 
 
 def test_a_hint_is_read_only_on_request_and_has_no_role_that_rules_use():

@@ -96,6 +96,7 @@ class _Devices:
         luns = (*capture.maps, *map(with_disk, capture.namespaces))
         volumes = {volume.device: Device(volume.luns) for volume in capture.volumes if volume.luns}
         self._listed = volumes | devices_of(luns, capture.ports)
+        self._sysfs = sysfs or Tree()
         self._ports = capture.ports
         self._names_ports = bool(capture.sessions or capture.lost)
         disks = (path.dev for path in paths(*capture.maps) if re.fullmatch(r"sd[a-z]{1,4}", path.dev))
@@ -104,11 +105,12 @@ class _Devices:
         snapshot = Snapshot(Daemon.RUNNING, verdicts=tuple(judge_all(luns, facts)), facts=facts)
         initiators = tuple(session.initiator for session in (*capture.lost, *capture.sessions))
         # with `now` at 0, a device that the source's sysfs lacks is not taken for one that has just gone
-        self._in_sysfs = Devices(sysfs or Tree(), snapshot, initiators=initiators, now=0, booted=booted or 0)
+        self._in_sysfs = Devices(self._sysfs, snapshot, initiators=initiators, now=0, booted=booted or 0)
 
     def look_up(self, name: str) -> Device | None:
         name = self._disks.get(name, name)
         device = self._in_sysfs.look_up(name) or self._listed.get(name) or self._in_subsystem(name)
+        device = device or self._without_map(name)
         if self._names_ports or (device and device.initiator):
             return device
         host = self._scsi_hosts.get(name, "")
@@ -125,6 +127,14 @@ class _Devices:
                 host = f"host{port.hctl.partition(':')[0]}"
                 hosts |= dict.fromkeys((disk, port.hctl, host), host)
         return hosts
+
+    def _without_map(self, name: str) -> Device | None:
+        """Return the ports of a SAN disk that belongs to no known LUN."""
+        disk = self._in_sysfs.block_name(name)
+        port = self._sysfs.port(disk) if re.fullmatch(r"sd[a-z]{1,4}", disk) else None
+        if port is None or port.transport not in ("fc", "iscsi"):
+            return None
+        return Device((), port.initiator or "", port.target or "")
 
     def _in_subsystem(self, name: str) -> Device | None:
         """Return the row of a whole NVMe subsystem, whose devices have the namespace number 0."""

@@ -12,10 +12,18 @@ from pathfleet.capture._bundle.users import users_in
 from pathfleet.core._logs.clock import scale_of
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.failure import failure_of, users_of
-from pathfleet.core._logs.kinds import MOUNT_CHANGED, RESERVED, STOPPED, STOPPED_SOMEWHERE, kind_of
+from pathfleet.core._logs.kinds import (
+    MOUNT_CHANGED,
+    NOT_SERVING,
+    RESERVED,
+    STOPPED,
+    STOPPED_SOMEWHERE,
+    UNREAD_ERROR,
+    kind_of,
+)
 from pathfleet.core._logs.lun_errors import LunError, are_near, is_unsupported, may_be_optional, possible_errors
 from pathfleet.core._maps.health import Facts, Verdict, judge_all
-from pathfleet.core._report.failed_io import SHOWN_SECONDS, FailedIo, Unchecked
+from pathfleet.core._report.failed_io import SHOWN_SECONDS, FailedIo, Unchecked, joined_events
 from pathfleet.core._report.snapshot import Snapshot
 from pathfleet.core._report.users import User
 
@@ -42,12 +50,14 @@ def unjudged_harm(capture: Capture) -> tuple[Event, ...]:
     """Return the recent harm that may have reached a user of a LUN, unless the capture shows such an error anyway."""
     if capture.log is None or capture.unread or not capture.luns:
         return ()
-    if not any(kind_of(event).role == "harm" for event in capture.log.events):
+    errors = (event for event in capture.log.events if event.kind == UNREAD_ERROR and not event.is_former)
+    unread = [event for event in errors if event.luns or capture.cannot_place(event.device)]
+    if not (unread or any(kind_of(event).role == "harm" for event in capture.log.events)):
         return ()
     log = _Log(capture, capture.log.events, capture.log.as_of)
     pathless = _pathless(judge_all(capture.luns, Facts(ports=capture.ports)))
     recent, _ = log.hits(pathless)
-    return () if recent else (*log.recent_unplaced(), *log.possible_probes(pathless))
+    return () if recent else (*unread, *log.recent_unplaced(), *log.possible_probes(pathless))
 
 
 def _pathless(verdicts: Iterable[Verdict]) -> set[str]:
@@ -119,6 +129,7 @@ class _Log:
         self._harmed = {event.device for event in self._events if kind_of(event).role == "harm"}
         self._mountings = [event for event in self._events if event.kind == MOUNT_CHANGED]
         self._outages = [event for event in self._events if event.kind in ("no-path-left", "queueing-ended")]
+        self._refusals = [event for event in self._events if event.kind == NOT_SERVING]
 
     def hits(self, pathless: set[str]) -> tuple[list[_Hit], list[_Hit]]:
         """Return the recent and the earlier errors with their users. LUNs without a path have their own problem."""
@@ -172,8 +183,11 @@ class _Log:
     def failure(self, hits: Sequence[_Hit]) -> FailedIo:
         """Return errors as one failure."""
         devices = {error.harm.device for error, _ in hits if error.harm in self._stops}
+        failure = failure_of(hits)
+        refusals = (refusal for error, _ in hits for refusal in self._refusing_ports(error))
         return replace(
-            failure_of(hits),
+            failure,
+            events=joined_events((*failure.events, *refusals)),
             stopped=tuple(sorted(self._places.get(device, f"/dev/{device}") for device in devices)),
             has_cluster_stop=any(stop.device in devices and stop.is_clustered for stop in self._capture.stops),
             lost_paths=any(self._had_no_path(error) for error, _ in hits),
@@ -191,6 +205,13 @@ class _Log:
     def _had_no_path(self, error: LunError) -> bool:
         outages = (outage for outage in self._outages if error.lun in outage.luns)
         return error.fits_lost_paths and any(are_near(outage, error.harm) for outage in outages)
+
+    def _refusing_ports(self, error: LunError) -> list[Event]:
+        """Return the messages of target ports that did not serve a LUN when it lost its last path."""
+        if error.answer or not self._had_no_path(error):
+            return []
+        refusals = (event for event in self._refusals if error.lun in event.luns)
+        return [refusal for refusal in refusals if are_near(refusal, error.harm)]
 
     def _is_mounted_anew(self, error: LunError, users: Sequence[User]) -> bool:
         """Return whether all known users are file systems that were unmounted or mounted after an error."""

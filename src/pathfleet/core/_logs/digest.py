@@ -16,7 +16,7 @@ from pathfleet.core._logs.binding import device_number
 from pathfleet.core._logs.clock import period_text
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import kind_or_hint, rank_with_hints
-from pathfleet.core._logs.kinds import PCI_FUNCTION, RESET, STOPPED_SOMEWHERE
+from pathfleet.core._logs.kinds import PCI_FUNCTION, RESET, STOPPED_SOMEWHERE, UNREAD_ERROR
 from pathfleet.core._logs.lun_errors import KIND_OF_STATUS, is_unsupported, looks_like_medium_error
 from pathfleet.core._logs.reasons import LOGIN_REASONS, SET_RUNNING, has_set_offline, loops
 from pathfleet.core._logs.repeats import is_usual_reset
@@ -34,10 +34,10 @@ _LOSSES: Final = ("ping-timeout", "session-failed", "command-timeout", "path-fai
 #: These cause no other message.
 _WITHOUT_EFFECT: Final = (
     *("pool-nearly-full", "port-not-serving", "path-not-added", "size-mismatch", "login-failed", RESET),
-    STOPPED_SOMEWHERE,
+    *(STOPPED_SOMEWHERE, UNREAD_ERROR),
 )
 #: These need their step even after the reason is repaired.
-_LASTING: Final = ("controller-removed", "queueing-ended", STOPPED_SOMEWHERE, "task-hung")
+_LASTING: Final = ("controller-removed", "queueing-ended", STOPPED_SOMEWHERE, "task-hung", UNREAD_ERROR)
 #: Sound hosts write these too.
 _ONLY_BESIDE_FAILURE: Final = ("unit-not-ready", "luns-changed", "task-hung")
 _NEEDS_INTERVENTION: Final = ("Logical unit not ready, manual intervention required", "ASC=0x4 ASCQ=0x3")
@@ -161,6 +161,11 @@ def is_of_interface(link_loss: Event) -> bool:
     return not re.fullmatch(rf"host\d+|{PCI_FUNCTION}|", link_loss.device)
 
 
+def may_be_of_local_disk(event: Event) -> bool:
+    """Return whether a local disk can cause the same message."""
+    return event.kind in _OF_LOCAL_DISKS_TOO and bool(_DISK.fullmatch(event.device))
+
+
 def _session(event: Event) -> str:
     return event.device if event.device.startswith("session") else ""
 
@@ -207,10 +212,9 @@ def _grouped(events: Sequence[Event]) -> list[_Group]:
     paths = {event.device for event in events if event.kind in ("request-refused", "path-down", "path-failed")}
     by_kind = defaultdict[tuple[int, bool], list[Event]](list)
     for event in events:
-        is_disk = event.kind in _OF_LOCAL_DISKS_TOO and bool(_DISK.fullmatch(event.device))
         number = device_number(event.device) if event.device.startswith("sd") else None
         is_lun = bool(event.luns or event.target) or event.device in paths or number in paths
-        by_kind[rank_with_hints(event), is_disk and not is_lun].append(event)
+        by_kind[rank_with_hints(event), may_be_of_local_disk(event) and not is_lun].append(event)
     return [_Group(by_kind[key], may_be_local=key[1]) for key in sorted(by_kind)]
 
 

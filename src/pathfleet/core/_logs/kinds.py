@@ -26,6 +26,8 @@ MOUNT_CHANGED: Final = "mount-changed"
 RESERVED: Final = "reservation-conflict"
 UNMAPPED: Final = "lun-unmapped"
 RESET: Final = "device-reset"
+NOT_SERVING: Final = "port-not-serving"
+UNREAD_ERROR: Final = "unread-error"
 #: The code of a timeout after which the kernel has set the disk offline.
 OFFLINED: Final = "Device offlined"
 #: A problem shows no more events.
@@ -213,7 +215,7 @@ KINDS: Final = (
         ),
     ),
     Kind(
-        "port-not-serving",
+        NOT_SERVING,
         "symptom",
         "this target port does not present the LUN",
         "That is normal on a standby path and in a failover. If I/O fails, check the array's controllers.",
@@ -597,6 +599,12 @@ KINDS: Final = (
             r"(?:GFS2|gfs2): fsid=\S+ about to withdraw|OCFS2: File system is now read-only",
             r"\(\S+\):o2hb_write_timeout:\d+ ERROR: Heartbeat write timeout",
         ),
+    ),
+    Kind(
+        UNREAD_ERROR,  # `reader.quoted_error` finds it
+        "symptom",
+        "a line in an unknown format contains an I/O error",
+        "Audit the output of `LC_ALL=C journalctl -b` instead.",
     ),
     Kind(
         "path-reinstated",

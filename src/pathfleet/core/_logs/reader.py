@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import KINDS_AND_HINTS
-from pathfleet.core._logs.kinds import KINDS, Kind
+from pathfleet.core._logs.kinds import KINDS, UNREAD_ERROR, Kind
 
 #: `unknown`: a pasted line without its prefix.
 Source = Literal["kernel", "daemon", "unknown"]
@@ -34,6 +34,7 @@ _ABRIDGED: Final = (
     (rf"^sd {_LEFT_OUT}:? (?=\[sd)", "sd 0:0:0:0: "),
 )
 _MAY_BE_ABRIDGED: Final = re.compile(r"\.\.|…|sector |LBA |logical block |tag#")
+_HARMS: Final = tuple(pattern for kind in KINDS if kind.role == "harm" for pattern in kind.kernel)
 
 
 class Message(Struct, frozen=True, gc=False):
@@ -86,6 +87,16 @@ def event_of(message: Message, *, with_hints: bool = False) -> Event | None:
         operation=values.get("operation", ""),
         target=_target(values),
     )
+
+
+def quoted_error(text: str) -> Event | None:
+    """Return the event for an I/O error anywhere in a text. Its writer and its time are unknown."""
+    if "rror" not in text:  # much faster, and few lines have it
+        return None
+    for pattern in _HARMS:
+        if match := _compiled(pattern).search(text, 0, MESSAGE_LIMIT):
+            return Event(UNREAD_ERROR, _plain(match["device"]))
+    return None
 
 
 @cache

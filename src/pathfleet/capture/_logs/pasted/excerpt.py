@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from pathfleet.core._logs.clock import Clock, Moment
 from pathfleet.core._logs.events import FIRST_DATE, Event
-from pathfleet.core._logs.reader import Message
+from pathfleet.core._logs.reader import Message, event_of, quoted_error
 from pathfleet.core._logs.tally import Tally
 from pathfleet.core._report.log import VERSION, NodeLog
 
@@ -33,6 +33,9 @@ class Excerpt:
         """Add the next message."""
         self.has_kernel |= message.source == "kernel" and not self._is_of_earlier_boot
         self._tally.read(message, with_hints=True)
+        error = quoted_error(message.text) if message.source == "kernel" else None
+        if error and event_of(message, with_hints=True) is None:
+            self.add_unread(error)
         if message.time is None or message.time == self._last:
             return
         if self._last is None:
@@ -40,6 +43,11 @@ class Excerpt:
         else:
             self._steps_forward += 1 if message.time > self._last else -1
         self._last = message.time
+
+    def add_unread(self, error: Event) -> None:
+        """Add an I/O error from a line that is no known message."""
+        self.is_surely_log = True
+        self._tally.add(error)
 
     def log(self) -> NodeLog:
         """Return its events and marks in their order. It was taken at its last line, unless `date` says later."""

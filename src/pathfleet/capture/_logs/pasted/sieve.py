@@ -15,7 +15,7 @@ from pathfleet.capture._sources import ssh_messages
 from pathfleet.capture._sources.inputs import subject_of
 from pathfleet.core._logs.clock import Moment, moment_of
 from pathfleet.core._logs.lines import LineReader
-from pathfleet.core._logs.reader import Message, event_of
+from pathfleet.core._logs.reader import Message, event_of, quoted_error
 from pathfleet.errors import CannotTell
 
 #: So many lines of logs leave an empty line, so that complaints about a listing have the right number.
@@ -147,7 +147,7 @@ class _Sieve:
             # the reader of listings needs the errors of commands
             self._wait(message, line, is_kept=event_of(Message(text)) is None)
         else:
-            self._keep(line)
+            self._pass_unread(line, is_of_log=False)
 
     def _is_further_line(self, line: str) -> bool:
         """Return whether it is the second line of a message, which journalctl indents."""
@@ -202,7 +202,7 @@ class _Sieve:
             return False
         # in `journalctl -o cat`, only some lines have a prefix
         has_prefix = message.time is not None and message.source != "unknown"
-        return has_prefix or self._reader.bare(text) is None
+        return has_prefix or not (self._reader.bare(text) or quoted_error(text))
 
     def _wait(self, message: Message, line: str, *, is_kept: bool = False) -> None:
         self._excerpt_of(message.host).is_surely_log |= not is_kept
@@ -218,9 +218,17 @@ class _Sieve:
         whole = self._unwrapped(message) if self._pieces else message
         self._excerpt_of(message.host).read(whole)
         for piece in self._pieces:
-            is_joined = piece.strip("> \n") in whole.text[len(message.text) :]
-            self._pass(piece, is_of_log=is_joined or is_inside)
+            if piece.strip("> \n") in whole.text[len(message.text) :]:
+                self._pass(piece, is_of_log=True)
+            else:
+                self._pass_unread(piece, is_of_log=is_inside)
         self._pieces.clear()
+
+    def _pass_unread(self, line: str, *, is_of_log: bool) -> None:
+        """Pass a line that is no message. An I/O error in it must not get lost."""
+        if error := quoted_error(line):
+            self._excerpt_of("").add_unread(error)
+        self._pass(line, is_of_log=is_of_log or error is not None)
 
     def _excerpt_of(self, host: str) -> Excerpt:
         """Return the excerpt of a host. Early in a boot, a host has no name yet."""

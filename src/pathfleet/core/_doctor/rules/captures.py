@@ -14,7 +14,7 @@ from pathfleet.core._doctor.rules.current import broken_luns
 from pathfleet.core._fabric.notes import port_name
 from pathfleet.core._fabric.report import connections_of, portal_of
 from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.kinds import MOST_EVENTS, as_evidence
+from pathfleet.core._logs.kinds import MOST_EVENTS, UNREAD_ERROR, as_evidence, kind_of
 from pathfleet.core._problems.examined import Captured, LostPort, OftenFailed
 from pathfleet.core._problems.outputs import Concerned
 from pathfleet.core._problems.remedy import step
@@ -147,12 +147,16 @@ def io_unclear(examined: Examined) -> Iterator[Match]:
         devices = [*map(examined.label, luns), *in_order({event.device for event in events if not event.luns})]
         title = f"I/O errors of {listed(devices)} on {node} may have reached a user"
         match = _on((node,), "; ".join(dict.fromkeys(map(_why_unclear, events))), title, node, luns)
-        if all(event.luns and not event.operation for event in events):
+        if events[0].kind == UNREAD_ERROR:
+            match = replace(match, action="give the log in another format", steps=(step(kind_of(events[0]).step),))
+        elif all(event.luns and not event.operation for event in events):
             match = replace(match, action="find out which command failed", steps=(step(_FIND_OPERATION),))
         yield replace(match, events=tuple(as_evidence(node, event) for event in events[:MOST_EVENTS]))
 
 
 def _why_unclear(harm: Event) -> str:
+    if harm.kind == UNREAD_ERROR:
+        return "the log has an unknown format, which does not show who wrote the error, or when"
     if not harm.luns:
         return "the capture does not show whether the device is a volume on a LUN"
     if not harm.operation:

@@ -374,6 +374,11 @@ def _luns_in_short(labels: Collection[str]) -> str:
     return f"LUN {listed(labels)}" if len(labels) == 1 else count(len(labels), "LUN")
 
 
+def _names_no_user(failed: Iterable[NodeFailure], examined: Examined) -> bool:
+    """Return whether an audit knows no user. The titles of agents stay, because all releases must agree on them."""
+    return examined.is_audit and users_in_short(failed) == UNKNOWN_USER[1]
+
+
 def _on_array(title: str, array: str) -> str:
     return f"Array {array}: {title}" if array else title
 
@@ -387,21 +392,25 @@ def _as_logged_error(
     match: Match, recent: Collection[NodeFailure], earlier: Collection[NodeFailure], array: str, examined: Examined
 ) -> Match:
     labels, when = _labels(recent, examined), _since(recent, examined.now)
-    title = _on_array(io_failed.titled(labels, _nodes(recent)), array)
+    title, users = io_failed.titled(labels, _nodes(recent)), f" ({users_in_short(recent)})"
+    if _names_no_user(recent, examined):
+        title, users = f"I/O to {_luns_in_short(labels)} failed on {listed(_nodes(recent))}", ""
+    title = _on_array(title, array)
     if all(_is_above_lun(failure.io) for failure in recent):
         title = f"A volume on {_luns_in_short(labels)} had errors on {listed(_nodes(recent))}"
     seen = f"I/O failed on {listed(labels)}, {when}. Check {_names(_unaccepted(recent).items())}"
     if earlier:
         seen += f". I/O also failed {_to_check_since(earlier, examined.now)}"
-    return replace(match, title=f"{title} ({users_in_short(recent)}), {when}", seen=seen)
+    return replace(match, title=f"{title}{users}, {when}", seen=seen)
 
 
 def _as_warning(match: Match, failed: Collection[NodeFailure], array: str, examined: Examined) -> Match:
     where = f"on {listed(_labels(failed, examined))} " if any(failure.io.events for failure in failed) else ""
+    whom = _luns_in_short(_labels(failed, examined)) if _names_no_user(failed, examined) else users_in_short(failed)
     return replace(
         match,
         severity="warning",
-        title=_on_array(f"{users_in_short(failed)} had I/O errors on {listed(_nodes(failed))}", array),
+        title=_on_array(f"{whom} had I/O errors on {listed(_nodes(failed))}", array),
         seen=f"I/O failed {where}{_to_check_since(failed, examined.now)}",
         action="" if examined.is_audit else "check, then restart or acknowledge",
     )

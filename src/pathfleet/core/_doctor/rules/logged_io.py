@@ -17,6 +17,7 @@ from pathfleet.core._logs.events import Event, LogEvent
 from pathfleet.core._logs.kinds import (
     ABOVE_LUN,
     MOST_EVENTS,
+    NOT_SERVING,
     RESERVED,
     STOPPED,
     as_evidence,
@@ -112,7 +113,9 @@ def _reasons(failed: _Failures) -> Iterator[_Reason]:
 def _phrases(reasons: Sequence[_Reason], examined: Examined, *, names_luns: bool, with_codes: bool) -> list[str]:
     labels: dict[str, set[str]] = {}
     for _, lun, event, _ in reasons:
-        if event.code and not is_answer(event):
+        if event.kind == NOT_SERVING:
+            text = "target ports did not serve the LUN, and no path was left"
+        elif event.code and not is_answer(event):
             text = f'the kernel reports "{event.code} error"'
         elif with_codes or event.kind == "other-answer":
             text = meaning(event)
@@ -137,7 +140,7 @@ def _repairs(reasons: Sequence[_Reason], examined: Examined, *, lost_paths: bool
     for reason in reasons:
         by_kind.setdefault(reason.event.kind, []).append(reason)
     for (node, lun, event, _), *others in by_kind.values():
-        if is_answer(event):
+        if is_answer(event) or event.kind == NOT_SERVING:
             yield kind_of(event).step
         elif not lost_paths:
             yield "Look for the reason in the kernel's messages of that time."
