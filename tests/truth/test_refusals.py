@@ -21,7 +21,7 @@ from tests.truth.deadlines.impacts import DEADLINE_SECONDS
 from tests.truth.deadlines.store import Failure
 from tests.truth.site import ISCSI, in_lab
 from tests.truth.timelapse import in_simulated_time
-from tests.truth.two_hosts import output, running
+from tests.truth.two_hosts import messages_about, output, running
 from tests.upgrade import released
 
 NO_SPACE = "the array has no space left"
@@ -32,10 +32,6 @@ async def flap(fleet):
     for _ in range(4):
         await fleet.admin.breaks("cable:pve2-hba0", wait=6)
         await fleet.admin.repairs("cable:pve2-hba0", wait=12)
-
-
-def messages_about(fleet, kind):
-    return [sent.message for sent in fleet.received if any(alert.kind == kind for alert in sent.message.alerts)]
 
 
 def undated(title):

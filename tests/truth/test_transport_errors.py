@@ -3,9 +3,8 @@
 import asyncio
 
 from tests.truth import admin
-from tests.truth.test_refusals import messages_about
 from tests.truth.timelapse import in_simulated_time
-from tests.truth.two_hosts import output, running
+from tests.truth.two_hosts import messages_about, output, running
 
 CODE = "transport-errors"
 

@@ -26,3 +26,7 @@ async def running(array, directory, *, has_route=True, shares_db=False):
 
 async def output(fleet, command):
     return (await fleet.admin.types(command, code=None)).out
+
+
+def messages_about(fleet, kind):
+    return [sent.message for sent in fleet.received if any(alert.kind == kind for alert in sent.message.alerts)]

@@ -1,10 +1,7 @@
 """The logs that the script, reports and bundles have."""
 
 import io
-import json
-import os
 import re
-import subprocess
 from re import _parser
 
 import pytest
@@ -15,48 +12,16 @@ from pathfleet.capture._bundle.anonymize import Anonymizer
 from pathfleet.capture._bundle.facts import lacks_of
 from pathfleet.capture._logs import script_log
 from pathfleet.capture._logs.events import with_log
-from pathfleet.capture._sources import sources, ssh
+from pathfleet.capture._sources import sources
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.kinds import KINDS
 from pathfleet.core._logs.reader import Message, event_of
 from tests.capture.facts import host
 from tests.capture.hosts import UP, archive, captured, codes, listing, wwid
+from tests.capture.logs.journals import ABORT, BOOTED, NOW, condensed
 
-NOW = 1_797_768_000  # 2026-12-20 12:00 UTC
-BOOTED = NOW - 86400
 BOOT = "Linux version 6.12.0 (builder@somewhere)"
-ABORT = "EXT4-fs (dm-1): Remounting filesystem read-only"
 FAILED = "I/O error, dev dm-1, sector {} op 0x1:(WRITE) flags 0x8800 phys_seg 1 prio class 2"
-JOURNALCTL = """#!/bin/sh
-case $* in
-*--output-fields*) exit 1 ;;
-*--root=*_BOOT_ID=abcde*5..7*_TRANSPORT=kernel) cat kernel; exit {code} ;;
-*_SYSTEMD_UNIT=iscsid.service*) cat daemon ;;
-esac
-"""
-
-
-def condensed(root, kernel=(), daemon=(), code=0):
-    """Return what the script prints for a journal of systemd 219 with one of these messages in each second."""
-    files = {
-        "proc/sys/kernel/random/boot_id": "a-b-c-d-e\n",
-        "proc/stat": f"btime {BOOTED}\n",
-        "bin/journalctl": JOURNALCTL.format(code=code),
-        "bin/dmesg": f"#!/bin/sh\necho '[ 1.000000] {ABORT}'",
-    }
-    for name, messages in (("kernel", kernel), ("daemon", daemon)):
-        files[name] = "".join(
-            f'{{ "__REALTIME_TIMESTAMP" : "{BOOTED + second}000000", "__MONOTONIC_TIMESTAMP" : "{second}000000", '
-            f'"MESSAGE" : {json.dumps(text)} }}\n'
-            for second, text in reversed([*enumerate(messages)])
-        )
-    for path, text in files.items():
-        (root / path).parent.mkdir(parents=True, exist_ok=True)
-        (root / path).write_text(text)
-        (root / path).chmod(0o755)
-    environment = {"PATH": f"{root}/bin:{os.defpath}"}
-    printed = subprocess.check_output(["sh", "-s", root, "messages"], input=ssh.script(), env=environment, cwd=root)
-    return printed.decode().removeprefix("\n#pathfleet condensed\n")
 
 
 def examples(pattern):

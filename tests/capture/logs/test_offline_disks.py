@@ -3,7 +3,7 @@
 import pytest
 
 from tests.capture.hosts import DOWN, UP, audit_of, listing
-from tests.capture.logs.test_pasted_logs import DATE, journal
+from tests.capture.logs.journals import DATE, journal
 
 OFFLINE = "failed faulty offline"
 SET_RUNNING = "`echo running > /sys/block/DEV/device/state`"

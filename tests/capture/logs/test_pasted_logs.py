@@ -9,10 +9,10 @@ import pytest
 from pathfleet.capture._logs.pasted import blocks
 from pathfleet.capture._sources import contents, sources, ssh
 from tests.capture.hosts import UP, audit_of, audited, captured, listing, wwid
+from tests.capture.logs.journals import DATE, WRITE, journal
 from tests.cli.commands import run
 
 GOOD = listing(UP, UP)
-WRITE = "sector 17408 op 0x1:(WRITE) flags 0x4200 phys_seg 1 prio class 2"
 FULL = (
     "kernel: sd 7:0:0:1: [sdba] tag#39 Add. Sense: Space allocation failed write protect",
     f"kernel: critical space allocation error, dev dm-1, {WRITE}",
@@ -28,11 +28,6 @@ REJECTED = "iscsid[9]: connection1:0 login rejected: initiator failed authorizat
 NO_LINK = "kernel: ixgbe 0000:03:00.0 eth1: NIC Link is Down"
 STOPPED = "kernel: EXT4-fs (dm-9): Remounting filesystem read-only"
 OTHER = "systemd[1]: Starting a job with size=5 that failed..."
-DATE = "Sun, 20 Dec 2026 08:58:00 +0100\n"
-
-
-def journal(*messages, host="n1", day="Dec 20"):
-    return "".join(f"{day} 08:57:{second:02} {host} {message}\n" for second, message in enumerate(messages))
 
 
 def dmesg(*messages):

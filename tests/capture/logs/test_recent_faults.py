@@ -8,9 +8,9 @@ from pathfleet.capture._logs.events import with_log
 from pathfleet.capture._sysfs.tree import Tree
 from pathfleet.core._logs.events import Event
 from tests.capture.hosts import UP, audit_of, captured, listing
-from tests.capture.logs.test_pasted_logs import DATE, GOOD, WRITE, journal
+from tests.capture.logs.journals import DATE, NOW, WRITE, journal
 
-NOW = 1_797_768_000
+GOOD = listing(UP, UP)
 FAILED = f"I/O error, dev dm-1, {WRITE}"
 OUTAGE = ("multipathd[7]: db: remaining active paths: 0", "multipathd[7]: db: remaining active paths: 1")
 UNAVAILABLE = "kernel: sd 7:0:0:1: [sdba] Add. Sense: Logical unit not accessible, target port in unavailable state"

@@ -9,7 +9,7 @@ from pathfleet.capture._bundle.anonymize import Anonymizer
 from pathfleet.capture._logs import script_log
 from pathfleet.core._logs.repeats import minutes_of
 from tests.capture.hosts import UP, audit_of, captured, listing
-from tests.capture.logs.test_captured_logs import BOOTED, NOW, condensed
+from tests.capture.logs.journals import BOOTED, NOW, condensed
 
 DROPPED = "qla2xxx [0000:5e:00.0]-301d:7: Dropped frame(s) detected (0x200 of 0x8000 bytes)."
 ABORT = "qla2xxx [0000:5e:00.1]-801c:8: Abort command issued nexus=8:0:1 -- 2002."

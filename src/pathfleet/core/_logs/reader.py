@@ -68,9 +68,8 @@ class _Patterns:
 def event_of(message: Message, *, with_hints: bool = False) -> Event | None:
     """Return the event of a message, None if the table lacks it. `with_hints` is for pasted text."""
     text = _OWN_NAME.sub("", message.text[:MESSAGE_LIMIT].strip())
-    if with_hints and _MAY_BE_ABRIDGED.search(text):
-        for pattern, stand_in in _ABRIDGED:
-            text = _compiled(pattern).sub(stand_in, text)
+    if with_hints:
+        text = _unabridged(text)
     match = _patterns(message.source).match(text)
     if match is None and with_hints:
         match = _hints().match(text)
@@ -93,10 +92,18 @@ def quoted_error(text: str) -> Event | None:
     """Return the event for an I/O error anywhere in a text. Its writer and its time are unknown."""
     if "rror" not in text:  # much faster, and few lines have it
         return None
+    text = _unabridged(text[:MESSAGE_LIMIT])
     for pattern in _HARMS:
-        if match := _compiled(pattern).search(text, 0, MESSAGE_LIMIT):
+        if match := _compiled(pattern).search(text):
             return Event(UNREAD_ERROR, _plain(match["device"]))
     return None
+
+
+def _unabridged(text: str) -> str:
+    if _MAY_BE_ABRIDGED.search(text):
+        for pattern, stand_in in _ABRIDGED:
+            text = _compiled(pattern).sub(stand_in, text)
+    return text
 
 
 @cache
