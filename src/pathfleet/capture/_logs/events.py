@@ -121,7 +121,7 @@ class _Devices:
     @cached_property
     def _scsi_hosts(self) -> dict[str, str]:
         """The `hostN` of each path by all their names. It stands for the port in a capture that names none."""
-        hosts = {}
+        hosts = dict[str, str]()
         for disk, port in self._ports.items():
             if port.hctl:
                 host = f"host{port.hctl.partition(':')[0]}"
