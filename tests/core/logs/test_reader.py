@@ -9,7 +9,7 @@ from pathfleet.core._logs.digest import digest
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import KINDS_AND_HINTS, kind_or_hint
 from pathfleet.core._logs.journal import entry_of
-from pathfleet.core._logs.reader import Message, event_of
+from pathfleet.core._logs.reader import Message, event_of, quoted_error
 
 SD = "sd 2:0:0:1: [sdb] tag#7 "
 NVME = "nvme1c3n1: I/O Cmd(0x2) @ LBA 8, 8 blocks, I/O Error "
@@ -42,6 +42,17 @@ OF_KERNEL = [
     ("nvme_fabrics: found same hostid 1-2 but different hostnqn nqn.h", "nvme-host-id-conflict", ""),
     ("nvme nvme2: IDs don't match for shared namespace 1", "nvme-ids-conflict", "nvme2"),
     ("qla2xxx [0000:3b:00.1]-500b:12: LOOP DOWN detected (2 7 0 0).", "link-down", "host12"),
+    ("lpfc 0000:3b:00.1: 1:1305 Link Down Event x2 received", "link-down", "0000:3b:00.1"),
+    (
+        "lpfc 0000:3b:00.1: 1:(0):0713 SCSI layer issued Device Reset (0, 1) return x2002",
+        "command-timeout",
+        "0000:3b:00.1",
+    ),
+    ("lpfc 0000:3b:00.0: 0:(0):0748 abort handler timed out waiting for", "command-timeout", "0000:3b:00.0"),
+    ("qla2xxx [0000:3b:00.1]-801c:12: Abort command issued nexus=12:3:40 -- 2002.", "command-timeout", "12:0:3:40"),
+    ("scsi host4: hdr status = FCPIO_DATA_CNT_MISMATCH", "frames-damaged", "host4"),
+    ("scsi host4: hdr status = FCPIO_TIMEOUT", "command-timeout", "host4"),
+    ("sd 2:0:0:1: Power-on or device reset occurred", "device-reset", "2:0:0:1"),
     ("ixgbe 0000:04:00.0 enp4s0f0: NIC Link is Down", "link-down", "enp4s0f0"),
     ("mlx5_core 0000:04:00.0 ens1: Link up", "link-up", "ens1"),
     ("nvme nvme2: failed to connect socket: -111", "connection-refused", "nvme2"),
@@ -150,7 +161,9 @@ def test_a_message_counts_only_from_its_source(source, other, rows):
 
 
 def test_each_kind_has_an_example():
-    assert {kind.name for kind in KINDS_AND_HINTS} == {kind for _, kind, _ in OF_KERNEL + OF_DAEMONS} | {*HINTS}
+    quoted = quoted_error("MESSAGE=I/O error, dev dm-1, sector 8")
+    examples = {kind for _, kind, _ in OF_KERNEL + OF_DAEMONS} | {*HINTS, quoted.kind}
+    assert {kind.name for kind in KINDS_AND_HINTS} == examples
 
 
 def test_a_hint_is_read_only_on_request_and_has_no_role_that_rules_use():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from functools import cache
+from functools import cache, cached_property
 from typing import Final
 
 from msgspec.structs import replace
@@ -13,10 +13,11 @@ from pathfleet.agent._logs.devices import Devices
 from pathfleet.capture._bundle.model import Capture, paths
 from pathfleet.capture._maps.subsystems import WHOLE, with_disk
 from pathfleet.capture._sysfs.tree import Tree
-from pathfleet.core._logs.binding import Device, bound, device_number, devices_of
+from pathfleet.core._logs.binding import Device, bound, device_number, devices_of, offline_disks
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import rank_with_hints
-from pathfleet.core._logs.kinds import MOUNT_CHANGED, STOPPED, kind_of
+from pathfleet.core._logs.kinds import MOUNT_CHANGED, OFFLINED, PCI_FUNCTION, STOPPED, kind_of
+from pathfleet.core._logs.repeats import is_usual_reset
 from pathfleet.core._maps.health import Facts, judge_all
 from pathfleet.core._maps.maps import Daemon
 from pathfleet.core._report.log import VERSION, NodeLog
@@ -42,6 +43,8 @@ def with_log(
     """
     if sysfs:
         events = _with_ended_stops(events, capture, sysfs)
+    if capture.maps:
+        events = _with_running_disks(events, capture)
     look_up = cache(_Devices(capture, sysfs, booted).look_up)
     kept = sorted(filter(_counts, bound(events, look_up)), key=_importance)
     log = NodeLog(VERSION, events=tuple(kept[:_EVENTS_LIMIT]), cut=len(kept[_EVENTS_LIMIT:]), as_of=as_of)
@@ -64,10 +67,21 @@ def _with_ended_stops(events: Sequence[Event], capture: Capture, sysfs: Sysfs) -
     ]
 
 
+def _with_running_disks(events: Sequence[Event], capture: Capture) -> Sequence[Event]:
+    """End the events that have set a path offline, if it is no longer."""
+    running = devices_of(capture.maps, capture.ports).keys() - offline_disks(capture.maps, capture.ports)
+    return [
+        replace(event, is_over=True) if event.code == OFFLINED and event.device in running else event
+        for event in events
+    ]
+
+
 def _counts(event: Event) -> bool:
     """Return whether an event is a fault, or a mark that rules compare with faults."""
     if event.kind == MOUNT_CHANGED:
         return bool(event.luns)
+    if is_usual_reset(event):
+        return False
     return kind_of(event).role != "mark" or event.kind in ("logged-in", "session-ended")
 
 
@@ -82,17 +96,45 @@ class _Devices:
         luns = (*capture.maps, *map(with_disk, capture.namespaces))
         volumes = {volume.device: Device(volume.luns) for volume in capture.volumes if volume.luns}
         self._listed = volumes | devices_of(luns, capture.ports)
+        self._sysfs = sysfs or Tree()
+        self._ports = capture.ports
+        self._names_ports = bool(capture.sessions or capture.lost)
         disks = (path.dev for path in paths(*capture.maps) if re.fullmatch(r"sd[a-z]{1,4}", path.dev))
         self._disks = {device_number(disk): disk for disk in disks}
         facts = Facts(ports=capture.ports)
         snapshot = Snapshot(Daemon.RUNNING, verdicts=tuple(judge_all(luns, facts)), facts=facts)
         initiators = tuple(session.initiator for session in (*capture.lost, *capture.sessions))
         # with `now` at 0, a device that the source's sysfs lacks is not taken for one that has just gone
-        self._in_sysfs = Devices(sysfs or Tree(), snapshot, initiators=initiators, now=0, booted=booted or 0)
+        self._in_sysfs = Devices(self._sysfs, snapshot, initiators=initiators, now=0, booted=booted or 0)
 
     def look_up(self, name: str) -> Device | None:
         name = self._disks.get(name, name)
-        return self._in_sysfs.look_up(name) or self._listed.get(name) or self._in_subsystem(name)
+        device = self._in_sysfs.look_up(name) or self._listed.get(name) or self._in_subsystem(name)
+        device = device or self._without_map(name)
+        if self._names_ports or (device and device.initiator):
+            return device
+        host = self._scsi_hosts.get(name, "")
+        if re.fullmatch(PCI_FUNCTION, name):  # only drivers for Fibre Channel give a device this name
+            host = name
+        return replace(device or Device(), initiator=host) if host else device
+
+    @cached_property
+    def _scsi_hosts(self) -> dict[str, str]:
+        """The `hostN` of each path by all their names. It stands for the port in a capture that names none."""
+        hosts = dict[str, str]()
+        for disk, port in self._ports.items():
+            if port.hctl:
+                host = f"host{port.hctl.partition(':')[0]}"
+                hosts |= dict.fromkeys((disk, port.hctl, host), host)
+        return hosts
+
+    def _without_map(self, name: str) -> Device | None:
+        """Return the ports of a SAN disk that belongs to no known LUN."""
+        disk = self._in_sysfs.block_name(name)
+        port = self._sysfs.port(disk) if re.fullmatch(r"sd[a-z]{1,4}", disk) else None
+        if port is None or port.transport not in ("fc", "iscsi"):
+            return None
+        return Device((), port.initiator or "", port.target or "")
 
     def _in_subsystem(self, name: str) -> Device | None:
         """Return the row of a whole NVMe subsystem, whose devices have the namespace number 0."""

@@ -16,9 +16,10 @@ from pathfleet.core._logs.binding import device_number
 from pathfleet.core._logs.clock import period_text
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import kind_or_hint, rank_with_hints
-from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE
+from pathfleet.core._logs.kinds import PCI_FUNCTION, RESET, STOPPED_SOMEWHERE, UNREAD_ERROR
 from pathfleet.core._logs.lun_errors import KIND_OF_STATUS, is_unsupported, looks_like_medium_error
-from pathfleet.core._logs.reasons import LOGIN_REASONS, loops
+from pathfleet.core._logs.reasons import LOGIN_REASONS, SET_RUNNING, has_set_offline, loops
+from pathfleet.core._logs.repeats import is_usual_reset
 from pathfleet.core._text.typed_names import in_order
 from pathfleet.core._text.words import first_few
 
@@ -26,17 +27,17 @@ from pathfleet.core._text.words import first_few
 _NEAR_SECONDS: Final = 150
 _OF_LOCAL_DISKS_TOO: Final = (
     *("write-protected", "medium-error", "back-end-fails", "nvme-internal-error", "other-answer"),
-    *("nvme-access-denied", "nvme-ids-conflict", "command-timeout", "path-request-failed"),
+    *("nvme-access-denied", "nvme-ids-conflict", "command-timeout", "path-request-failed", RESET),
 )
 _DISK: Final = re.compile(r"sd[a-z]+|nvme.*|\d+:\d+:\d+:\d+|")
 _LOSSES: Final = ("ping-timeout", "session-failed", "command-timeout", "path-failed", "path-down")
 #: These cause no other message.
 _WITHOUT_EFFECT: Final = (
-    *("pool-nearly-full", "port-not-serving", "path-not-added", "size-mismatch", "login-failed"),
-    STOPPED_SOMEWHERE,
+    *("pool-nearly-full", "port-not-serving", "path-not-added", "size-mismatch", "login-failed", RESET),
+    *(STOPPED_SOMEWHERE, UNREAD_ERROR),
 )
 #: These need their step even after the reason is repaired.
-_LASTING: Final = ("controller-removed", "queueing-ended", STOPPED_SOMEWHERE, "task-hung")
+_LASTING: Final = ("controller-removed", "queueing-ended", STOPPED_SOMEWHERE, "task-hung", UNREAD_ERROR)
 #: Sound hosts write these too.
 _ONLY_BESIDE_FAILURE: Final = ("unit-not-ready", "luns-changed", "task-hung")
 _NEEDS_INTERVENTION: Final = ("Logical unit not ready, manual intervention required", "ASC=0x4 ASCQ=0x3")
@@ -155,6 +156,16 @@ def digest(events: Sequence[Event], is_wanted: Callable[[Event], bool]) -> list[
     return [_described(group, wanted, _step(group, events)) for group, wanted in shown if wanted]
 
 
+def is_of_interface(link_loss: Event) -> bool:
+    """Return whether a lost link is that of a network interface, and not of a Fibre Channel port."""
+    return not re.fullmatch(rf"host\d+|{PCI_FUNCTION}|", link_loss.device)
+
+
+def may_be_of_local_disk(event: Event) -> bool:
+    """Return whether a local disk can cause the same message."""
+    return event.kind in _OF_LOCAL_DISKS_TOO and bool(_DISK.fullmatch(event.device))
+
+
 def _session(event: Event) -> str:
     return event.device if event.device.startswith("session") else ""
 
@@ -174,13 +185,12 @@ def _without_noise(events: Sequence[Event]) -> list[Event]:
         if event.kind == "discard-refused":
             return not failed_paths.is_near(event)
         if event.kind == "link-down":
-            is_ethernet = not re.fullmatch(r"host\d+|", event.device)
-            return is_ethernet and not losses.is_near(event)
+            return is_of_interface(event) and not losses.is_near(event)
         if is_unsupported(event):
             return not needed_requests.is_near(event)
         if event.code == "critical target" and not event.operation:
             return refusals.is_near(event)
-        return kind_or_hint(event).role == "mark"
+        return kind_or_hint(event).role == "mark" or is_usual_reset(event)
 
     return [event for event in events if not is_noise(event)]
 
@@ -202,10 +212,9 @@ def _grouped(events: Sequence[Event]) -> list[_Group]:
     paths = {event.device for event in events if event.kind in ("request-refused", "path-down", "path-failed")}
     by_kind = defaultdict[tuple[int, bool], list[Event]](list)
     for event in events:
-        is_disk = event.kind in _OF_LOCAL_DISKS_TOO and bool(_DISK.fullmatch(event.device))
         number = device_number(event.device) if event.device.startswith("sd") else None
         is_lun = bool(event.luns or event.target) or event.device in paths or number in paths
-        by_kind[rank_with_hints(event), is_disk and not is_lun].append(event)
+        by_kind[rank_with_hints(event), may_be_of_local_disk(event) and not is_lun].append(event)
     return [_Group(by_kind[key], may_be_local=key[1]) for key in sorted(by_kind)]
 
 
@@ -215,6 +224,8 @@ def _step(group: _Group, log: Sequence[Event]) -> str | None:
         return None
     if group.may_be_local and kind.name != "path-request-failed":
         return f"Check with `lsblk -o NAME,TRAN,MODEL` whether it is a LUN. If so: {kind.step}"
+    if any(map(has_set_offline, group.events)):
+        return f"{kind.step} {SET_RUNNING}"
     if not group.is_loop:
         return kind.step
     most_often = max(group.unexplained, key=lambda event: event.count)

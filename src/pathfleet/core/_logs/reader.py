@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.hints import KINDS_AND_HINTS
-from pathfleet.core._logs.kinds import KINDS, Kind
+from pathfleet.core._logs.kinds import KINDS, UNREAD_ERROR, Kind
 
 #: `unknown`: a pasted line without its prefix.
 Source = Literal["kernel", "daemon", "unknown"]
@@ -34,6 +34,7 @@ _ABRIDGED: Final = (
     (rf"^sd {_LEFT_OUT}:? (?=\[sd)", "sd 0:0:0:0: "),
 )
 _MAY_BE_ABRIDGED: Final = re.compile(r"\.\.|…|sector |LBA |logical block |tag#")
+_HARMS: Final = tuple(pattern for kind in KINDS if kind.role == "harm" for pattern in kind.kernel)
 
 
 class Message(Struct, frozen=True, gc=False):
@@ -67,9 +68,8 @@ class _Patterns:
 def event_of(message: Message, *, with_hints: bool = False) -> Event | None:
     """Return the event of a message, None if the table lacks it. `with_hints` is for pasted text."""
     text = _OWN_NAME.sub("", message.text[:MESSAGE_LIMIT].strip())
-    if with_hints and _MAY_BE_ABRIDGED.search(text):
-        for pattern, stand_in in _ABRIDGED:
-            text = _compiled(pattern).sub(stand_in, text)
+    if with_hints:
+        text = _unabridged(text)
     match = _patterns(message.source).match(text)
     if match is None and with_hints:
         match = _hints().match(text)
@@ -86,6 +86,24 @@ def event_of(message: Message, *, with_hints: bool = False) -> Event | None:
         operation=values.get("operation", ""),
         target=_target(values),
     )
+
+
+def quoted_error(text: str) -> Event | None:
+    """Return the event for an I/O error anywhere in a text. Its writer and its time are unknown."""
+    if "rror" not in text:  # much faster, and few lines have it
+        return None
+    text = _unabridged(text[:MESSAGE_LIMIT])
+    for pattern in _HARMS:
+        if match := _compiled(pattern).search(text):
+            return Event(UNREAD_ERROR, _plain(match["device"]))
+    return None
+
+
+def _unabridged(text: str) -> str:
+    if _MAY_BE_ABRIDGED.search(text):
+        for pattern, stand_in in _ABRIDGED:
+            text = _compiled(pattern).sub(stand_in, text)
+    return text
 
 
 @cache
@@ -113,6 +131,8 @@ def _plain(value: str) -> str:
 
 def _device(values: Mapping[str, str]) -> str:
     """Return the most exact name in a message, as sysfs has it."""
+    if "nexus" in values:  # Fibre Channel has only the channel 0
+        return values["nexus"].replace(":", ":0:", 1)
     for numbered in ("session", "host"):
         if numbered in values:
             return numbered + values[numbered]

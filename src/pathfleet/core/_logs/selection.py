@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core._logs.events import KEPT_SECONDS, Event
-from pathfleet.core._logs.kinds import kind_of, rank
+from pathfleet.core._logs.events import COUNT_LIMIT, KEPT_SECONDS, Event
+from pathfleet.core._logs.kinds import OFFLINED, RESET, kind_of, rank
+from pathfleet.core._logs.repeats import repeats, with_minutes
 
 _LOGIN_FAULTS: Final = kind_of(Event("logged-in")).ends
 #: These are about the SAN, even if nothing tells which part.
@@ -48,9 +49,15 @@ def is_of_storage(event: Event) -> bool:
     return bool(event.luns or event.initiator or event.target) or event.kind in _WITHOUT_DEVICE
 
 
-def selected(events: Iterable[Event], now: int) -> list[Event]:
-    """Return the events to publish. Kinds take turns, so that none crowds out another, and symptoms come last."""
-    current = [event for event in events if _is_current(event, now)]
+def selected(events: Iterable[Event], now: int, offline: Container[str] = ()) -> list[Event]:
+    """Return the events to publish. Kinds take turns, so that none crowds out another, and symptoms come last.
+
+    `offline`: the disks that are offline now, whose reason stays.
+    """
+    current = [event for event in events if _is_current(event, now, offline)]
+    # healthy nodes have resets too, and must not write them
+    repeated = {event for errors in repeats(current, now) for event in errors.events}
+    current = [event for event in current if event.kind != RESET or event in repeated]
     # only its logins tell a session that keeps dropping from one that is rejected
     dropping = {event.device for event in current if event.kind == "connection-closed" and event.is_loop}
     groups = defaultdict[object, list[Event]](list)
@@ -65,8 +72,9 @@ def selected(events: Iterable[Event], now: int) -> list[Event]:
     return sorted(places, key=places.__getitem__)
 
 
-def _is_current(event: Event, now: int) -> bool:
+def _is_current(event: Event, now: int, offline: Container[str]) -> bool:
     is_lasting = event.kind in _LOGIN_FAULTS and not event.is_over
+    is_lasting |= event.code == OFFLINED and event.device in offline
     return is_lasting or abs(now - (event.last or 0)) < KEPT_SECONDS  # the clock may have been set back
 
 
@@ -79,6 +87,9 @@ def _merged(group: list[Event]) -> list[Event]:
     if len(group) <= _SINGLE_EVENTS:
         return group
     last = group[-1]
+    if last.luns and kind_of(last).too_often:
+        total = min(sum(event.count for event in group), COUNT_LIMIT)
+        last = with_minutes(replace(last, first=min(event.first or 0 for event in group), count=total), group)
     if not last.luns:  # readers compare the events of a session, so each kind keeps the same ones
         return sorted(group, key=lambda event: event.device)[:_SINGLE_EVENTS]
     newest_luns = dict.fromkeys(wwid for event in reversed(group) for wwid in event.luns)

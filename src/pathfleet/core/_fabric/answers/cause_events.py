@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
@@ -18,6 +19,7 @@ from pathfleet.core._fabric.report import DOWN, GONE, UP, FabricReport, Initiato
 from pathfleet.core._fabric.state.snapshot import Snapshot
 from pathfleet.core._logs import reasons
 from pathfleet.core._logs.events import QUIET_SECONDS, Event
+from pathfleet.core._logs.kinds import PCI_FUNCTION
 from pathfleet.core._report.log import NodeLog
 
 #: An agent can notice a loss this much later than the kernel.
@@ -104,7 +106,13 @@ def _since_loss(events: Iterable[Event], connection: _Connection) -> list[Event]
 def _of_port(events: Iterable[Event], port: Initiator) -> list[Event]:
     """Return the events about the adapter or the interfaces of an initiator port."""
     devices = {port.host, *(interface.name for interface in port.physical or ())}
-    return [event for event in events if event.device and event.device in devices and not event.is_former]
+    current = (event for event in events if event.device and not event.is_former)
+    return [event for event in current if event.device in devices or _is_of_function(event, port)]
+
+
+def _is_of_function(event: Event, port: Initiator) -> bool:
+    """Return whether an event names an initiator port by its PCI function, as lpfc does."""
+    return event.initiator == port.name and bool(re.fullmatch(PCI_FUNCTION, event.device))
 
 
 def _link_loss(connection: _Connection, events: Iterable[Event]) -> Event | None:
@@ -169,13 +177,18 @@ def failed_luns(entry: CauseEntry, cause: Cause | None, san: Snapshot, now: floa
             yield Failure(node, "")
             continue
         by_lun = defaultdict[str, list[Event]](list)
-        for event in reasons.since(log.events, _earliest_answer(entry, log, san, now)):
+        since = reasons.since if san.has_agents else reasons.since_or_offline
+        for event in since(log.events, _earliest_answer(entry, log, san, now)):
             if not (cause and event.target) or portal_of(event.target) in portals[node]:
                 for wwid in event.luns:
                     by_lun[wwid].append(event)
-        for wwid in (wwid for cells in entry.cells if node in cells.nodes for wwid in cells.luns):
+        luns = [wwid for cells in entry.cells if node in cells.nodes for wwid in cells.luns]
+        # an agent names only a few of the LUNs whose disks the kernel has set offline together
+        offlined = (event for wwid in luns for event in by_lun[wwid] if reasons.has_set_offline(event))
+        for_all = next((event for event in offlined if event.luns[1:]), None)
+        for wwid in luns:
             unknown_answer = next((event for event in by_lun[wwid] if event.kind == "other-answer"), None)
-            yield Failure(node, wwid, reasons.lun_reason(by_lun[wwid]), unknown_answer)
+            yield Failure(node, wwid, reasons.lun_reason(by_lun[wwid]) or for_all, unknown_answer)
 
 
 def _earliest_answer(entry: CauseEntry, log: NodeLog, san: Snapshot, now: float) -> float | None:
