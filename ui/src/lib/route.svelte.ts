@@ -35,6 +35,12 @@ export function link(parts: string[], query: Record<string, string> = {}): strin
   return `#/${parts.map(encodeURIComponent).join("/")}${text ? `?${text}` : ""}`;
 }
 
+/** Return the `href` of a guest's page. Guests on several nodes can have one name. */
+export const guestLink = ({ name, node }: { name: string; node: string }) => link(["guests", name], { node });
+
+/** Return the `href` of the page with a LUN's I/O. */
+export const lunLink = (wwid: string) => link(["luns", wwid, "performance"]);
+
 /** Former addresses, which bookmarks and sent alerts can have. */
 const MOVED: [former: RegExp, now: string][] = [
   [/^#\/?(doctor|alerts)\/?(?=\?|$)/, "#/problems"],

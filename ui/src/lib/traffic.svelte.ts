@@ -1,4 +1,4 @@
-/** The I/O through parts of the SAN, read again and again while a component shows it. */
+/** The I/O of guests, LUNs and parts of the SAN, read again and again while a component shows it. */
 import { get, type Schema } from "./api";
 
 const REFRESH_MS = 10_000;
@@ -39,6 +39,19 @@ type HistoryQuery = { component: string[]; span: string };
 export class IoHistory extends Polled<HistoryQuery, Schema["IoHistory"]> {
   constructor(asked: () => HistoryQuery) {
     super(asked, (query, signal) => get("/cluster/multipath/io/history", { query, signal }));
+  }
+}
+
+export class Load extends Polled<{ name: string }, Schema["ClusterLoad"]> {
+  constructor(asked: () => { name: string } | null) {
+    super(asked, (query, signal) => get("/cluster/multipath/load", { query, seconds: 60, signal }));
+  }
+}
+
+type LoadHistoryQuery = { name: string; node: string | undefined; span: string };
+export class LoadHistory extends Polled<LoadHistoryQuery, Schema["LoadHistory"]> {
+  constructor(asked: () => LoadHistoryQuery) {
+    super(asked, (query, signal) => get("/cluster/multipath/load/history", { query, seconds: 60, signal }));
   }
 }
 

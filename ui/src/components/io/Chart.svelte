@@ -1,41 +1,32 @@
-<!-- One measure of some ports over time. The pointer or the keys choose the point whose values are shown. -->
+<!-- One measure over time. The pointer or the keys move the cursor. A drag with the mouse or the keys +, - and 0 zoom. -->
 <script lang="ts">
   import { MediaQuery } from "svelte/reactivity";
   import type uPlot from "uplot";
-  import { exactly } from "../../lib/outages.svelte";
-  import { texts } from "../../lib/texts";
   import { choice } from "../../lib/theme.svelte";
-  import type { Measure } from "../../lib/traffic.svelte";
-  import { valueAt, type Line } from "./lines";
+  import Caption from "./Caption.svelte";
+  import type { Line, Mark } from "./lines";
   import type { draw as Draw } from "./plot";
+  import type { Timeline } from "./timeline.svelte";
 
   interface Props {
     draw: typeof Draw;
-    measure: Measure;
-    times: number[];
+    title: string;
+    timeline: Timeline;
+    /** The time of the cursor in words. */
+    moment: string;
     lines: Line[];
-    /** The chosen time, null for the newest sample. */
-    chosen: number | null;
+    marks: Mark[];
   }
-  let { draw, measure, times, lines, chosen = $bindable() }: Props = $props();
-  const t = texts.io;
+  let { draw, title, timeline, moment, lines, marks }: Props = $props();
+  /** A shorter drag is a click. */
+  const DRAG_PIXELS = 8;
   const prefersDark = new MediaQuery("prefers-color-scheme: dark");
   let width = $state(0);
   let wasSeen = $state(false);
   let plot = $state.raw<uPlot>();
-
-  const end = $derived(times.length - 1);
-  const newest = $derived(Math.max(0, ...lines.map(({ states }) => states.findLastIndex(Boolean))));
-  /** The oldest point stands for a chosen time that has left the range. */
-  const place = $derived(chosen === null || chosen > times[end]! ? newest : Math.max(0, times.indexOf(chosen)));
-  const time = $derived(exactly(times[place]!));
-
-  function reading(line: Line): string {
-    const [value, state] = [valueAt(line, measure, place), line.states[place]];
-    if (!state) return t.noSample;
-    if (state === "up") return value === null ? t.idle : t.value(measure, value);
-    return value === null ? t.states[state] : `${t.value(measure, value)}, ${t.states[state]}`;
-  }
+  let drag = $state<{ from: number; x: number } | null>(null);
+  const { place, first, end } = $derived(timeline);
+  const leftOf = (at: number) => plot!.over.offsetLeft + plot!.valToPos(timeline.times[at]!, "x");
 
   /** Drawing is slow, so it waits until the chart scrolls into view. */
   function watched(element: HTMLElement) {
@@ -47,84 +38,91 @@
   function drawn(element: HTMLElement) {
     void [choice.theme, prefersDark.current];
     if (!width || !wasSeen) return;
-    const made = draw(element, width, times, lines, measure);
+    const made = draw(element, width, timeline, lines, marks);
     // uPlot lays itself out in a microtask.
     queueMicrotask(() => (plot = made));
     return () => made.destroy();
   }
 
   function point(event: PointerEvent) {
-    if (plot) chosen = times[plot.posToIdx(event.clientX - plot.over.getBoundingClientRect().left)] ?? null;
+    if (plot) timeline.moveTo(first + plot.posToIdx(event.clientX - plot.over.getBoundingClientRect().left));
+  }
+
+  /** A finger only moves the cursor, because it cannot hover. */
+  function onpointerdown(event: PointerEvent & { currentTarget: HTMLElement }) {
+    point(event);
+    if (event.pointerType !== "mouse" || event.button) return;
+    drag = { from: place, x: event.clientX };
+    event.currentTarget.setPointerCapture(event.pointerId);
+  }
+
+  function onpointerup(event: PointerEvent) {
+    if (drag && Math.abs(event.clientX - drag.x) >= DRAG_PIXELS) timeline.show(Math.min(drag.from, place), Math.max(drag.from, place));
   }
 
   function onkeydown(event: KeyboardEvent) {
+    if (event.altKey || event.metaKey || event.ctrlKey) return;
     const move = { ArrowLeft: -1, ArrowDown: -1, ArrowRight: 1, ArrowUp: 1, PageDown: -12, PageUp: 12, Home: -end, End: end }[event.key];
-    if (!move || event.altKey || event.metaKey) return;
-    event.preventDefault();
-    chosen = times[Math.max(0, Math.min(place + move, end))]!;
+    const zoom = { "+": timeline.zoomIn, "=": timeline.zoomIn, "-": timeline.zoomOut, "0": timeline.showAll }[event.key];
+    if (move || zoom) event.preventDefault();
+    if (move) timeline.moveTo(place + move);
+    zoom?.();
   }
 </script>
 
 <figure {@attach watched}>
-  <figcaption><b>{t.axes[measure]}</b> <span class="dim number">{time}</span></figcaption>
+  <figcaption><Caption {title} {moment} {lines} {place} /></figcaption>
   <div
     class="frame"
     role="slider"
     tabindex="0"
-    aria-label={t.axes[measure]}
+    aria-label={title}
+    aria-keyshortcuts="Plus - 0"
     aria-valuemin={0}
     aria-valuemax={end}
     aria-valuenow={place}
-    aria-valuetext={[time, ...lines.map((line) => `${line.label}: ${reading(line)}`)].join("; ")}
+    aria-valuetext={[moment, ...lines.map((line) => `${line.label}: ${line.reading(place)}`)].join("; ")}
     bind:clientWidth={width}
     {onkeydown}
-    onpointerdown={point}
+    {onpointerdown}
+    {onpointerup}
     onpointermove={point}
-    onpointerleave={(event) => event.pointerType === "mouse" && (chosen = null)}
+    onlostpointercapture={() => (drag = null)}
+    onpointerleave={(event) => event.pointerType === "mouse" && (timeline.chosen = null)}
+    ondblclick={timeline.showAll}
   >
     <div class="plot" {@attach drawn}></div>
-    {#if plot && chosen !== null}<div class="cursor" style:left="{plot.over.offsetLeft + plot.valToPos(times[place]!, 'x')}px"></div>{/if}
+    {#if plot && drag}
+      <div class="selection" style:left="{leftOf(Math.min(drag.from, place))}px" style:width="{Math.abs(leftOf(place) - leftOf(drag.from))}px"></div>
+    {/if}
+    {#if plot && timeline.chosen !== null}<div class="cursor" style:left="{leftOf(place)}px"></div>{/if}
   </div>
-  <ul>
-    {#each lines as line (line.id)}
-      <li>
-        <span class="key" style:border-top="2px {line.isDashed ? 'dashed' : 'solid'} {line.color}"></span>
-        <span class="label" title={line.label}>{line.label}</span>
-        <span class="number">{reading(line)}</span>
-      </li>
-    {/each}
-  </ul>
 </figure>
 
 <style>
-  figcaption,
-  li {
-    display: flex;
-    justify-content: space-between;
-    align-items: center;
-    gap: var(--space-2);
-    white-space: nowrap;
+  figure {
+    display: grid;
+    grid-template-columns: minmax(0, 1fr);
+    align-content: space-between;
   }
   .frame {
     position: relative;
     overflow: hidden;
+    cursor: crosshair;
     touch-action: pan-y pinch-zoom;
+    user-select: none;
   }
   .plot {
-    height: 140px;
+    height: var(--chart-height);
     pointer-events: none;
   }
-  .cursor {
+  .cursor,
+  .selection {
     position: absolute;
     inset-block: 8px 22px;
     border-left: 1px solid var(--text-dim);
   }
-  .key {
-    flex: 0 0 16px;
-  }
-  .label {
-    flex: 1;
-    overflow: hidden;
-    text-overflow: ellipsis;
+  .selection {
+    background: color-mix(in srgb, var(--accent) 20%, transparent);
   }
 </style>

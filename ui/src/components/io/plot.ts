@@ -1,9 +1,9 @@
 /** Draw one chart with uPlot. This module loads only when a chart is shown. */
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
-import { minute } from "../../lib/outages.svelte";
-import type { Measure } from "../../lib/traffic.svelte";
-import { periods, valueAt, type Line } from "./lines";
+import { minute, second } from "../../lib/outages.svelte";
+import type { Line, Mark } from "./lines";
+import type { Timeline } from "./timeline.svelte";
 
 const FONT = "11px system-ui, sans-serif";
 const SHORT = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
@@ -20,47 +20,47 @@ function isolated(values: (number | null)[]): number[] {
   return [...values.keys()].filter((place) => has(place) && !has(place - 1) && !has(place + 1));
 }
 
-/** Shade the times in which a port had this state, with a solid bar at the top. */
-function shade(plot: uPlot, lines: Line[], state: "degraded" | "down", soft: string, solid: string): void {
-  const { ctx, bbox } = plot;
-  const step = bbox.width / (plot.data[0].length - 1);
+/** Shade the times of a mark, with a solid bar at the top. */
+function shade({ ctx, bbox }: uPlot, { isAt, soft, color, bar }: Mark): void {
+  const step = bbox.width / (isAt.length - 1);
+  const edge = (place: number) => bbox.left + Math.max(0, Math.min((place - 0.5) * step, bbox.width));
   ctx.save();
-  for (const { first, last } of lines.flatMap((line) => periods(line, state))) {
-    const [left, width] = [bbox.left + (first - 0.5) * step, Math.max((last - first + 1) * step, 2 * uPlot.pxRatio)];
+  for (const first of isAt.keys()) {
+    if (!isAt[first] || isAt[first - 1]) continue;
+    const after = [...isAt, false].indexOf(false, first);
+    const width = Math.max(edge(after) - edge(first), 2 * uPlot.pxRatio);
     ctx.fillStyle = soft;
-    ctx.fillRect(left, bbox.top, width, bbox.height);
-    ctx.fillStyle = solid;
-    ctx.fillRect(left, bbox.top, width, (state === "down" ? 4 : 1) * uPlot.pxRatio);
+    ctx.fillRect(edge(first), bbox.top, width, bbox.height);
+    ctx.fillStyle = color;
+    ctx.fillRect(edge(first), bbox.top, width, bar * uPlot.pxRatio);
   }
   ctx.restore();
 }
 
-export function draw(element: HTMLElement, width: number, times: number[], lines: Line[], measure: Measure): uPlot {
-  const color = (name: string) => resolved(element, `var(--${name})`);
-  const columns = lines.map((line) => times.map((_, place) => valueAt(line, measure, place)));
-  const axis: uPlot.Axis = { stroke: color("text-dim"), font: FONT, grid: { stroke: color("line"), width: 1 }, ticks: { show: false } };
+/** Draw the points that the timeline shows. */
+export function draw(element: HTMLElement, width: number, { times, first, last }: Timeline, lines: Line[], marks: Mark[]): uPlot {
+  const shown = <T>(all: T[]) => all.slice(first, last + 1);
+  const color = (name: string) => resolved(element, name);
+  const columns = lines.map(({ values }) => shown(values));
+  const shades = marks.map((mark) => ({ ...mark, color: color(mark.color), soft: color(mark.soft), isAt: shown(mark.isAt) }));
+  const axis: uPlot.Axis = { stroke: color("var(--text-dim)"), font: FONT, grid: { stroke: color("var(--line)"), width: 1 }, ticks: { show: false } };
   const series = lines.map((line, number): uPlot.Series => {
-    const stroke = resolved(element, line.color);
+    const stroke = color(line.color);
     return { stroke, width: 1.5, dash: line.isDashed ? [5 * uPlot.pxRatio, 3 * uPlot.pxRatio] : [], points: { show: false, size: 4, fill: stroke, filter: isolated(columns[number]!) } };
   });
   const options: uPlot.Options = {
     width,
     height: element.clientHeight,
-    padding: [8, 16, 0, 0],
+    padding: [8, 20, 0, 0],
     legend: { show: false },
     cursor: { show: false },
     scales: { y: { range: (_plot, _lowest, highest) => [0, highest * 1.15 || 1] } },
     axes: [
-      { ...axis, size: 22, space: 55, values: (_, ticks) => ticks.map(minute) },
+      { ...axis, size: 22, space: 65, values: (_plot, ticks, _axis, _space, seconds) => ticks.map(seconds < 60 ? second : minute) },
       { ...axis, size: 40, space: 22, values: (_, ticks) => ticks.map((tick) => SHORT.format(tick)) },
     ],
     series: [{}, ...series],
-    hooks: {
-      drawClear: [
-        (plot) => shade(plot, lines, "degraded", color("degraded-soft"), color("degraded")),
-        (plot) => shade(plot, lines, "down", color("failed-soft"), color("failed")),
-      ],
-    },
+    hooks: { drawClear: [(plot) => shades.forEach((mark) => shade(plot, mark))] },
   };
-  return new uPlot(options, [times, ...columns], element);
+  return new uPlot(options, [shown(times), ...columns], element);
 }

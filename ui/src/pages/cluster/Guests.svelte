@@ -1,14 +1,14 @@
 <!-- The guests that the search finds. The matrix below shows their LUNs. -->
 <script lang="ts">
   import { onDestroy, untrack } from "svelte";
-  import Glyph from "../../components/Glyph.svelte";
   import Notice from "../../components/Notice.svelte";
   import { get, type Schema } from "../../lib/api";
   import { feed } from "../../lib/feed.svelte";
   import { Question } from "../../lib/question.svelte";
-  import { link } from "../../lib/route.svelte";
+  import { guestLink, link } from "../../lib/route.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
+  import GuestTitle from "../guests/GuestTitle.svelte";
 
   let { text, onfound }: { text: string; onfound: (guests: Schema["GuestStatus"][]) => void } = $props();
 
@@ -39,7 +39,7 @@
   <section aria-label={t.guests}>
     {#if found.guests.length === 1}
       {@const guest = found.guests[0]!}
-      <p class="title">{#if guest.health}<Glyph state={guest["io-failed"] && guest.health === "optimal" ? "degraded" : guest.health} />{/if}{guest.title}</p>
+      <p><GuestTitle {guest} /> <a href={guestLink(guest)}>{texts.load.show}</a></p>
       {#each guest.problems as problem (problem.id)}<p>{problem.title}</p>{/each}
       <p class="dim">{[...guest.unknown, ...guest.elsewhere].join(" ")}</p>
     {:else}
@@ -56,11 +56,5 @@
   }
   p {
     margin: 0;
-  }
-  .title {
-    display: flex;
-    align-items: center;
-    gap: var(--space-1);
-    font-weight: 600;
   }
 </style>

@@ -1,7 +1,7 @@
 <!-- The actions on a LUN that the user's role allows. -->
 <script lang="ts">
   import Button from "../../components/Button.svelte";
-  import { link } from "../../lib/route.svelte";
+  import { link, lunLink } from "../../lib/route.svelte";
   import { session } from "../../lib/session.svelte";
   import type { Row } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -16,5 +16,6 @@
   {#each ["grow", "retire"] as const as kind (kind)}
     {#if session.may(ROLES[kind])}<Button onclick={() => lunJob(kind, row.wwid, row.name)}>{texts.storage.lun[kind].open}</Button>{/if}
   {/each}
+  <a href={lunLink(row.wwid)}>{texts.load.tab}</a>
   <a href={link(["luns", row.wwid])}>{texts.detail.settings}</a>
 </div>

@@ -1,7 +1,5 @@
 <!-- A LUN on all nodes with its problems: the answer of `pathfleet status LUN`. -->
 <script lang="ts">
-  import Notice from "../../components/Notice.svelte";
-  import Harm from "../../components/problems/Harm.svelte";
   import LiveList from "../../components/problems/LiveList.svelte";
   import Section from "../../components/Section.svelte";
   import type { Schema } from "../../lib/api";
@@ -10,6 +8,7 @@
   import { RANK } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import LunNode from "./LunNode.svelte";
+  import LunProblems from "./LunProblems.svelte";
 
   let { found }: { found: Schema["LunStatus"] } = $props();
 
@@ -17,15 +16,12 @@
   const STEP = 4;
   const t = texts.detail;
   let shown = $state(STEP);
-  const problems = $derived(found.problems.toSorted((a, b) => Number(Boolean(a.mute)) - Number(Boolean(b.mute))));
-  const impacts = $derived(found.impacts ?? []);
   const nodes = $derived(found.nodes.toSorted((a, b) => RANK[a.state] - RANK[b.state] || b.flags.length - a.flags.length));
 </script>
 
 <Section title={t.problems} level={3}>
-  <Harm harm={found.harm} {impacts} {problems}>{#snippet list(some)}<LiveList problems={some} {impacts} label={t.problems} />{/snippet}</Harm>
+  <LunProblems {found} />
   {#if !found.problems.length}<p>{found.unknown.length || found.unexamined.length ? t.noneKnown : t.noProblems}</p>{/if}
-  {#each found.unknown as text (text)}<Notice kind="warning">{texts.fabric.reason(text.replace(/\.$/, ""))}</Notice>{/each}
   {#each found.unexamined as gap, place (place)}<p class="dim">{t.unexamined(gap.what, range(gap.nodes), gap.why)}</p>{/each}
   {#if found["other-problems"]}<p><a href={link(["problems"])}>{t.otherProblems}</a></p>{/if}
 </Section>

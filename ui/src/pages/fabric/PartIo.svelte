@@ -1,7 +1,7 @@
 <!-- The I/O through the selected parts. -->
 <script lang="ts">
   import Facts from "../../components/Facts.svelte";
-  import Charts from "../../components/io/Charts.svelte";
+  import PortCharts from "../../components/io/PortCharts.svelte";
   import Section from "../../components/Section.svelte";
   import { range } from "../../lib/format";
   import { texts } from "../../lib/texts";
@@ -18,7 +18,7 @@
 </script>
 
 <Section title={t.title} level={3}>
-  <Charts components={chosen} />
+  <PortCharts components={chosen} />
   {#if why}<p class="dim">{why}</p>{/if}
   {#if found?.series.length}
     {@const rates = found.series.at(-1)}

@@ -4,7 +4,7 @@
   import StateWord from "../../components/StateWord.svelte";
   import type { Schema } from "../../lib/api";
   import { exactly } from "../../lib/outages.svelte";
-  import { link } from "../../lib/route.svelte";
+  import { guestLink, link } from "../../lib/route.svelte";
   import { NAMED, texts } from "../../lib/texts";
 
   let { guest, withNode }: { guest: Schema["GuestRow"]; withNode: boolean } = $props();
@@ -13,7 +13,7 @@
 </script>
 
 <th scope="row">
-  <a href={link(["cluster"], { text: guest.name })}>{guest.name}</a>
+  <a href={guestLink(guest)}>{guest.name}</a>
   {#if guest.state !== "running"}<span class="dim">{t.states[guest.state]}</span>{/if}
 </th>
 {#if withNode}<td><a href={link(["nodes", guest.node])}>{guest.node}</a></td>{/if}

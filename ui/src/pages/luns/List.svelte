@@ -3,7 +3,7 @@
   import Section from "../../components/Section.svelte";
   import Table from "../../components/Table.svelte";
   import { bytes, keyword } from "../../lib/format";
-  import { link, route } from "../../lib/route.svelte";
+  import { link, lunLink, route } from "../../lib/route.svelte";
   import { byLabel, status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import { finder } from "../../lib/typed";
@@ -41,7 +41,7 @@
   {/snippet}
   <Table label={texts.luns.all} {columns} {rows} key={({ wwid }) => wwid} empty={luns.length ? t.noneMatches : texts.luns.none}>
     {#snippet row({ wwid, name, alias, head })}
-      <th scope="row"><a href={link(["luns", wwid])}>{name}</a>{#if alias && alias !== name}{" "}({alias}){/if}</th>
+      <th scope="row"><a href={head ? lunLink(wwid) : link(["luns", wwid])}>{name}</a>{#if alias && alias !== name}{" "}({alias}){/if}</th>
       <td><State {wwid} /></td>
       <td class="end">{bytes(head?.size)}</td>
       <td class="wide">{head?.["array-label"] ?? head?.array}</td>

@@ -4,7 +4,6 @@
   import Notice from "../../components/Notice.svelte";
   import Section from "../../components/Section.svelte";
   import { del, post, put, type Schema } from "../../lib/api";
-  import { bytes } from "../../lib/format";
   import { link } from "../../lib/route.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -15,8 +14,7 @@
   import Roll from "../configuration/Roll.svelte";
   import type { How, Write } from "../configuration/write";
   import Effective from "./Effective.svelte";
-  import Jobs from "./Jobs.svelte";
-  import State from "./State.svelte";
+  import Head from "./Head.svelte";
 
   let { wwid }: { wwid: string } = $props();
   const t = texts.configuration.lun;
@@ -73,15 +71,7 @@
   }
 </script>
 
-<Section title={name}>
-  {#snippet actions()}{#if head || now}<Jobs {wwid} {name} />{/if}{/snippet}
-  <p class="about">
-    <span><State {wwid} /></span>
-    {#if head}<span>{[bytes(head.size), head["array-label"] ?? head.array, head.transport].filter(Boolean).join(", ")}</span>{/if}
-    {#each head?.storages ?? [] as storage (storage)}<a href={link(["storage", storage])}>{texts.storage.name} {storage}</a>{/each}
-    <span class="mono">{wwid}</span>
-  </p>
-</Section>
+<Head {wwid} />
 {#if keeping.length}
   <Notice kind="warning">
     {t.keeping(keeping.join(", "))} <Button disabled={!!lack} onclick={rename}>{t.rename}</Button>
@@ -109,12 +99,6 @@
 {/snippet}
 
 <style>
-  .about {
-    display: flex;
-    flex-wrap: wrap;
-    gap: var(--space-1) var(--space-3);
-    overflow-wrap: anywhere;
-  }
   .removal {
     display: flex;
     flex-wrap: wrap;

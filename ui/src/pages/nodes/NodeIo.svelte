@@ -1,6 +1,6 @@
 <!-- The past and current I/O of a node at its own ports and at those of the arrays. -->
 <script lang="ts">
-  import Charts from "../../components/io/Charts.svelte";
+  import PortCharts from "../../components/io/PortCharts.svelte";
   import Section from "../../components/Section.svelte";
   import Table from "../../components/Table.svelte";
   import { link } from "../../lib/route.svelte";
@@ -16,7 +16,7 @@
 </script>
 
 <Section title={t.title}>
-  <Charts components={[`node:${node}`]} />
+  <PortCharts components={[`node:${node}`]} />
   {#if why}<p class="dim" title={why}>{t.silent(node)}</p>{/if}
   {#if ports.length}<h3>{t.current}</h3>{/if}
   <Table label={t.current} {columns} rows={ports} key={({ id }) => id} limit={12}>

@@ -17,7 +17,7 @@
 <Section title={match.title}>
   {#snippet actions()}
     {#if match.kind === "component"}<a href={link(["fabric"], { part: match.name })}>{texts.problems.inFabric}</a>{/if}
-    {#if match.kind === "guest"}<a href={link(["cluster"], { text: match.name })}>{t.showGuest}</a>{/if}
+    {#if match.kind === "guest"}<a href={link(["cluster"], { text: match.name })}>{t.showGuest}</a><a href={link(["guests", match.name], onNode)}>{texts.load.show}</a>{/if}
     {#if match.node}<a href={link(["nodes", match.node])}>{t.showNode(match.node)}</a>{/if}
   {/snippet}
   {#if match.kind !== "unknown-volume" && (match.kind !== "storage" || match.luns.length)}

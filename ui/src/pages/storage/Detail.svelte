@@ -13,6 +13,7 @@
   import { isKnown, isOn, known, plain, messageOf, SLOW_SECONDS, type Storage, type Volume } from "./known.svelte";
   import LogicalVolumes from "./LogicalVolumes.svelte";
   import LunWork from "./LunWork.svelte";
+  import Performance from "./Performance.svelte";
   import Remove from "./Remove.svelte";
   import Settings from "./Settings.svelte";
 
@@ -65,6 +66,7 @@
       </span>
     {/if}
   {/snippet}
+  {#if wwid}<Performance {name} />{/if}
   {#if lack}<p class="dim">{lack}</p>{/if}
   {#if isLvm && !wwid}<p>{t.lun.grow.byCommand} <code>pathfleet storage grow {plain(name, "STORAGE")}</code></p>{/if}
   {#if reason}<Notice kind="warning" title={t.cannotTellLong(node)}>{reason}</Notice>{/if}

@@ -1,0 +1,57 @@
+<!-- One LUN: its state and problems, where its time goes, its charts, and the guests and nodes that load it. -->
+<script lang="ts">
+  import Choice from "../../components/Choice.svelte";
+  import Diagnosis from "../../components/load/Diagnosis.svelte";
+  import { iopsOf } from "../../components/load/figures";
+  import FiguresTable from "../../components/load/FiguresTable.svelte";
+  import GuestFigures from "../../components/load/GuestFigures.svelte";
+  import LoadCharts from "../../components/load/LoadCharts.svelte";
+  import Notice from "../../components/Notice.svelte";
+  import Section from "../../components/Section.svelte";
+  import { get } from "../../lib/api";
+  import { polled } from "../../lib/polled.svelte";
+  import { link, route } from "../../lib/route.svelte";
+  import { status } from "../../lib/status.svelte";
+  import { texts } from "../../lib/texts";
+  import { Load } from "../../lib/traffic.svelte";
+  import { natural } from "../../lib/typed";
+  import LunProblems from "../cluster/LunProblems.svelte";
+  import Head from "./Head.svelte";
+
+  let { wwid }: { wwid: string } = $props();
+  const t = texts.load;
+  const question = polled(
+    () => ({ name: wwid }),
+    (query) => get("/cluster/multipath/lun", { query }),
+  );
+  const load = new Load(() => ({ name: wwid }));
+  const node = $derived(route.query.get("node") ?? "");
+  const nodes = $derived(Object.keys(status.rows.get(wwid)?.cells ?? {}).sort(natural));
+  const options = $derived<[string, string][]>([["", t.allNodes], ...nodes.map((each): [string, string] => [each, each])]);
+  const byNode = $derived(
+    Object.entries(load.found?.luns[0]?.nodes ?? {})
+      .map(([name, figures]) => ({ name, figures, iops: figures ? iopsOf(figures) : 0 }))
+      .sort((one, other) => other.iops - one.iops),
+  );
+</script>
+
+<Head {wwid}>
+  {#if question.why}
+    <Notice kind="error" title={texts.detail.unread}>{question.why}</Notice>
+  {:else if question.found}
+    <LunProblems found={question.found} />
+  {/if}
+</Head>
+<Section title={texts.io.title}>
+  <Diagnosis {load} />
+  <LoadCharts kind="lun" name={wwid} node={node || undefined}>
+    <Choice label={t.nodesShown} value={node} {options} onchoose={(value) => route.set({ node: value })} />
+  </LoadCharts>
+</Section>
+{#if load.found}
+  {@const { seconds, guests } = load.found}
+  <GuestFigures title={texts.guests.title} {seconds} {guests} />
+  <FiguresTable title={texts.nav.nodes} {seconds} heads={[texts.guests.node]} rows={byNode} key={({ name }) => name} withQueue>
+    {#snippet start({ name })}<th scope="row"><a href={link(["nodes", name], { map: wwid })}>{name}</a></th>{/snippet}
+  </FiguresTable>
+{/if}
