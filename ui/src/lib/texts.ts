@@ -198,7 +198,7 @@ export const texts = {
     spans: { hour: "Last hour", day: "Last 24 hours" },
     shown: "Ports shown",
     groups: { host: "HBA ports and NICs", array: "Target ports" },
-    states: { down: "all its paths down", degraded: "some paths down" },
+    states: { down: "no path", degraded: "degraded" },
     losses: { allPorts: "all these ports lost all paths", port: "a port lost all paths", paths: "a port lost some paths" },
     zoom: { label: "Zoom", in: "Zoom in", out: "Zoom out", reset: "Reset zoom", hint: "You can also drag across a chart, or press +, - and 0 in it." },
     idle: "no I/O",

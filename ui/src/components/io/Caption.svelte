@@ -35,6 +35,7 @@
   }
   .label,
   p .dim {
+    min-width: 2rem;
     overflow: hidden;
     text-overflow: ellipsis;
   }

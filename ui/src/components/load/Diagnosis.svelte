@@ -1,7 +1,6 @@
 <!-- Where the time of a guest or LUN goes: the sentence of `pathfleet top`. -->
 <script lang="ts">
   import type { Schema } from "../../lib/api";
-  import { range, sharing } from "../../lib/format";
   import { texts } from "../../lib/texts";
   import type { Load } from "../../lib/traffic.svelte";
   import Commands from "../Commands.svelte";
@@ -25,7 +24,6 @@
     <b class="signed"><Glyph state={SIGNS[verdict]} />{t.verdicts[verdict]}</b>
     <span>{worstNode} <Commands text={diagnosis?.text ?? (why || t.noAnswer)} /></span>
   </p>
-  {#each sharing(Object.entries(found?.silent ?? {})) as [reason, nodes] (reason)}<p class="dim" title={reason}>{texts.io.silent(range(nodes))}</p>{/each}
 {:else}
   <p class="answer dim">{texts.loading}</p>
 {/if}

@@ -4,6 +4,7 @@
   import FiguresTable from "../../components/load/FiguresTable.svelte";
   import GuestFigures from "../../components/load/GuestFigures.svelte";
   import LoadCharts from "../../components/load/LoadCharts.svelte";
+  import SilentNodes from "../../components/load/SilentNodes.svelte";
   import Notice from "../../components/Notice.svelte";
   import Page from "../../components/Page.svelte";
   import Section from "../../components/Section.svelte";
@@ -52,7 +53,8 @@
       <LoadCharts kind="guest" {name} {node} />
     </Section>
     {#if load.found}
-      {@const { seconds, labels, guests } = load.found}
+      {@const { seconds, labels, guests, silent } = load.found}
+      <SilentNodes {silent} />
       <FiguresTable title={t.disks} {seconds} heads={[t.disk, texts.guests.luns]} rows={own?.disks ?? []} key={(disk) => [disk.name, ...disk.luns].join()}>
         {#snippet start(disk)}
           <th scope="row">{disk.name} {#if disk.shared}{t.shared}{/if}</th>

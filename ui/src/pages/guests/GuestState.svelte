@@ -14,7 +14,7 @@
     <GuestTitle {guest} />
     <a href={link(["cluster"], { text: guest.name })}>{texts.guests.showPaths}</a>
   </div>
-  <LiveList problems={guest.problems} impacts={guest.luns.flatMap((lun) => lun.impacts ?? [])} label={texts.problems.title} />
+  <LiveList problems={guest.problems} label={texts.problems.title} />
   {#each guest.unknown as text (text)}<p class="dim">{text}</p>{/each}
 </section>
 

@@ -6,6 +6,7 @@
   import FiguresTable from "../../components/load/FiguresTable.svelte";
   import GuestFigures from "../../components/load/GuestFigures.svelte";
   import LoadCharts from "../../components/load/LoadCharts.svelte";
+  import SilentNodes from "../../components/load/SilentNodes.svelte";
   import Notice from "../../components/Notice.svelte";
   import Section from "../../components/Section.svelte";
   import { get } from "../../lib/api";
@@ -49,7 +50,8 @@
   </LoadCharts>
 </Section>
 {#if load.found}
-  {@const { seconds, guests } = load.found}
+  {@const { seconds, guests, silent } = load.found}
+  <SilentNodes {silent} />
   <GuestFigures title={texts.guests.title} {seconds} {guests} />
   <FiguresTable title={texts.nav.nodes} {seconds} heads={[texts.guests.node]} rows={byNode} key={({ name }) => name} withQueue>
     {#snippet start({ name })}<th scope="row"><a href={link(["nodes", name], { map: wwid })}>{name}</a></th>{/snippet}
