@@ -37,7 +37,7 @@ function shade({ ctx, bbox }: uPlot, { isAt, soft, color, bar }: Mark): void {
   ctx.restore();
 }
 
-/** Draw the points that the timeline shows. */
+/** Draw the points that the timeline shows. Where marks overlap, the first is on top. */
 export function draw(element: HTMLElement, width: number, { times, first, last }: Timeline, lines: Line[], marks: Mark[]): uPlot {
   const shown = <T>(all: T[]) => all.slice(first, last + 1);
   const color = (name: string) => resolved(element, name);
@@ -60,7 +60,7 @@ export function draw(element: HTMLElement, width: number, { times, first, last }
       { ...axis, size: 40, space: 22, values: (_, ticks) => ticks.map((tick) => SHORT.format(tick)) },
     ],
     series: [{}, ...series],
-    hooks: { drawClear: [(plot) => shades.forEach((mark) => shade(plot, mark))] },
+    hooks: { drawClear: [(plot) => shades.toReversed().forEach((mark) => shade(plot, mark))] },
   };
   return new uPlot(options, [shown(times), ...columns], element);
 }
