@@ -7,6 +7,7 @@ from pathlib import Path
 
 from playwright.async_api import Page, expect
 
+from tests.cli.commands import run_beside
 from tests.ui.running_demo import SOON_MS, Running, all_are, opened
 
 IMAGES = Path(__file__).parents[2] / "docs" / "images"
@@ -51,15 +52,43 @@ async def test_the_morning_after(page: Page, demo: Running) -> None:
     await save(page, "history")
     await page.get_by_role("link", name="LUNs", exact=True).click()
     await page.get_by_role("link", name="vm-prod", exact=True).first.click()
+    await page.get_by_role("main").get_by_role("link", name="Settings").click()
     await expect(page.get_by_role("region", name="Effective settings").first).to_contain_text("no_path_retry")
     await save(page, "lun")
+    await page.set_viewport_size({"width": 1366, "height": 1000})
     await page.evaluate("location.hash = '#/nodes/pve3'")
     charts = page.get_by_role("region", name="I/O performance")
     await charts.get_by_role("combobox").first.select_option("day")
     await expect(charts).to_contain_text("host2 lost all paths")
+    latency = charts.get_by_role("slider", name="Latency (ms)")
+    await expect(latency).to_have_attribute("aria-valuemax", "287")
+    for _ in range(287):  # back to the outage, around which the charts then zoom
+        if "no path" in await latency.get_attribute("aria-valuetext"):
+            break
+        await latency.press("ArrowLeft")
+    await charts.get_by_role("button", name="Zoom in").click(click_count=2)
     await charts.scroll_into_view_if_needed()
+    await page.mouse.move(0, 0)
     await expect(charts.locator("canvas")).to_have_count(3)
     await charts.screenshot(path=IMAGES / "charts.png")
+
+
+async def test_a_neighbor_slows_a_guest(page: Page, demo: Running, tmp_path: Path) -> None:
+    await page.set_viewport_size({"width": 1366, "height": 768})
+    await opened(page, demo)
+    await page.get_by_role("button", name="Dismiss").click()
+    settings = str(tmp_path / "lab" / "pve1.toml")
+    assert (await run_beside("--config", settings, "lab", "break", "vm1", "--fault", "noisy", "pve1")).code == 0
+    await page.evaluate("location.hash = '#/guests/102'")
+    latency = page.get_by_role("slider", name="Latency (ms)")
+    await page.get_by_role("button", name="Zoom in").click(click_count=2)
+    await expect(page.get_by_role("group", name="Where the time goes")).to_contain_text("VM 101", timeout=SOON_MS)
+    for _ in range(4):  # each step waits for the next slow sample
+        before = await latency.get_attribute("aria-valuetext")
+        time = re.escape(before.partition(",")[0])
+        next_sample = re.compile(rf"^(?!{time}).*Read: [2-9]\.")
+        await expect(latency).to_have_attribute("aria-valuetext", next_sample, timeout=SOON_MS)
+    await save(page, "guest")
 
 
 async def save(page: Page, name: str) -> None:

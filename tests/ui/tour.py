@@ -13,7 +13,7 @@ from tests.ui.pages import PAGES, PICTURES, fits
 from tests.ui.running_demo import SOON_MS, Running, all_are, opened
 
 DEMO_OPTIONS = ()
-_DETAILS = ("fabric?view=table", "nodes/pve3", "luns/add", "search?name=sdc")
+_DETAILS = ("fabric?view=table", "nodes/pve3", "guests/103", "luns/add", "search?name=sdc")
 _SCREENS = {"desktop": (1920, 1080), "phone": (390, 844), "laptop": (1366, 768)}
 
 
@@ -56,6 +56,8 @@ async def _visit_all(page: Page, scene: str) -> None:
         elif address == "luns":
             await page.get_by_role("rowheader").get_by_role("link").first.click()
             await _save(page, f"{scene}-lun")
+            await page.get_by_role("main").get_by_role("link", name="Settings").click()
+            await _save(page, f"{scene}-lun-settings")
         elif address == "fabric?view=table":
             await page.get_by_role("table").get_by_role("button", name="host2").first.click()
             await _save(page, f"{scene}-port")
