@@ -29,7 +29,7 @@ BENCH ?=
 DEPS :=
 
 .PHONY: help demo lint check test test-system test-real
-.PHONY: test-audit test-cluster test-deb test-rpm test-histories test-messages test-nvme test-platforms test-proofs test-reboot test-remedies test-routine test-traffic test-transports test-verdicts
+.PHONY: test-audit test-cluster test-deb test-rpm test-histories test-load test-messages test-nvme test-platforms test-proofs test-reboot test-remedies test-routine test-traffic test-transports test-verdicts
 .PHONY: truth truth-pairs causes meaning fuzz fault mutations bench
 .PHONY: dist deb rpm apt-repository release screenshots prepare-tests clean
 
@@ -55,6 +55,7 @@ help:
 	@echo "make test-proofs     kill the executor at many moments and try every value, in a virtual machine"
 	@echo "make test-reboot     reboot a virtual machine with planted faults, and compare with the prediction"
 	@echo "make test-routine    do routine work in a virtual machine, and check that it pages no one"
+	@echo "make test-load       slow a guest in four ways on real kernels, and compare the figures with fio"
 	@echo "make test-traffic    delay, drop and take out real iSCSI and NVMe/TCP paths while I/O runs"
 	@echo "make test-transports break Fibre Channel, NVMe/FC, NVMe/RDMA and iSER in virtual machines"
 	@echo "make test-verdicts   break real iSCSI in a virtual machine and check what the package says"
@@ -162,6 +163,10 @@ test-routine: .venv/ready
 test-traffic: .venv/ready
 	tools/system_deps
 	$(ALL_LEVELS) $(TWO_GUESTS) --dist loadgroup tests/vm/traffic
+
+test-load: .venv/ready
+	tools/system_deps
+	$(ALL_LEVELS) -s -v tests/vm/load
 
 test-platforms: .venv/ready
 	tools/system_deps qemu-user

@@ -20,6 +20,7 @@ SYSTEM_FOLDERS = ("fault/", "meaning/", "packaging/", "truth/", "ui/", "upgrade/
 REAL_FOLDERS = (
     "vm/audit/",
     "vm/cluster/",
+    "vm/load/",
     "vm/messages/",
     "vm/platforms/",
     "vm/reboot/",

@@ -23,6 +23,7 @@ TARGETS = {
     "test-routine": 0.8,
     "test-reboot": 0.8,
     "test-cluster": 1.6,
+    "test-load": 1.2,
     "test-histories": 1.0,
     "test-verdicts": 1.3,
     "test-messages": 1.6,

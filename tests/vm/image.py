@@ -202,7 +202,7 @@ def image(
     """Return the image of a Debian suite. Build it if the cache does not have it. Raises ImageError.
 
     An `audited` one has OpenSSH and the programs of support reports. A `rebooting` one is for `RebootingMachine`.
-    It is audited, has the full kernel, and can have `more` packages.
+    It is audited, and has the full kernel. `more`: further packages.
     """
     full_kernel, audited = full_kernel or rebooting, audited or rebooting
     name = f"{suite}+full" if full_kernel else suite
@@ -217,6 +217,9 @@ def image(
     if rebooting:
         name, packages = "+".join((suite, "rebooting", *more[:1])), (*packages, *REBOOTING_PACKAGES, *more)
         directory = cache_directory() / f"{name}-{_digest(packages, BEFORE_REBOOTING, AFTER_REBOOTING)}"
+    elif more:
+        name, packages = f"{name}+{more[0]}", (*packages, *more)
+        directory = cache_directory() / f"{name}-{_digest(packages)}"
     return _cached(Image(suite, directory, full_kernel, rebooting, audited), lambda new: _bootstrap(new, packages))
 
 

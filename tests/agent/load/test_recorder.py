@@ -51,6 +51,7 @@ def host(tmp_path):
 
 def test_figures_are_the_mean_of_three_samples(host):
     assert host.of_guest() is None
+    assert not any(host.recorder.history(("lun", host.wwid), "hour").points)
     for requests, ms in ((9000, 50), (1000, 2), (1000, 2), (4000, 5)):
         host.sample(requests, ms=ms, queue_ms=10)
     assert host.of_guest() == host.of_guest("VM 102") == (200, 14)

@@ -65,7 +65,7 @@ def test_a_write_without_a_path_cites_the_unavailable_ports():
     (problem,) = audit_of(n1=DATE + GOOD + journal(UNAVAILABLE, OUTAGE[0], f"kernel: {FAILED}", OUTAGE[1])).problems
     assert problem.title == (
         "I/O to LUN db failed on n1, first at 2026-12-20 07:57 UTC: "
-        "target ports did not serve the LUN, and no path was left"
+        "target ports were unavailable, and no path was left"
     )
     assert [each.kind for each in problem.events] == ["port-not-serving", "request-failed"]
 

@@ -119,10 +119,10 @@ def all_are(state: str, node: str | None = None) -> str:
 
 
 @contextmanager
-def started(suite: str, nodes: int = NODES) -> Iterator[Cluster]:
-    """Run guests without any configuration. Raises MachineError."""
+def started(suite: str, nodes: int = NODES, more: tuple[str, ...] = ()) -> Iterator[Cluster]:
+    """Run guests without any configuration, and with `more` packages. Raises MachineError."""
     with TemporaryDirectory() as directory:
-        built = image.with_journal(image.with_package(image.image(suite), package_in(Path(directory))))
+        built = image.with_journal(image.with_package(image.image(suite, more=more), package_in(Path(directory))))
     numbers = {"array": ARRAY} | {f"node{number + 1}": FIRST_NODE + number for number in range(nodes)}
     groups = _groups()
     with ExitStack() as stack:
@@ -138,12 +138,12 @@ def started(suite: str, nodes: int = NODES) -> Iterator[Cluster]:
         )
 
 
-def assemble(cluster: Cluster) -> None:
-    """Set up the SAN, the etcd cluster and the agents. Raises MachineError, InstallationError."""
+def assemble(cluster: Cluster, serve: str = f"san target {LUNS} {SIZE_MIB}") -> None:
+    """Set up the SAN with the array's command `serve`, etcd and the agents. Raises MachineError, InstallationError."""
     with _timed("LANs"):
         each([(ARRAY, cluster.array), *((node.number, node.guest) for node in cluster.nodes)], _set_up_lans)
     with _timed("LUNs"):
-        cluster.array.run(f"san target {LUNS} {SIZE_MIB}", deadline=180)
+        cluster.array.run(serve, deadline=180)
     with _timed("every node logs in"):
         each(cluster.nodes, log_in)
     with _timed("pathfleet is configured"):

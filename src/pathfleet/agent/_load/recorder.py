@@ -50,6 +50,7 @@ class LoadRecorder:
         self._rings = read_file(state_directory / NAME, LoadRings)
         self._usual: dict[SeriesKey, Usual | None] = {}
         self._usual_period = 0
+        self._had_luns = False
         self.file = SampleFile(state_directory / NAME, self._content)
 
     def see_users(self, users: Users) -> None:
@@ -59,8 +60,10 @@ class LoadRecorder:
     def sample(self, luns: Mapping[str, SampledLun], now: float) -> None:
         """Follow a sample of the paths, which was taken at a monotonic time."""
         with self._lock:
+            # without LUNs, the maps may be unknown, and a first reading has no rates
+            has_rates, self._had_luns = self._had_luns and bool(luns), bool(luns)
             points = self._meter.sample(luns, now)
-            if luns:  # without any, the maps may be unknown
+            if has_rates:
                 self._rings.add(self._wall_clock(), points)
                 self.file.has_news = True
 

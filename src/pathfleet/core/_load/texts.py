@@ -32,11 +32,11 @@ def _answer(diagnosis: LoadDiagnosis, names: Names) -> str:
         return f"Storage is almost idle: too few requests in the last {WINDOW_SECONDS} s for a latency."
     if diagnosis.disk:
         return (
-            f"I/O to disk {diagnosis.disk} stands still on {diagnosis.node}, but {lun} is not known to be stalled."
+            f"I/O to disk {diagnosis.disk} is stalled on {diagnosis.node}, but {lun} is not known to be."
             " Check for a full thin pool."
         )
     if diagnosis.verdict == "stalled":
-        return f"I/O to {lun} stands still on {diagnosis.node}. `pathfleet status` has the cause."
+        return f"I/O to {lun} is stalled on {diagnosis.node}."
     if diagnosis.doubt == "no-samples":
         why = names.silent.get(diagnosis.node) or f"{diagnosis.node} has no samples of {lun} yet"
         return f"Cannot tell whether storage is slow: {why}."

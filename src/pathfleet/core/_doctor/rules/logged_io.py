@@ -114,7 +114,7 @@ def _phrases(reasons: Sequence[_Reason], examined: Examined, *, names_luns: bool
     labels: dict[str, set[str]] = {}
     for _, lun, event, _ in reasons:
         if event.kind == NOT_SERVING:
-            text = "target ports did not serve the LUN, and no path was left"
+            text = "target ports were unavailable, and no path was left"
         elif event.code and not is_answer(event):
             text = f'the kernel reports "{event.code} error"'
         elif with_codes or event.kind == "other-answer":

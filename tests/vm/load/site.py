@@ -1,0 +1,180 @@
+"""Two nodes with guests on two LUNs of each transport. fio does the I/O of a guest, and measures it."""
+
+import json
+from dataclasses import dataclass
+
+from tests.patience import block_until
+from tests.vm import installation
+from tests.vm.cluster import cluster as clusters
+from tests.vm.guest import nvmet, slow_disks, target
+
+SECONDS = 300
+#: By transport, the disk of the array that the guests share. The next one has only the bystander.
+SHARED_DISK = {"iscsi": 0, "nvme": 2}
+#: The smallest that the kernel accepts.
+NVME_QUEUE = 16
+_REPORT_SECONDS = 5
+_CONFIGURATION = b"""defaults {
+    polling_interval 5
+    max_polling_interval 20
+    fast_io_fail_tmo 5
+}
+blacklist {
+    devnode "^nvme"
+}
+overrides {
+    path_grouping_policy multibus
+}
+"""
+
+
+@dataclass(frozen=True)
+class Vm:
+    number: int
+    name: str
+    node: int
+    is_on_shared_lun: bool = True
+
+    @property
+    def title(self):
+        return f"VM {self.number} ({self.name})"
+
+    def volume(self, transport):
+        return f"on{transport}{int(not self.is_on_shared_lun)}/vm-{self.number}-disk-0"
+
+
+VICTIM, NEIGHBOR, IDLE = Vm(101, "erp", 0), Vm(102, "backup", 0), Vm(103, "wiki", 0)
+BYSTANDER, REMOTE = Vm(104, "mail", 0, is_on_shared_lun=False), Vm(105, "batch", 1)
+VMS = VICTIM, NEIGHBOR, IDLE, BYSTANDER, REMOTE
+#: The open requests of each busy guest on an ordinary day.
+USUAL_DEPTHS = {VICTIM: 4, BYSTANDER: 1, REMOTE: 1}
+
+
+class Site:
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.transport = None
+
+    def set_up(self):
+        clusters.assemble(self.cluster, serve=f"cd {installation.GUEST_HOME} && python3 -m guest.slow_disks serve")
+        clusters.each(self.cluster.nodes, self._connect)
+        self._make_volumes()
+        for vm in VMS:
+            self._start(vm)
+
+    def _connect(self, node):
+        node.guest.put(_CONFIGURATION, "/etc/multipath/conf.d/timers.conf")
+        node.guest.run("multipathd reconfigure && modprobe nvme-tcp")
+        for address in target.PORTALS.values():
+            options = f"nqn={nvmet.NQN},transport=tcp,traddr={address},trsvcid=4420,queue_size={NVME_QUEUE}"
+            node.guest.run(f"echo {options},keep_alive_tmo=30 > /dev/nvme-fabrics")
+        for wwid in slow_disks.WWIDS:
+            node.guest.run(f"until test -e {_device(wwid)}; do sleep 0.5; done")
+        node.guest.run("echo round-robin | tee /sys/class/nvme-subsystem/*/iopolicy")
+
+    def _make_volumes(self):
+        commands = []
+        for transport, disk in SHARED_DISK.items():
+            commands += (f"vgcreate on{transport}{n} {_device(slow_disks.WWIDS[disk + n])}" for n in (0, 1))
+            for vm in VMS:
+                group, name = vm.volume(transport).split("/")
+                commands.append(f"lvcreate -an -Zn --setautoactivation n -L 4M -n {name} {group}")
+        self.cluster.nodes[0].guest.run(" && ".join(commands))
+
+    def _start(self, vm):
+        """Start a process that looks like QEMU, and has the guest's volumes open."""
+        volumes = [vm.volume(transport) for transport in SHARED_DISK]
+        opening = " ".join(f"{descriptor}</dev/{volume}" for descriptor, volume in enumerate(volumes, 3))
+        self._run(vm, f"lvchange -ay {' '.join(volumes)} && cp -n /bin/sh /root/kvm")
+        self._run(vm, f"systemd-run /root/kvm -c 'exec {opening}; sleep 1d; :' -id {vm.number} -name {vm.name}")
+
+    def _run(self, vm, command):
+        return self.cluster.nodes[vm.node].guest.run(command).stdout.decode()
+
+    def use(self, transport):
+        """Move the ordinary I/O to a transport, and make its figures those of the last day."""
+        self.transport = transport
+        for vm, depth in USUAL_DEPTHS.items():
+            self.load(vm, depth)
+        block_until(lambda: len(self.top("--guests")["guests"]) == len(VMS), seconds=SECONDS, every=5)
+        self.until_steady(60)
+        clusters.each(self.cluster.nodes, self._repeat_past)
+
+    def _repeat_past(self, node):
+        series = [f"lun:{wwid}" for wwid in slow_disks.WWIDS] + [f"guest:{vm.number}" for vm in VMS]
+        node.guest.put((clusters.HERE.parent / "load/repeat_past.py").read_bytes(), "/run/repeat_past.py")
+        repeat = f"PYTHONPATH={installation.HOME} python3 /run/repeat_past.py {' '.join(series)}"
+        node.guest.run(f"systemctl stop pathfleet-agent && {repeat} && systemctl start pathfleet-agent")
+
+    @property
+    def wwid(self):
+        return slow_disks.WWIDS[SHARED_DISK[self.transport]]
+
+    def load(self, vm, depth, options=""):
+        """Let a guest have so many requests open. `options` are those of fio."""
+        self._run(vm, f"systemctl stop fio{vm.number}; rm -f /run/fio{vm.number}")
+        if depth:
+            job = f"--name=disk --filename=/dev/{vm.volume(self.transport)} --iodepth={depth} --rw=randrw --bs=4k"
+            how = "--direct=1 --ioengine=libaio --time_based --runtime=1d --norandommap --thread"
+            reports = f"--output-format=json --status-interval={_REPORT_SECONDS}"
+            unit = f"--collect --unit=fio{vm.number} -p StandardOutput=append:/run/fio{vm.number}"
+            self._run(vm, f"systemd-run {unit} stdbuf -oL fio {job} {how} {reports} {options}")
+
+    def at_array(self, step, value):
+        """Apply a step of `slow_disks` to the shared LUN."""
+        step = f"{step} {SHARED_DISK[self.transport]} {value}"
+        self.cluster.array.run(f"cd {installation.GUEST_HOME} && python3 -m guest.slow_disks '{step}'")
+
+    def set_iscsi_depth(self, requests):
+        self._run(VICTIM, f"echo {requests} | tee /sys/block/sd*/device/queue_depth")
+
+    def delay_fabric(self, milliseconds):
+        self.cluster.array.run(f"tc qdisc replace dev fabric-a root netem delay {milliseconds}ms")
+
+    def top(self, arguments):
+        printed = self.cluster.nodes[1].guest.run(f"pathfleet top {arguments} -o json", check=False).stdout
+        return json.loads(printed) if printed else {"guests": [], "diagnoses": []}
+
+    def until_verdict(self, vm, verdict):
+        """Return the diagnosis of a guest once it has a verdict. The other node is asked."""
+        (diagnosis,) = block_until(
+            lambda: self.top(vm.number)["diagnoses"],
+            lambda diagnoses: [diagnosis["verdict"] for diagnosis in diagnoses] == [verdict],
+            seconds=SECONDS,
+            every=10,
+        )
+        print(f"\n{self.transport}: {vm.title}: {diagnosis['text']}")
+        return diagnosis
+
+    def until_steady(self, seconds):
+        """Wait until fio has measured the victim for so much longer."""
+        wanted = self._reports() + seconds // _REPORT_SECONDS
+        block_until(lambda: self._reports() >= wanted, seconds=SECONDS, every=_REPORT_SECONDS)
+
+    def _reports(self):
+        return int(self._run(VICTIM, f"grep -c '^}}' /run/fio{VICTIM.number} || true") or 0)
+
+    def of_fio(self, seconds):
+        """Return the figures of the victim in its last reports, with the names of `top`."""
+        reports = self._run(VICTIM, f"tail -c 200000 /run/fio{VICTIM.number}").split("\n}\n")[1:-1]
+        first, last = (json.loads(reports[place] + "}") for place in (-1 - seconds // _REPORT_SECONDS, -1))
+        elapsed = (last["timestamp_ms"] - first["timestamp_ms"]) / 1000
+        figures = {}
+        for direction in ("read", "write"):
+            before, after = (report["jobs"][0][direction]["lat_ns"] for report in (first, last))
+            requests = after["N"] - before["N"]
+            figures[f"{direction}-iops"] = requests / elapsed
+            figures[f"{direction}-ms"] = (after["N"] * after["mean"] - before["N"] * before["mean"]) / requests / 1e6
+        return figures
+
+    def repair(self):
+        self.load(NEIGHBOR, 0)
+        self.load(REMOTE, USUAL_DEPTHS[REMOTE])
+        self.at_array("delay", 0)
+        self.at_array("depth", slow_disks.DEPTH)
+        self.set_iscsi_depth(32)
+        self.delay_fabric(0)
+
+
+def _device(wwid):
+    return f"/dev/disk/by-id/nvme-{wwid}" if wwid.startswith("uuid.") else f"/dev/mapper/{wwid}"

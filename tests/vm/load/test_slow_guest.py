@@ -1,0 +1,98 @@
+"""Each cause of a slow guest gets its own answer on real kernels, with the figures that fio measures."""
+
+import pytest
+
+from tests.vm import image, machine
+from tests.vm.cluster import cluster as clusters
+from tests.vm.defaults import SUITE
+from tests.vm.load.site import BYSTANDER, IDLE, NEIGHBOR, NVME_QUEUE, REMOTE, SHARED_DISK, VICTIM, Site
+
+WINDOW_SECONDS = 30
+#: The window, and the time between two samples.
+STEADY_SECONDS = 40
+
+
+@pytest.fixture(scope="module")
+def running():
+    if lacking := image.missing_tools() + machine.missing_tools():
+        pytest.skip(f"virtual machines need {', '.join(lacking)}: run tools/system_deps")
+    with clusters.started(SUITE, nodes=2, more=("fio",)) as cluster:
+        site = Site(cluster)
+        site.set_up()
+        yield site
+
+
+@pytest.fixture(scope="module", params=SHARED_DISK)
+def using(running, request):
+    running.use(request.param)
+    return running
+
+
+@pytest.fixture
+def site(using):
+    using.until_verdict(VICTIM, "usual")
+    yield using
+    using.repair()
+
+
+def agrees_with_fio(site):
+    site.until_steady(STEADY_SECONDS)
+    (guest,) = (guest for guest in site.top(VICTIM.number)["guests"] if guest["name"] == VICTIM.title)
+    of_fio = site.of_fio(WINDOW_SECONDS)
+    ours = {name: guest["figures"][name] for name in of_fio}
+    print(f"\n{site.transport}:", *(f"{name} {ours[name]:.1f} (fio: {of_fio[name]:.1f})" for name in ours), sep="  ")
+    assert ours == pytest.approx(of_fio, rel=0.15)
+
+
+def blamed(diagnosis):
+    return [(source["node"], *source["guests"]) for source in diagnosis["sources"]]
+
+
+def test_an_idle_guest_and_a_busy_healthy_one_get_no_blame(site):
+    site.load(NEIGHBOR, 8)
+    agrees_with_fio(site)
+    assert site.top("--guests")["guests"][0]["name"] == NEIGHBOR.title
+    assert blamed(site.until_verdict(VICTIM, "usual")) == []
+    assert blamed(site.until_verdict(NEIGHBOR, "usual")) == []
+    assert blamed(site.until_verdict(IDLE, "idle")) == []
+
+
+def test_flushes_are_no_wait_in_the_host(site):
+    site.load(NEIGHBOR, 8, "--fsync=1")
+    site.until_steady(STEADY_SECONDS)
+    (figures,) = (lun["figures"] for lun in site.top(VICTIM.number)["luns"] if lun["wwid"] == site.wwid)
+    print(f"\n{site.transport}: with flushes: {figures}")
+    assert figures["queue-ms"] < figures["write-ms"] / 2
+    assert blamed(site.until_verdict(VICTIM, "usual")) == []
+
+
+def test_a_full_queue_of_the_host(site):
+    site.set_iscsi_depth(2)
+    site.load(NEIGHBOR, 16 if site.transport == "iscsi" else 8 * NVME_QUEUE)
+    agrees_with_fio(site)
+    diagnosis = site.until_verdict(VICTIM, "host-queue")
+    assert blamed(diagnosis) == [("node1", NEIGHBOR.title)]
+
+
+def test_a_slow_lun(site):
+    site.at_array("delay", 200)
+    agrees_with_fio(site)
+    diagnosis = site.until_verdict(VICTIM, "lun")
+    assert (diagnosis["wwid"], diagnosis["other-luns"], blamed(diagnosis)) == (site.wwid, 1, [])
+    site.until_verdict(BYSTANDER, "usual")
+
+
+def test_a_neighbor_on_another_node(site):
+    site.at_array("depth", 6)
+    site.load(REMOTE, 28)
+    agrees_with_fio(site)
+    assert blamed(site.until_verdict(VICTIM, "lun")) == [("node2", REMOTE.title)]
+    site.until_verdict(BYSTANDER, "usual")
+
+
+def test_a_slow_path(site):
+    site.load(VICTIM, 8)
+    site.delay_fabric(250)
+    agrees_with_fio(site)
+    (part,) = site.until_verdict(VICTIM, "path")["parts"]
+    assert "10.77.0.1" in part or part == "fabric:A"
