@@ -16,10 +16,13 @@ from pathfleet.core._alerts.record import Alert
 from pathfleet.core._config.rollout.applied import Applied
 from pathfleet.core._fabric.answers.components import ArrayPort, FabricDocument, HostPort
 from pathfleet.core._fabric.causes.document import CauseEntry
+from pathfleet.core._load.totals import DiskTotal, LunTotal, Totals
 from pathfleet.core._maps.health import Facts, KernelMap
 from pathfleet.core._maps.listing import Answer
 from pathfleet.core._matrix.matrix import AgedCell, Document, Lun, NodeRow, State
 from pathfleet.core._report.node import Versions
+from pathfleet.core._report.users import GuestDisk
+from pathfleet.core._traffic.rates import Stat
 from tests.api.site import LUN1, LUN2, Speech, answer, site
 from tests.replies import group, map_, path
 
@@ -68,6 +71,9 @@ FABRIC = FabricDocument(
 )  # fmt: skip
 ALERT = Condition("switch:A/1", "switch", "warning", "Switch 1 of fabric A is down", "", "")
 ROUTES = (RouteEntry("ops", "", only_errors=False), RouteEntry("pager", "", only_errors=True, failing=5))
+DISK = GuestDisk("VM 100 (web)", "san/vm-100-disk-0", (LUN1,), "dm-7")
+IO = Stat(reads=10, read_bytes=40960, read_ms=250, writes=2, write_bytes=1024, write_ms=8)
+LOADS = Totals((LunTotal(LUN1, IO, IO._replace(read_ms=50)),), (DiskTotal(DISK, IO),))
 
 
 def cluster(document: Document) -> metrics.Cluster:
@@ -75,11 +81,16 @@ def cluster(document: Document) -> metrics.Cluster:
 
 
 def scraped(
-    found: Answer = FOUND, document: Document | None = DOCUMENT, *, paths: bool = False, store_up: bool = True
+    found: Answer = FOUND,
+    document: Document | None = DOCUMENT,
+    *,
+    paths: bool = False,
+    store_up: bool = True,
+    loads: Totals | None = None,
 ) -> str:
     generate, _ = metrics._format("application/openmetrics-text")
     return generate(
-        metrics.Scrape(found, cluster(document) if document else None, store_up=store_up, paths=paths)
+        metrics.Scrape(found, cluster(document) if document else None, store_up=store_up, paths=paths, loads=loads)
     ).decode()
 
 
@@ -96,7 +107,27 @@ def samples(text: str) -> dict[str, dict[tuple[str, ...], float]]:
 
 def test_the_metrics_equal_the_recorded_ones(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(metrics, "__version__", "1.0")
-    assert scraped(paths=True) == GOLDEN.read_text()
+    assert scraped(paths=True, loads=LOADS) == GOLDEN.read_text()
+
+
+def test_the_time_of_a_lun_includes_the_wait_that_its_paths_lack() -> None:
+    found = samples(scraped(document=None, loads=LOADS))
+    assert found["pathfleet_lun_request_seconds_total"] == {("read", LUN1): 0.25, ("write", LUN1): 0.008}
+    assert found["pathfleet_lun_path_request_seconds_total"] == {("read", LUN1): 0.05, ("write", LUN1): 0.008}
+
+
+@pytest.mark.parametrize(("name", "id_"), [("VM 100 (web)", "100"), ("VM 100 (shop)", "100"), ("VM web", "VM web")])
+def test_a_guest_has_an_id_that_outlasts_its_name(name: str, id_: str) -> None:
+    disk = msgspec.structs.replace(DISK, guest=name, luns=(LUN1, LUN2))
+    found = samples(scraped(loads=Totals(disks=(DiskTotal(disk, IO),))))
+    assert found["pathfleet_guest_bytes_total"]["read", DISK.name, name, id_, f"{LUN1},{LUN2}"] == 40960
+
+
+def test_of_two_disks_with_the_same_labels_one_has_series() -> None:
+    twin = msgspec.structs.replace(DISK, device="dm-8")
+    found = samples(scraped(loads=Totals(disks=(DiskTotal(DISK, IO), DiskTotal(twin, IO)))))
+    assert sorted(found["pathfleet_guest_requests_total"].values()) == [2, 10]
+    assert found["pathfleet_series_omitted"][("disk-io",)] == 1
 
 
 def test_unknown_values_have_no_sample() -> None:

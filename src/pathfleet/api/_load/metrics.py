@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from prometheus_client.metrics_core import CounterMetricFamily, Metric
 
 from pathfleet.api._metrics.families import label
+from pathfleet.core._load.node_load import guest_key
 from pathfleet.core._load.totals import DiskTotal, LunTotal
 from pathfleet.core._traffic.rates import Stat
 
@@ -21,8 +22,8 @@ def of_luns(luns: Sequence[LunTotal]) -> Iterator[Metric]:
 
 def of_disks(disks: Iterable[DiskTotal]) -> Iterator[Metric]:
     """Yield the counters of the guests' disks. A volume on several LUNs has their WWIDs with commas."""
-    rows = (((disk.guest, disk.name, ",".join(disk.luns)), io) for disk, io in disks)
-    yield from _counters("pathfleet_guest", "to a disk of a guest", ("guest", "disk", "wwid"), rows)
+    rows = (((disk.guest, guest_key(disk.guest), disk.name, ",".join(disk.luns)), io) for disk, io in disks)
+    yield from _counters("pathfleet_guest", "to a disk of a guest", ("guest", "guest_id", "disk", "wwid"), rows)
 
 
 def _counters(
