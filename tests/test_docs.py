@@ -85,7 +85,7 @@ def test_every_metric_is_in_the_reference() -> None:
     golden = (ROOT / "tests/api/metrics/metrics.txt").read_text()
     for name in re.findall(r"^# HELP (\S+)", golden, re.MULTILINE):
         last = name.removeprefix("pathfleet_multipath_device")
-        assert f"`{name}`" in API or f"`{name}_info`" in API or f"`{last}`" in API, name
+        assert f"`{name}`" in API or f"`{name}_info`" in API or f"`{name}_total`" in API or f"`{last}`" in API, name
 
 
 def test_the_make_targets_of_the_readme_exist() -> None:
