@@ -1,124 +1,138 @@
-"""An idle agent and executor beside 200 guests, against those of release 0.6 in the same run."""
+"""An agent and executor beside 200 guests, against those of release 0.6 in the same run.
+
+`PATHFLEET_BENCH_COMMIT` names a further commit to compare with.
+"""
 
 from __future__ import annotations
 
 import asyncio
-import os
-import shutil
-import socket
-import subprocess
+import itertools
 import sys
+import time
+from collections import Counter
 from collections.abc import Iterator
-from contextlib import AsyncExitStack, ExitStack
+from contextlib import AsyncExitStack
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 import msgspec
 
-from bench import release
-from bench.row import Row
-from bench.services_idle import TOPOLOGY, Services
+from bench import guests, release
+from bench.guests import DISKS_OF_GUEST, GUESTS, Volume
+from bench.row import Row, table
+from bench.services_idle import TOPOLOGY, Services, sample
 from pathfleet.agent._doctor.examination import PERIOD_SECONDS
+from pathfleet.core._load.document import ClusterLoad
 from pathfleet.core._report import examination, users
+from pathfleet.core._traffic.document import INTERVAL
 from pathfleet.lab._fabric import san_file
 from pathfleet.lab._fabric.san import San
-from tests.journald import can_run
 
-_GUESTS, _DESCRIPTORS, _LUNS, _DAEMONS = 200, 100, 50, 50
+_START_SECONDS = 240
 _WARM_UP_SECONDS = 120
+#: The reads of a busy volume in each interval, and its writes.
+_REQUESTS = 1200
+#: The highest ratios while the guests are idle.
+_TARGETS = {"CPU": 1.1, "mean RSS": 1.1, "writes to the store": 1}
 
 
 def rows() -> Iterator[Row]:
-    if not (can_run() and Path("/dev/loop-control").exists()):
-        yield Row("agent and executor", skipped="needs root, journald and loop devices")
-        return
-    # with its own process ids, so that the other processes of the machine do not count
-    isolated = "unshare", "--pid", "--kill-child", "--mount-proc", sys.executable, "-m", "bench.guests_idle"
-    with TemporaryDirectory(prefix="pathfleet-bench-", dir="/var/tmp") as directory, ExitStack() as stack:
-        disks = [_loop_device(stack, Path(directory, f"disk{number}")) for number in range(_LUNS)]
-        yield from msgspec.json.decode(subprocess.check_output([*isolated, directory, *disks]), type=list[Row])
+    yield from guests.rows_of("bench.guests_idle")
 
 
-def _loop_device(stack: ExitStack, file: Path) -> str:
-    file.write_bytes(bytes(4096))
-    device = subprocess.check_output(["losetup", "--find", "--show", file], text=True).strip()
-    stack.callback(subprocess.run, ["losetup", "--detach", device], check=True)
-    return device
+class _Host:
+    """A simulated host with the services of each source tree."""
 
+    def __init__(
+        self, directory: Path, sources: dict[str, Path], volumes: list[Volume], luns: int, *, is_busy: bool = False
+    ) -> None:
+        self._title, self._is_busy = f"{luns:,} LUNs{', busy guests' if is_busy else ''}", is_busy
+        directory.mkdir()
+        shape = san_file.load(TOPOLOGY.replace("1000", str(luns)))
+        self._san = San(shape, sockets=lambda _: f"{directory}/multipathd.sock", files=directory)
+        self.services: dict[str, Services] = {}
+        #: The requests of each volume, map and path in one interval.
+        self._requests = Counter[Path]()
+        for name, source in sources.items():
+            self.services[name] = Services(source, directory / name, self._san.node("node1"))
+            block = directory / name / "sys/block"
+            for volume, maps in guests.add_volumes(block, volumes).items():
+                paths = [path.name for map_ in maps for path in (block / map_ / "slaves").iterdir()]
+                for layer in ([volume], maps, paths):
+                    self._requests.update({block / device: _REQUESTS // len(layer) for device in layer})
 
-def _start(program: Path, arguments: list[str], files: list[str], descriptors: int) -> subprocess.Popen[bytes]:
-    """Start a process that waits with these files, six sockets, and eventfds for the rest. It ends with this one."""
-    opened = [os.open(file, os.O_RDWR) for file in files]
-    opened += [socket.socket(socket.AF_UNIX).detach() for _ in range(6)]
-    opened += [os.eventfd(0) for _ in range(descriptors - 3 - len(opened))]
-    command = [program, "-c", "read line", *arguments]
-    null = subprocess.DEVNULL
-    started = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=null, stderr=null, pass_fds=opened)
-    for descriptor in opened:
-        os.close(descriptor)
-    return started
-
-
-def _start_processes(directory: Path, disks: list[str]) -> Iterator[subprocess.Popen[bytes]]:
-    kvm = Path(shutil.copy("/bin/sh", directory / "kvm"))
-    for guest in range(_GUESTS):
-        own = [disks[guest % _LUNS], disks[(guest + 1) % _LUNS]]
-        yield _start(kvm, ["-id", str(100 + guest)], own, _DESCRIPTORS)
-    for _ in range(_DAEMONS):
-        yield _start(Path("/bin/sh"), [], [], 15)
-
-
-def _add_volumes(block: Path, disks: list[str]) -> None:
-    """Write a volume for each guest. The first on each LUN has the number of a loop device."""
-    maps = sorted(block.glob("dm-*"))
-    for guest in range(_GUESTS):
-        name, lun = f"dm-{1000 + guest}", guest % _LUNS
-        number = Path(disks[lun]).stat().st_rdev if guest < _LUNS else os.makedev(252, 1000 + guest)
-        files = {
-            block / name / "dev": f"{os.major(number)}:{os.minor(number)}",
-            block / name / "dm/name": f"san{lun}-vm--{100 + guest}--disk--0",
-            block / name / "dm/uuid": f"LVM-{lun:032}{guest:032}",
-            maps[lun] / "holders" / name: "",
-        }
-        for file, text in files.items():
-            file.parent.mkdir(parents=True, exist_ok=True)
-            file.write_text(text)
-
-
-async def _measured(directory: Path, disks: list[str]) -> list[Row]:
-    shape = san_file.load(TOPOLOGY.replace("1000", str(_LUNS)))
-    san = San(shape, sockets=lambda _: f"{directory}/multipathd.sock", files=directory)
-    both = {}
-    for name, source in release.sources(directory / "release", "0.6").items():
-        both[name] = Services(source, directory / name, san.node("node1"))
-        _add_volumes(directory / name / "sys/block", disks)
-    async with AsyncExitStack() as stack:
-        await stack.enter_async_context(san.running())
-        for services in both.values():
+    async def start(self, stack: AsyncExitStack) -> None:
+        await stack.enter_async_context(self._san.running())
+        for services in self.services.values():
             await stack.enter_async_context(services.running())
-        for services in both.values():
-            await asyncio.wait_for(services.published(examination.KEY), 120)
-        await asyncio.sleep(_WARM_UP_SECONDS)
-        _check(both)
-        for services in both.values():
-            services.begin()
-        await asyncio.sleep(PERIOD_SECONDS)
-        _check(both)
-        now, before = (sum(both[name].cpu_seconds().values()) for name in ("now", "0.6"))
-    return [
-        Row("CPU", now / PERIOD_SECONDS * 100, unit="% of a core"),
-        Row("CPU over 0.6", now / before, unit="x", at_most=1.1),
+        for services in self.services.values():
+            await asyncio.wait_for(services.published(examination.KEY), _START_SECONDS)
+        if self._is_busy:
+            stack.callback(asyncio.create_task(self._do_io()).cancel)
+
+    async def _do_io(self) -> None:
+        for intervals in itertools.count(10):
+            await asyncio.gather(asyncio.to_thread(self._write_counters, intervals), asyncio.sleep(INTERVAL))
+
+    def _write_counters(self, intervals: int) -> None:
+        for device, requests in self._requests.items():
+            guests.write_counters(device, requests * intervals)
+
+    def check_users(self) -> None:
+        for name, services in self.services.items():
+            report = users.decode(services.value(users.KEY))
+            found = sum(user.kind == users.GUEST for user in report.users)
+            has_all = found == GUESTS or report.cut > 0  # with 1,000 LUNs, the value has no room for all
+            if not has_all or report.by_open_devices != (name != "0.6"):
+                raise RuntimeError(f"{name} reports {found} guests, by open devices: {report.by_open_devices}")
+
+    async def check_top(self) -> None:
+        """Check that each volume has figures of its own."""
+        load = msgspec.json.decode(await self.services["now"].run("top", "--guests", "-o", "json"), type=ClusterLoad)
+        figures = [disk.figures for guest in load.guests for disk in guest.disks if disk.figures and not disk.shared]
+        right = sum(bool(each.iops) == self._is_busy for each in figures)
+        if (len(load.guests), right) != (GUESTS, GUESTS * DISKS_OF_GUEST):
+            raise RuntimeError(f"{self._title}: `top` has {len(load.guests)} guests and {right} right volumes")
+
+    def rows(self) -> Iterator[Row]:
+        used = {
+            name: each.used() | {"writes to the store": each.write_count()} for name, each in self.services.items()
+        }
+        now = used.pop("now")
+        for what, unit in (("CPU", "% of a core"), ("mean RSS", "MiB"), ("writes to the store", "")):
+            yield Row(f"{self._title}: {what}", now[what], unit=unit)
+        for rival, figures in used.items():
+            for what in (*_TARGETS, "bytes to the store"):
+                target = None if self._is_busy else _TARGETS.get(what)
+                yield Row(f"{self._title}: {what} over {rival}", now[what] / figures[what], unit="x", at_most=target)
+
+
+async def _measured(directory: Path, volumes: list[Volume]) -> list[Row]:
+    sources = release.sources_with_chosen(directory / "release", "0.6")
+    hosts = [
+        _Host(directory / "few", sources, volumes, 50),
+        _Host(directory / "many", sources, volumes, 1000),
+        _Host(directory / "busy", sources, volumes, 1000, is_busy=True),
     ]
-
-
-def _check(both: dict[str, Services]) -> None:
-    for name, services in both.items():
-        report = users.decode(services.value(users.KEY))
-        guests = sum(user.kind == users.GUEST for user in report.users)
-        if guests != _GUESTS or report.by_open_devices != (name == "now"):
-            raise RuntimeError(f"{name} reports {guests} guests, by open devices: {report.by_open_devices}")
+    contenders = [services for host in hosts for services in host.services.values()]
+    async with AsyncExitStack() as stack:
+        for host in hosts:
+            await host.start(stack)
+        await sample(contenders, _WARM_UP_SECONDS)
+        for host in hosts:
+            host.check_users()
+        for services in contenders:
+            services.begin()
+        began = time.time()
+        await sample(contenders, PERIOD_SECONDS)
+        found = [row for host in hosts for row in host.rows()]
+        print(*table("before the checks", found), sep="\n", file=sys.stderr)  # they have taken many minutes
+        if any(services.examined_at() < began for services in contenders):
+            raise RuntimeError("an agent published no examination during the interval")
+        for host in hosts:
+            host.check_users()
+            await host.check_top()  # only now, because an agent that answers is not idle
+    return found
 
 
 if __name__ == "__main__":
-    processes = [*_start_processes(Path(sys.argv[1]), sys.argv[2:])]
-    print(msgspec.json.encode(asyncio.run(_measured(Path(sys.argv[1]), sys.argv[2:]))).decode())
+    guests.measure(_measured)

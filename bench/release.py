@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import compileall
+import os
 import shutil
 import subprocess
 import sys
@@ -13,7 +14,7 @@ _COMMITS = {"0.3": "bad5276", "0.4": "b36002b4", "0.5": "262db778", "0.6": "1004
 
 
 def _unpack(release: str, directory: Path) -> None:
-    archive = subprocess.check_output(["git", "archive", _COMMITS[release]], cwd=_REPOSITORY)
+    archive = subprocess.check_output(["git", "archive", _COMMITS.get(release, release)], cwd=_REPOSITORY)
     directory.mkdir(parents=True, exist_ok=True)
     subprocess.run(["tar", "-x", "--no-same-owner", "-C", directory], input=archive, check=True)
 
@@ -27,9 +28,16 @@ def with_web_ui(directory: Path) -> Path:
 
 
 def sources(directory: Path, release: str = "0.3") -> dict[str, Path]:
-    """Unpack a release into a directory. Return both source trees, compiled, for PYTHONPATH."""
+    """Unpack a release or commit into a directory. Return both source trees, compiled, for PYTHONPATH."""
     _unpack(release, directory)
     found = {release: directory / "src", "now": _REPOSITORY / "src"}
     for each in found.values():
         compileall.compile_dir(each, quiet=2)
     return found
+
+
+def sources_with_chosen(directory: Path, release: str) -> dict[str, Path]:
+    """Return the `sources`, and the tree of the commit in `PATHFLEET_BENCH_COMMIT` if that is set."""
+    commit = os.environ.get("PATHFLEET_BENCH_COMMIT")
+    chosen = sources(directory / "chosen", commit) if commit else {}
+    return sources(directory / release, release) | chosen

@@ -24,6 +24,7 @@ _LONGER = {
     "guests_idle": 1800,
     "reply_to_values": 900,
     "services_idle": 1800,
+    "silent_node": 900,
     "uevent_to_status": 900,
     "view_updates": 900,
     "web_pages": 900,

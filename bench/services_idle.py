@@ -9,7 +9,7 @@ import sys
 import tempfile
 import time
 from collections import defaultdict
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 from pathlib import Path
 from statistics import fmean
@@ -63,6 +63,10 @@ class Services:
     ) -> None:
         self._program = program
         self._source, self._directory, self._node = source, directory, node
+        #: The nodes of a cluster get the same file before they start.
+        self.store = directory / "state/cluster.db"
+        #: Other values for the environment.
+        self.settings: dict[str, str] = {}
         self.pids: dict[str, int] = {}
         self._cpu: dict[str, float] = {}
         self._revisions: dict[str, int] = {}
@@ -88,25 +92,34 @@ class Services:
             await self._start(stack, "agent")
             yield
 
-    async def _start(self, stack: AsyncExitStack, service: str, *arguments: str) -> None:
-        environment = {
+    @property
+    def _environment(self) -> dict[str, str]:
+        return {
             "PATH": os.environ["PATH"],
             "PYTHONPATH": str(self._source),
             "PATHFLEET_CONFIG": "",
             "PATHFLEET_NODE": self._node.name,
-            "PATHFLEET_STORE": f"sqlite://{self._directory}/state/cluster.db",
+            "PATHFLEET_STORE": f"sqlite://{self.store}",
             "PATHFLEET_STATE_DIRECTORY": f"{self._directory}/state",
             "PATHFLEET_MULTIPATHD_SOCKET": self._node.multipathd_socket,
             "PATHFLEET_API_LISTEN": "127.0.0.1:0",
             "PATHFLEET_API_SOCKET": f"{self._directory}/api.sock",
             "PATHFLEET_EXECUTOR_SOCKET": f"{self._directory}/executor.sock",
             "PATHFLEET_LOG_LEVEL": "warning",
-        }
+        } | self.settings
+
+    async def _start(self, stack: AsyncExitStack, service: str, *arguments: str) -> None:
         command = ("unshare", "--mount", "sh", "-c", _ISOLATED, self._directory, sys.executable, *self._program)
-        started = await asyncio.create_subprocess_exec(*command, service, *arguments, env=environment)
+        started = await asyncio.create_subprocess_exec(*command, service, *arguments, env=self._environment)
         stack.push_async_callback(started.wait)
         stack.callback(started.terminate)
         self.pids[service] = started.pid
+
+    async def run(self, *arguments: str) -> bytes:
+        """Run a command of this source tree against this agent, and return its output."""
+        command = sys.executable, *self._program, *arguments
+        started = await asyncio.create_subprocess_exec(*command, env=self._environment, stdout=asyncio.subprocess.PIPE)
+        return (await started.communicate())[0]
 
     def stored(self) -> dict[str, tuple[int, int]]:
         """Return the revision and the size of each value and file in the store."""
@@ -125,7 +138,7 @@ class Services:
         return (row and row[0]) or b""
 
     def _database(self) -> closing[sqlite3.Connection]:
-        return closing(sqlite3.connect(f"file:{self._directory}/state/cluster.db?mode=ro", uri=True))
+        return closing(sqlite3.connect(f"file:{self.store}?mode=ro", uri=True))
 
     async def published(self, key: str) -> None:
         while True:
@@ -155,6 +168,10 @@ class Services:
             renewals = [at for at, _ in writes[1:] if self._began - _RENEWAL_SECONDS < at <= self._began]
             start = max(renewals, default=self._began)
             yield from (size for at, size in writes if start < at <= start + PERIOD_SECONDS)
+
+    def write_count(self) -> int:
+        """Return the number of writes to the store within one period."""
+        return len([*self._written()])
 
     def cpu_seconds(self) -> dict[str, float]:
         used = {service: process.cpu_seconds(pid) for service, pid in self.pids.items()}
@@ -197,11 +214,11 @@ async def _measured(directory: Path, exporter: Path) -> dict[int, dict[str, dict
     async with AsyncExitStack() as stack:
         hosts = {luns: await _start_host(stack, directory / str(luns), luns, sources, exporter) for luns in _LUNS}
         contenders = [contender for host in hosts.values() for contender in host.values()]
-        await _sample(contenders, _WARM_UP_SECONDS)
+        await sample(contenders, _WARM_UP_SECONDS)
         for contender in contenders:
             contender.begin()
         began = time.time()
-        await _sample(contenders, PERIOD_SECONDS)
+        await sample(contenders, PERIOD_SECONDS)
         if any(host[name].examined_at() < began for host in hosts.values() for name in sources):
             raise RuntimeError("an agent published no examination during the interval")
         return {luns: {name: contender.used() for name, contender in host.items()} for luns, host in hosts.items()}
@@ -228,7 +245,7 @@ async def _start_host(
     return contenders
 
 
-async def _sample(contenders: list[Services | NodeExporter], seconds: float) -> None:
+async def sample(contenders: Sequence[Services | NodeExporter], seconds: float) -> None:
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         await asyncio.sleep(_SAMPLE_SECONDS)
