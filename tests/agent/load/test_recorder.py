@@ -72,6 +72,14 @@ def test_maps_and_volumes_without_io_are_not_read(host):
     assert not [device for device in host.reads if device.startswith("dm-")]
 
 
+def test_a_volume_on_luns_that_take_turns_is_idle(host, monkeypatch):
+    monkeypatch.setattr("pathfleet.agent._traffic.path_samples.QUIET_PATHS", 1)
+    host.recorder.see_users(Users((), guest_disks=(GuestDisk("VM 101", "vg/a", tuple(host.paths.luns), "dm-92"),)))
+    for _ in range(2 * len(host.paths.luns)):
+        host.sample()
+    assert host.of_guest() == (0, None)
+
+
 def test_counters_that_were_reset_give_no_figure(host):
     host.sample(9000)
     host.counters["dm-91", "requests"] = 0

@@ -173,12 +173,13 @@ class LoadMeter:
                 seconds = now - volume.at
                 if seconds and (grown := volume.sample(self._stat, now)):
                     parts_by_guest[disk.guest].append(io_of(grown, seconds))
-            elif self._were_read(disk.luns, now):
-                volume.at = now
+            else:
+                volume.at = max(volume.at, self._known_until(disk.luns))
         return {guest: io_sum(parts) for guest, parts in parts_by_guest.items()}
 
-    def _were_read(self, wwids: Collection[str], now: float) -> bool:
-        return all(self._luns[wwid].at == now for wwid in wwids if wwid in self._luns)
+    def _known_until(self, wwids: Collection[str]) -> float:
+        """Return the time until which the I/O of all these LUNs is known. Quiet ones take turns."""
+        return min((self._luns[wwid].at for wwid in wwids if wwid in self._luns), default=self.sampled_at)
 
     def load(self, slow: Collection[Pair], stalled: Collection[str]) -> NodeLoad:
         """Return the last figures. `slow`: the connections with that verdict. `stalled`: likewise, the LUNs."""
