@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.capture.hosts import DOWN, UP, audit_of, listing
+from pathfleet.core._logs.binding import device_number
+from tests.capture.hosts import DOWN, UP, audit_of, disk, listing
 from tests.capture.logs.journals import DATE, journal
 
 OFFLINE = "failed faulty offline"
@@ -34,6 +35,15 @@ def test_the_state_of_the_disks_is_enough():
 def test_disks_that_run_again_do_not_explain_a_later_failure():
     (problem,) = audit_of(n1=listing(DOWN, DOWN) + WEB + offlined(7, 8, day="Dec 20")).problems
     assert problem.title == "LUN db is not presented to n1"
+
+
+def test_a_disk_that_has_worked_since_is_offline_for_another_reason():
+    text = listing(OFFLINE, UP)
+    number = device_number(disk(10))
+    (problem,) = audit_of(
+        n1=text + offlined(7, day="Dec 11") + journal(f"multipathd[8]: {number}: reinstated", day="Dec 12")
+    ).problems
+    assert "timed out" not in problem.title
 
 
 def test_a_lun_with_a_failing_back_end_is_presented():

@@ -83,6 +83,24 @@ def test_ordinary_events_are_no_warning(story):
     assert audit_of(n1=pasted(QUIET[story])).result == "healthy"
 
 
+@pytest.mark.parametrize(
+    ("message", "kind"),
+    [
+        ("nvme nvme1: data digest error: recv {:#x} expected 0x2", "frames-damaged"),
+        ("nvme nvme1: NVME-FC{{0.3}}: io timeout: opcode 2 fctype 1 w10/11: x{:08x}/x00000000", "command-timeout"),
+    ],
+)
+def test_the_script_keeps_errors_of_nvme(message, kind, tmp_path):
+    (event,) = script_log.read(condensed(tmp_path, [message.format(second) for second in range(180)])).events
+    assert (event.kind, event.device, event.count, len(minutes_of(event))) == (kind, "nvme1", 180, 3)
+
+
+def test_errors_at_the_end_of_a_log_without_a_date_may_have_ended():
+    _, without_date = pasted(every(10, DROPPED, minutes=3)).split("\n", 1)
+    (problem,) = audit_of(n1=without_date).problems
+    assert "check that they still come" in problem.remedy
+
+
 def test_damaged_frames_explain_the_timeouts_of_their_port():
     aborts = every(30, ABORT.replace("8:0:1", "7:0:1"), minutes=10)
     (problem,) = audit_of(n1=pasted(aborts + every(60, DROPPED, minutes=10))).problems

@@ -25,6 +25,7 @@ from pathfleet.core._report.snapshot import Snapshot
 from pathfleet.system._maps.sysfs import Sysfs
 
 _EVENTS_LIMIT: Final = 10_000
+_SCSI_DISK: Final = r"sd[a-z]{1,4}"
 _NAMESPACE: Final = re.compile(r"(nvme\d+(?:c\d+)?)n\d+(?:p\d+)?")
 
 
@@ -68,12 +69,22 @@ def _with_ended_stops(events: Sequence[Event], capture: Capture, sysfs: Sysfs) -
 
 
 def _with_running_disks(events: Sequence[Event], capture: Capture) -> Sequence[Event]:
-    """End the events that have set a path offline, if it is no longer."""
+    """End the events that have set a path offline, if it is no longer, or has worked since.
+
+    Newer releases of multipathd also call a disk offline while only its transport is.
+    """
     running = devices_of(capture.maps, capture.ports).keys() - offline_disks(capture.maps, capture.ports)
-    return [
-        replace(event, is_over=True) if event.code == OFFLINED and event.device in running else event
-        for event in events
-    ]
+    addresses = {}
+    for disk, port in capture.ports.items():
+        if port.hctl and re.fullmatch(_SCSI_DISK, disk):
+            addresses[disk] = addresses[device_number(disk)] = port.hctl
+    newest_first = []
+    for event in reversed(events):
+        if event.kind == "path-reinstated" and event.device in addresses:
+            running.add(addresses[event.device])
+        is_over = event.code == OFFLINED and event.device in running
+        newest_first.append(replace(event, is_over=True) if is_over else event)
+    return newest_first[::-1]
 
 
 def _counts(event: Event) -> bool:
@@ -99,7 +110,7 @@ class _Devices:
         self._sysfs = sysfs or Tree()
         self._ports = capture.ports
         self._names_ports = bool(capture.sessions or capture.lost)
-        disks = (path.dev for path in paths(*capture.maps) if re.fullmatch(r"sd[a-z]{1,4}", path.dev))
+        disks = (path.dev for path in paths(*capture.maps) if re.fullmatch(_SCSI_DISK, path.dev))
         self._disks = {device_number(disk): disk for disk in disks}
         facts = Facts(ports=capture.ports)
         snapshot = Snapshot(Daemon.RUNNING, verdicts=tuple(judge_all(luns, facts)), facts=facts)
@@ -131,7 +142,7 @@ class _Devices:
     def _without_map(self, name: str) -> Device | None:
         """Return the ports of a SAN disk that belongs to no known LUN."""
         disk = self._in_sysfs.block_name(name)
-        port = self._sysfs.port(disk) if re.fullmatch(r"sd[a-z]{1,4}", disk) else None
+        port = self._sysfs.port(disk) if re.fullmatch(_SCSI_DISK, disk) else None
         if port is None or port.transport not in ("fc", "iscsi"):
             return None
         return Device((), port.initiator or "", port.target or "")

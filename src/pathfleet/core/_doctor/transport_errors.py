@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from pathfleet.core._doctor.findings import Examined, Match, listed
 from pathfleet.core._fabric.causes.document import OF_UNKNOWN, CauseEntry
-from pathfleet.core._fabric.model.ids import LUN_KINDS
+from pathfleet.core._fabric.model.ids import LUN_KINDS, CauseId, Mode
 from pathfleet.core._fabric.model.naming import device_of
 from pathfleet.core._fabric.notes import labeled, port_name
 from pathfleet.core._fabric.report import FabricReport, portal_of
@@ -29,6 +29,8 @@ from pathfleet.core._text.words import count, first_few
 
 #: Commands time out this long before a loss is noticed, and disks report their reset this long after the return.
 _AROUND_OUTAGE_SECONDS: Final = 60
+#: A shorter stall can end before its alert is due, so it is one of the errors that keep coming.
+_LONG_STALL_SECONDS: Final = 120
 _PORTS_NAMED: Final = 3
 
 
@@ -67,6 +69,7 @@ _WORDS: Final = {
     ),
 }
 _SHARED: Final = "Several ports have these errors, so begin with what they share."
+_MAY_HAVE_ENDED: Final = "The log ends with these errors, so check that they still come."
 _ENDS: Final = "The warning ends 15 minutes after the last error."
 
 
@@ -94,7 +97,7 @@ def matches(examined: Examined) -> Iterator[Match]:
 
 def _ports(node: str, examined: Examined) -> list[_Port]:
     log, report = examined.logs[node], examined.columns[node].published.fabric
-    causes = [cause for cause in examined.causes if node in cause.nodes and _accounts_for_errors(cause)]
+    causes = [cause for cause in examined.causes if node in cause.nodes and _accounts_for_errors(cause, examined)]
     events = [event for event in log.events if not any(_is_about(cause, event) for cause in causes)]
     if examined.is_audit:
         if reasons.loops(log.events):  # a session that keeps dropping is a problem, and each login brings a reset
@@ -108,8 +111,10 @@ def _ports(node: str, examined: Examined) -> list[_Port]:
     return [_Port(node, address, by_port[address]) for address in in_order(by_port)]
 
 
-def _accounts_for_errors(cause: CauseEntry) -> bool:
+def _accounts_for_errors(cause: CauseEntry, examined: Examined) -> bool:
     """Return whether a cause is a fault that is reported or planned, and more than advice."""
+    if CauseId.parse(cause.id).mode is Mode.STALLED and examined.now - (cause.since or 0) < _LONG_STALL_SECONDS:
+        return False
     return cause.kind not in OF_UNKNOWN and (cause.severity != "info" or cause.maintenance is not None)
 
 
@@ -120,7 +125,7 @@ def _is_about(cause: CauseEntry, event: Event) -> bool:
 
 
 def _minutes_in_outages(report: FabricReport | None, event: Event) -> set[int]:
-    """Return the minutes of an event in which its connection was down or stalled. Those had their own problem."""
+    """Return the minutes of an event in which its connection was down or long stalled. Those had their own problem."""
     if report is None or not (report.outages or report.stalls):
         return set()
     places = set()
@@ -130,7 +135,8 @@ def _minutes_in_outages(report: FabricReport | None, event: Event) -> set[int]:
             places.add(place)
     excused = set[int]()
     minutes = minutes_of(event)
-    for outage in (*report.outages, *report.stalls):
+    long_stalls = (stall for stall in report.stalls if stall.end and stall.end - stall.start >= _LONG_STALL_SECONDS)
+    for outage in (*report.outages, *long_stalls):
         if places.isdisjoint(outage.over) or outage.end is None:  # while it lasts, its cause has the events
             continue
         first, last = (outage.start - _AROUND_OUTAGE_SECONDS) // 60, (outage.end + _AROUND_OUTAGE_SECONDS) // 60
@@ -147,6 +153,8 @@ def _match(kind: str, ports: Sequence[_Port], examined: Examined) -> Match:
     steps = [_SHARED, words.step] if ports[1:] else [words.step]
     if not examined.is_audit:
         steps.append(_ENDS)
+    elif all(_period(port.events)[1] == examined.logs[port.node].as_of for port in ports):
+        steps.insert(0, _MAY_HAVE_ENDED)
     evidence = [as_evidence(port.node, _summed_up(errors)) for port in ports for errors in port.errors]
     return Match(
         "cluster" if nodes[1:] else "node",

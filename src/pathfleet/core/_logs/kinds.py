@@ -70,7 +70,7 @@ _SESSION_TO: Final = rf"Connection(?:(?P<session>\d+)|-1):\d+ to \[{_TARGET} thr
 _PORTAL: Final = r"\[?(?P<portal>[\w.:%-]+)\]?:(?P<port>\d+)"
 _CONNECT: Final = r"(?:(?:connection|session ?)(?:(?P<session>\d+)|-1)(?::\d+)?:? )?"
 _LOGIN: Final = rf"{_CONNECT}(?:conn \d+ )?login rejected: "
-NVME: Final = r"nvme (?P<device>nvme\d+): (?:NVME-FC\{\d+\}: )?"
+NVME: Final = r"nvme (?P<device>nvme\d+): (?:NVME-FC\{[\d.]+\}: )?"
 PCI_FUNCTION: Final = r"[0-9a-f]+:[0-9a-f]{2}:[0-9a-f]{2}\.\d"
 QLOGIC: Final = rf"qla2xxx (?:\[{PCI_FUNCTION}\]-\w+:(?P<host>\d+)|(?P<device>{PCI_FUNCTION})): "
 #: Its numbers are those of the board and the virtual port, and not that of the SCSI host.
@@ -382,6 +382,7 @@ KINDS: Final = (
             rf"{QLOGIC}.*Dropped frame\(s\) detected",
             rf"{_FNIC}DATA_CNT_MISMATCH",
             rf"{_CONNECTION}detected conn error \((?P<code>101[45])\)",
+            rf"{NVME}(?:header|data) digest error",
         ),
         action="check error counters and cables",
         too_often=3,  # a sound link has none, except at the moment at which it is unplugged
@@ -507,7 +508,7 @@ KINDS: Final = (
             rf"{EMULEX}(?:07[12]3 SCSI layer issued (?:Device|Target) Reset|0748 abort handler timed out)",
             rf"{_FNIC}TIMEOUT",
             rf"{_CONNECTION}detected conn error \(1021\)",
-            rf"{NVME}(?:queue \d+: timeout|I/O .*QID \d+ timeout)",
+            rf"{NVME}(?:queue \d+: timeout|I/O .*QID \d+ timeout|io timeout)",
         ),
         daemon=(rf"{PATH}\w+ checker timed out",),
         too_often=6,  # a failover of three minutes touches four
