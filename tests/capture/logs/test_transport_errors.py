@@ -7,14 +7,18 @@ import pytest
 from pathfleet.capture._audit.audit import Audited
 from pathfleet.capture._bundle.anonymize import Anonymizer
 from pathfleet.capture._logs import script_log
+from pathfleet.core._logs.binding import device_number
 from pathfleet.core._logs.repeats import minutes_of
-from tests.capture.hosts import UP, audit_of, captured, listing
+from tests.capture.hosts import UP, audit_of, captured, disk, listing
 from tests.capture.logs.journals import BOOTED, NOW, condensed
 
 DROPPED = "qla2xxx [0000:5e:00.0]-301d:7: Dropped frame(s) detected (0x200 of 0x8000 bytes)."
 ABORT = "qla2xxx [0000:5e:00.1]-801c:8: Abort command issued nexus=8:0:1 -- 2002."
 LOOP_DOWN = "qla2xxx [0000:5e:00.1]-500b:8: LOOP DOWN detected (2 3 0 0)."
 LPFC = "lpfc 0000:5e:00.{0}: {0}:{1}"
+FAILING, REINSTATING = (
+    f"device-mapper: multipath: 252:1: {verb} path {device_number(disk(10))}." for verb in ("Failing", "Reinstating")
+)
 RESET = "sd 7:0:0:{}: Power-on or device reset occurred"
 LISTING = "".join(listing(UP, UP, lun=lun, name=f"lun{lun}") for lun in range(1, 9))
 
@@ -46,6 +50,10 @@ def pasted(messages, host="n1"):
             "Commands keep timing out at n1 0000:5e:00.1",
         ),
         ([(60 * lun, ABORT.replace("8:0:1", f"8:0:{lun}")) for lun in range(1, 8)], "timing out at n1 host8"),
+        (
+            every(90, "sd 7:0:0:1: tag#12 FAILED Result: hostbyte=DID_TIME_OUT cmd_age=30s", minutes=9),
+            "out at n1 host7",
+        ),
         (every(150, LOOP_DOWN, minutes=15), "The link keeps going down at n1 host8"),
         (every(60, RESET.format(1), minutes=8), "LUNs keep reporting resets at n1 host7"),
     ],
@@ -69,6 +77,7 @@ QUIET = {
         *every(1, LPFC.format(0, "(0):2753 PLOGI failure DID:010200 Status:x3/x31000002"), minutes=9),
     ],
     "LUNs that are attached one by one": [(60 * lun, RESET.format(lun)) for lun in range(1, 9)],
+    "LUNs that are detached one by one": every(60, FAILING, minutes=20),
     "occasional resets": every(600, RESET.format(1), minutes=180),
     "a fault that has ended": every(10, DROPPED, minutes=50, until=1000),
     "one error after a fault that has ended": [*every(10, DROPPED, minutes=20, until=1100), (5, DROPPED)],
@@ -99,6 +108,16 @@ def test_errors_at_the_end_of_a_log_without_a_date_may_have_ended():
     _, without_date = pasted(every(10, DROPPED, minutes=3)).split("\n", 1)
     (problem,) = audit_of(n1=without_date).problems
     assert "check that they still come" in problem.remedy
+
+
+def test_a_path_that_keeps_failing_and_returning():
+    audit = audit_of(n1=pasted(every(90, FAILING, minutes=12, until=16) + every(90, REINSTATING, minutes=12)))
+    assert [problem.title for problem in audit.problems] == ["Paths keep failing at n1 host7"]
+
+
+def test_the_date_of_a_log_is_that_of_its_listing():
+    (capture,) = captured(n1=pasted([(5, ABORT)]))
+    assert capture.time == NOW
 
 
 def test_damaged_frames_explain_the_timeouts_of_their_port():

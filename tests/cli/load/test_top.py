@@ -1,6 +1,8 @@
-"""`top` and `status` name a noisy neighbor in the demo."""
+"""`top` and `status` name the causes of a slow guest in the demo."""
 
 import json
+
+import pytest
 
 from pathfleet.api._load import operations
 from pathfleet.errors import NotFound
@@ -10,9 +12,32 @@ from tests.lab.demos import furnished
 from tests.patience import until
 
 
-async def test_a_neighbor_on_another_node_is_named_until_that_node_is_silent(tmp_path, monkeypatch):
+@pytest.fixture(autouse=True)
+def _quick_samples(monkeypatch):
     monkeypatch.setattr("pathfleet.agent._report.loop.FIRST_SAMPLES_SECONDS", ())
     monkeypatch.setattr("pathfleet.agent._report.loop.INTERVAL", 0.5)
+
+
+@pytest.mark.parametrize(
+    ("fault", "text"),
+    [
+        (("lag", "array1-ct0"), "at controller 1 of array flash-01: LUN vm-prod answers"),
+        (("full", "vm1"), "I/O to LUN vm-prod has recently failed on pve2"),
+        (("suspend", "vm1", "pve2"), "I/O to LUN vm-prod is stalled on pve2"),
+    ],
+)
+async def test_other_causes(tmp_path, fault, text):
+    demo = furnished(tmp_path)
+    inflict(demo.san, *fault)
+
+    async def printed():
+        return (await run_beside("--config", str(demo.settings_file("pve3")), "top", "102")).out
+
+    async with demo.running():
+        await until(printed, lambda out: text in out)
+
+
+async def test_a_neighbor_on_another_node_is_named_until_that_node_is_silent(tmp_path, monkeypatch):
     demo = furnished(tmp_path)
     inflict(demo.san, "noisy", "vm1", "pve1")
 
@@ -25,12 +50,13 @@ async def test_a_neighbor_on_another_node_is_named_until_that_node_is_silent(tmp
     async with demo.running():
         await until(is_named)
         assert "VM 101 (web) on pve1" in (await command("status", "102")).out
-        assert (await command("top", "--guests")).out.splitlines()[1].startswith("VM 101 (web)")
+        guests = await command("top", "--guests")
+        assert (guests.code, guests.out.splitlines()[1].startswith("VM 101 (web): slow")) == (1, True)
         assert (await command("top", "--luns")).out.splitlines()[1].startswith("vm-prod")
         assert {line.split()[0] for line in (await command("top", "102", "--paths")).out.splitlines()[1:]} == {"pve2"}
         of_storage = await command("top", "vm-prod", "-o", "json")
         assert (of_storage.code, json.loads(of_storage.out)["diagnoses"][0]["verdict"]) == (1, "host-queue")
-        assert "it is no guest, LUN or storage either" in (await command("top", "nosuch")).err
+        assert "no running guest, LUN or storage has this name" in (await command("top", "nosuch")).err
 
         async def of_older_node(call, node, *arguments, forwarded=operations.forwarded, **options):
             if node == "pve1":

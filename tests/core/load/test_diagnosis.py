@@ -162,6 +162,11 @@ def test_a_file_has_the_figures_of_its_lun():
     assert "Its disk is shared" in sentence([guest, lun("data", 100, 1)])
 
 
+def test_a_second_slow_lun_of_a_guest_is_named():
+    guest = GuestLoad("VM 1", (DiskLoad("a", ("data",), reads(100, 9)), DiskLoad("b", ("far",), reads(100, 5))))
+    assert "Its I/O to far is slow too" in sentence([guest, lun("data", 100, 9), lun("far", 100, 5)])
+
+
 def test_a_lun_is_judged_on_its_worst_node():
     diagnosis = of_lun("data", measured([lun("data", 100, 1)], [lun("data", 100, 1, queue_ms=9)]))
     assert (diagnosis.verdict, diagnosis.node) == ("host-queue", "b")

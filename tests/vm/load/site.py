@@ -119,6 +119,7 @@ class Site:
             reports = f"--output-format=json --status-interval={_REPORT_SECONDS}"
             unit = f"--collect --unit=fio{vm.number} -p StandardOutput=append:/run/fio{vm.number}"
             self._run(vm, f"systemd-run {unit} stdbuf -oL fio {job} {how} {reports} {options}")
+            block_until(lambda: self._reports(vm), seconds=SECONDS, every=2)
 
     def at_array(self, step, value):
         """Apply a step of `slow_disks` to the shared LUN."""
@@ -135,6 +136,9 @@ class Site:
         printed = self.cluster.nodes[1].guest.run(f"pathfleet top {arguments} -o json", check=False).stdout
         return json.loads(printed) if printed else {"guests": [], "diagnoses": []}
 
+    def print_top(self):
+        print(self.cluster.nodes[1].guest.run(f"pathfleet top {VICTIM.number}", check=False).stdout.decode())
+
     def until_verdict(self, vm, verdict):
         """Return the diagnosis of a guest once it has a verdict. The other node is asked."""
         (diagnosis,) = block_until(
@@ -148,11 +152,11 @@ class Site:
 
     def until_steady(self, seconds):
         """Wait until fio has measured the victim for so much longer."""
-        wanted = self._reports() + seconds // _REPORT_SECONDS
-        block_until(lambda: self._reports() >= wanted, seconds=SECONDS, every=_REPORT_SECONDS)
+        wanted = self._reports(VICTIM) + seconds // _REPORT_SECONDS
+        block_until(lambda: self._reports(VICTIM) >= wanted, seconds=SECONDS, every=_REPORT_SECONDS)
 
-    def _reports(self):
-        return int(self._run(VICTIM, f"grep -c '^}}' /run/fio{VICTIM.number} || true") or 0)
+    def _reports(self, vm):
+        return int(self._run(vm, f"grep -c '^}}' /run/fio{vm.number} || true") or 0)
 
     def of_fio(self, seconds):
         """Return the figures of the victim in its last reports, with the names of `top`."""

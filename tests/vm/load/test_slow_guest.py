@@ -32,6 +32,7 @@ def using(running, request):
 def site(using):
     using.until_verdict(VICTIM, "usual")
     yield using
+    using.print_top()
     using.repair()
 
 
@@ -92,7 +93,8 @@ def test_a_neighbor_on_another_node(site):
 
 def test_a_slow_path(site):
     site.load(VICTIM, 8)
+    site.load(REMOTE, 8)  # the other node tells a port of the array from one of the host
     site.delay_fabric(250)
     agrees_with_fio(site)
     (part,) = site.until_verdict(VICTIM, "path")["parts"]
-    assert "10.77.0.1" in part or part == "fabric:A"
+    assert part == "fabric:A" or "10.77.0.1:" in part

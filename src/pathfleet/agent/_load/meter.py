@@ -114,6 +114,10 @@ class _Lun:
         return added(window.total for window in self.paths.values())
 
 
+def _holds_io(lun: SampledLun) -> bool:
+    return lun.map.dm_st == "suspend" or not any(usable(path.path) for path in lun.paths)
+
+
 class LoadMeter:
     """The I/O of this node's LUNs and guests. Only one thread at a time may use it.
 
@@ -192,8 +196,9 @@ class LoadMeter:
             paths = tuple(lun.path_loads(slow))
             io = lun.map.io if lun.map else io_sum(path.io for path in paths) if lun.since < lun.at else None
             volumes = io_sum(volumes_by_lun[wwid]) if wwid in volumes_by_lun and not lun.map else None
-            has_path = any(usable(path.path) for path in self._sampled[wwid].paths)
-            luns[wwid] = LunLoad(wwid, io, paths, volumes, is_stalled=wwid in stalled or not has_path)
+            luns[wwid] = LunLoad(
+                wwid, io, paths, volumes, is_stalled=wwid in stalled or _holds_io(self._sampled[wwid])
+            )
         return NodeLoad(tuple(luns.values()), tuple(self._guests(luns)))
 
     def _guests(self, luns: Mapping[str, LunLoad]) -> Iterator[GuestLoad]:

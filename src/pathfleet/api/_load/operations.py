@@ -66,7 +66,7 @@ async def load_of_cluster(call: Call, query: LoadQuery) -> ClusterLoad:
     live = call.service.live
     selection = await _selection(call, query.name)
     loads, silent = await _loads(call, nodes_to_ask(live.view, selection), NODE_SECONDS)
-    san = san_facts(live.fabric, live.labels, time.time())
+    san = san_facts(live.view, live.labels, time.time())
     return await asyncio.to_thread(cluster_load, selection, loads, silent, san)
 
 
@@ -77,7 +77,7 @@ async def diagnosis(call: Call, query: DiagnosisQuery) -> list[LoadDiagnosis]:
     """Return only the `diagnoses`, within 4 seconds. For a guest, other nodes are queried only if they matter."""
     live = call.service.live
     selection = await _selection(call, query.name)
-    san = san_facts(live.fabric, live.labels, time.time())
+    san = san_facts(live.view, live.labels, time.time())
     nodes = nodes_to_ask(live.view, selection)
     own_nodes = nodes.intersection(guest.node for guest in selection.guests)
     loads, silent = await _loads(call, own_nodes, _BRIEF_SECONDS)

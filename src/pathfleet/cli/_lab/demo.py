@@ -80,6 +80,7 @@ def _welcome(cluster: Demo, *, has_past: bool) -> str:
     history = (
         "  pathfleet history                   # show a simulated night with three incidents\n" if has_past else ""
     )
+    neighbor = _noisy_neighbor(cluster) if has_past else ""  # without a past, nothing is usual yet
     return f"""\
 A simulated cluster runs: {size}. Ctrl-C stops it.
 
@@ -104,7 +105,7 @@ Plan maintenance:
   pathfleet maintenance start {planned} --for 1h --reason firmware
   pathfleet maintenance end           # wait until all paths are back
 
-{_planted(cluster)}{_noisy_neighbor(cluster)}{_storages(cluster)}Configure all hosts, and find other problems:
+{_planted(cluster)}{neighbor}{_storages(cluster)}Configure all hosts, and find other problems:
   pathfleet config set no-path-retry=24 && pathfleet config status
   pathfleet doctor
 

@@ -21,7 +21,9 @@ def sentence_lines(diagnosis: LoadDiagnosis, *, with_subject: bool = False) -> I
         subject = f"{diagnosis.guest} on {diagnosis.node}: "
     elif with_subject and diagnosis.direction:
         subject = f"On {diagnosis.node}: "
-    return render.hanging([(subject, "bold"), (diagnosis.text, style)], render.terminal_width(), 0)
+    is_problem = diagnosis.doubt == "failed-io" or (diagnosis.verdict == "stalled" and not diagnosis.disk)
+    hint = " `pathfleet status` has the cause." if is_problem else ""
+    return render.hanging([(subject, "bold"), (diagnosis.text + hint, style)], render.terminal_width(), 0)
 
 
 def print_diagnosis(asker: Asker, guest: str, node: str) -> None:

@@ -8,7 +8,7 @@ from typing import Final
 from pathfleet.cli._load.sentence import sentence_lines
 from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.render import Line
-from pathfleet.core._load.document import ClusterLoad, Figures, GuestLoadRow
+from pathfleet.core._load.document import ClusterLoad, Figures, GuestLoadRow, Trouble
 from pathfleet.core._load.node_load import guest_key
 from pathfleet.core._text.words import count, listed
 
@@ -49,7 +49,8 @@ def lun_table(load: ClusterLoad) -> list[Line]:
     for lun in load.luns:
         busy = {node: figures.iops for node, figures in lun.nodes.items() if figures}
         busiest = max(busy, key=busy.__getitem__, default="-")
-        rows.append([(load.labels[lun.wwid], ""), *_cells(lun.figures), _queue(lun.figures), (busiest, "")])
+        name = _with_trouble(load.labels[lun.wwid], lun.trouble)
+        rows.append([name, *_cells(lun.figures), _queue(lun.figures), (busiest, "")])
     return _table(("LUN", *_HEADS, "QUEUE MS", "BUSIEST NODE"), rows) if rows else []
 
 
@@ -64,7 +65,7 @@ def _luns_by_node(load: ClusterLoad) -> list[Line]:
 
 def _disks(guests: Iterable[GuestLoadRow], labels: Mapping[str, str]) -> list[Line]:
     rows = [
-        [_marked(disk.name, is_shared=disk.shared), _luns(disk.luns, labels), *_cells(disk.figures)]
+        [(_marked(disk.name, is_shared=disk.shared), ""), _luns(disk.luns, labels), *_cells(disk.figures)]
         for guest in guests
         for disk in guest.disks
     ]
@@ -75,7 +76,8 @@ def _guests(guests: Iterable[GuestLoadRow], labels: Mapping[str, str], head: str
     rows = []
     for guest in guests:
         luns = _luns(dict.fromkeys(wwid for disk in guest.disks for wwid in disk.luns), labels)
-        rows.append([_marked(guest.name, is_shared=guest.shared), (guest.node, ""), *_cells(guest.figures), luns])
+        name = _with_trouble(_marked(guest.name, is_shared=guest.shared), guest.trouble)
+        rows.append([name, (guest.node, ""), *_cells(guest.figures), luns])
     return _table((head, "NODE", *_HEADS, "LUNS"), rows)
 
 
@@ -89,8 +91,14 @@ def _table(heads: tuple[str, ...], rows: Iterable[Line]) -> list[Line]:
     return render.table(heads, rows, render.terminal_width())
 
 
-def _marked(name: str, *, is_shared: bool) -> tuple[str, str]:
-    return f"{name} (shared)" if is_shared else name, ""
+def _marked(name: str, *, is_shared: bool) -> str:
+    return f"{name} (shared)" if is_shared else name
+
+
+def _with_trouble(name: str, trouble: Trouble | None) -> tuple[str, str]:
+    if trouble is None:
+        return name, ""
+    return f"{name}: {trouble}", "red" if trouble == "stalled" else "yellow"
 
 
 def _luns(wwids: Iterable[str], labels: Mapping[str, str]) -> tuple[str, str]:

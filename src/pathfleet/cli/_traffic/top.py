@@ -67,7 +67,7 @@ def top(
     the busiest. MS is the mean latency. REL LATENCY (in a pipe: PACE) is the relative latency, compared with other
     paths of the same LUNs.
 
-    Exit code: 0 nothing is known to be slow; 1 a port is slow or lossy, or the guest, LUN or storage is slow; 3 the
+    Exit code: 0 nothing is known to be slow; 1 a port is slow or lossy, or a guest, LUN or storage is slow; 3 the
     I/O of a node is unknown, or pathfleet cannot tell.
     """
     if paths and stalls:
@@ -109,11 +109,13 @@ def _read_load(client: Client, names: Sequence[str]) -> ClusterLoad:
 def _of_other_name(read: Callable[[], ClusterLoad], names: Sequence[str], no_component: NotFound) -> ClusterLoad:
     """Return the load for a name that is no component. Raises NotFound with the hints about components."""
     if len(names) != 1:
-        raise NotFound(f"{no_component}; a guest, LUN or storage must be the only NAME") from no_component
+        raise NotFound(f"a guest, LUN or storage must be the only NAME, and {no_component}") from no_component
+    if not names[0].strip():
+        raise no_component
     try:
         return read()
     except NotFound as error:
-        raise NotFound(f"{no_component}; it is no guest, LUN or storage either") from error
+        raise NotFound(f"no running guest, LUN or storage has this name, and {no_component}") from error
 
 
 def _read_io_of_luns(client: Client, load: ClusterLoad) -> ClusterIo:
@@ -128,7 +130,9 @@ def _read_io_of_luns(client: Client, load: ClusterLoad) -> ClusterIo:
 
 def _load_code(load: ClusterLoad) -> int:
     verdicts = {diagnosis.verdict for diagnosis in load.diagnoses}
-    if verdicts.intersection(SLOW_VERDICTS):
+    is_list = not load.diagnoses
+    has_slow_rows = any(guest.trouble for guest in load.guests) or any(lun.trouble for lun in load.luns)
+    if verdicts.intersection(SLOW_VERDICTS) or (is_list and has_slow_rows):
         return 1
     return 3 if load.silent or "unknown" in verdicts else 0
 

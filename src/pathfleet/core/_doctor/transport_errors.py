@@ -60,6 +60,12 @@ _WORDS: Final = {
         "check the array and the switch",
         "Check the load and the log of the array, then errors and congestion at the switch.",
     ),
+    "path-failed": _Words(
+        "Paths keep failing at {ports}",
+        "failed path",
+        "check the way to the array",
+        "Check the cables and the error counters of the switch, then the log of the array.",
+    ),
     RESET: _Words(
         "LUNs keep reporting resets at {ports}",
         "reset",
@@ -100,8 +106,8 @@ def _ports(node: str, examined: Examined) -> list[_Port]:
     causes = [cause for cause in examined.causes if node in cause.nodes and _accounts_for_errors(cause, examined)]
     events = [event for event in log.events if not any(_is_about(cause, event) for cause in causes)]
     if examined.is_audit:
-        if reasons.loops(log.events):  # a session that keeps dropping is a problem, and each login brings a reset
-            events = [event for event in events if event.kind != RESET]
+        if reasons.loops(log.events):  # a session that keeps dropping is a problem, and it fails and resets paths
+            events = [event for event in events if event.kind not in (RESET, "path-failed")]
         found = repeats(events, log.as_of)
     else:
         found = repeats(events, examined.now, partial(_minutes_in_outages, report))

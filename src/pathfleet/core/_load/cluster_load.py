@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from typing import Final
+from typing import Final, get_args
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core._doctor.rules.failed_io import open_failures
 from pathfleet.core._fabric.model.ids import CauseId, Mode
 from pathfleet.core._fabric.report import portal_of
-from pathfleet.core._fabric.san import Fabric
 from pathfleet.core._guests.located import Located
 from pathfleet.core._load import diagnosis
 from pathfleet.core._load.diagnosis import Measurements, Way
@@ -22,14 +22,16 @@ from pathfleet.core._load.document import (
     GuestLoadRow,
     LoadDiagnosis,
     LunLoadRow,
+    Trouble,
     figures_of,
 )
 from pathfleet.core._load.flows import DIRECTIONS, NO_IO, io_sum
-from pathfleet.core._load.node_load import GuestLoad, LunLoad, NodeLoad
+from pathfleet.core._load.node_load import LunLoad, NodeLoad
 from pathfleet.core._load.selection import Selection
 from pathfleet.core._load.texts import Names, text_of
 from pathfleet.core._load.window import WINDOW_SECONDS
 from pathfleet.core._text.typed_names import in_order, natural
+from pathfleet.core._view.view import View
 
 #: Several guests can have one name.
 _DIAGNOSED_GUESTS: Final = 10
@@ -38,18 +40,25 @@ _DIAGNOSED_GUESTS: Final = 10
 class SanFacts(Struct, frozen=True):
     """What a diagnosis needs of the view, as plain values for another thread.
 
-    `labels` and `arrays` are by WWID. An array has its id and its name. `titles`: those of the `slow_parts`.
+    `labels` and `arrays` are by WWID. An array has its id and its name. `titles`: those of the components by id.
+    The other fields are as in `Measurements`.
     """
 
     labels: Mapping[str, str]
     arrays: Mapping[str, tuple[str, str]]
     slow_parts: Mapping[Way, str]
     titles: Mapping[str, str]
+    controllers: Mapping[str, str]
+    failing: frozenset[tuple[str, str]]
 
 
-def san_facts(fabric: Fabric, labels: Mapping[str, str], now: float) -> SanFacts:
-    """Return the names of LUNs and arrays, and the components that slow connections."""
-    slow_parts, titles = {}, {}
+def san_facts(view: View, labels: Mapping[str, str], now: float) -> SanFacts:
+    """Return the names of LUNs and arrays, the components that can slow them, and the LUNs with failed I/O."""
+    fabric = view.fabric
+    slow_parts, titles, controllers = {}, {}, {}
+    for controller in (part for part in fabric.parts.values() if part.kind == "controller"):
+        titles[controller.id] = fabric.title(controller)
+        controllers |= {portal_of(way.target): controller.id for way in fabric.connections([controller])}
     for cause in fabric.causes(now).causes:
         cause_id = CauseId.parse(cause.id)
         part = fabric.parts.get(cause_id.part_id)
@@ -57,7 +66,11 @@ def san_facts(fabric: Fabric, labels: Mapping[str, str], now: float) -> SanFacts
             titles[part.id] = fabric.title(part)
             for connection in fabric.connections([part]):
                 slow_parts[connection.node, connection.initiator, portal_of(connection.target)] = part.id
-    return SanFacts(dict(labels), fabric.lun_arrays(), slow_parts, titles)
+    failures = (
+        failure for failure in open_failures(view.examined(now)) if failure.is_recent and not failure.is_accepted
+    )
+    failing = frozenset((failure.node, wwid) for failure in failures for wwid in failure.io.luns)
+    return SanFacts(dict(labels), fabric.lun_arrays(), slow_parts, titles, controllers, failing)
 
 
 def cluster_load(
@@ -78,7 +91,7 @@ def diagnoses_of(
     """Yield a diagnosis for each selected guest, or one for the worst LUN of a storage."""
     array_ids = {wwid: array_id for wwid, (array_id, _) in san.arrays.items()}
     array_names = {wwid: name for wwid, (_, name) in san.arrays.items()}
-    measured = Measurements(loads, tuple(in_order(silent)), array_ids, san.slow_parts)
+    measured = Measurements(loads, tuple(in_order(silent)), array_ids, san.slow_parts, san.controllers, san.failing)
     names = Names(lambda wwid: san.labels.get(wwid, wwid), array_names, san.titles.__getitem__, silent)
     for guest in selection.guests[:_DIAGNOSED_GUESTS]:
         yield _of_guest(guest, measured, names)
@@ -113,8 +126,9 @@ def _guest_rows(selection: Selection, loads: Mapping[str, NodeLoad]) -> Iterator
             disks = tuple(disk for disk in guest.disks if any(map(selection.has_lun, disk.luns)))
             if disks:
                 rows = tuple(DiskLoadRow(disk.name, disk.luns, figures_of(disk.io), disk.is_shared) for disk in disks)
-                figures = figures_of(GuestLoad(guest.name, disks).io)
-                yield GuestLoadRow(guest.name, node, figures, any(row.shared for row in rows), rows)
+                selected = replace(guest, disks=disks)
+                figures, trouble = figures_of(selected.io), diagnosis.trouble_of_guest(selected, load)
+                yield GuestLoadRow(guest.name, node, figures, any(row.shared for row in rows), rows, trouble)
 
 
 def _lun_rows(selection: Selection, loads: Mapping[str, NodeLoad]) -> Iterator[LunLoadRow]:
@@ -125,7 +139,9 @@ def _lun_rows(selection: Selection, loads: Mapping[str, NodeLoad]) -> Iterator[L
                 by_wwid[lun.wwid][node] = lun
     for wwid, by_node in by_wwid.items():
         nodes = {node: _lun_figures([lun]) for node, lun in by_node.items() if lun.io != NO_IO}
-        yield LunLoadRow(wwid, _lun_figures([*by_node.values()]), nodes)
+        troubles = {*map(diagnosis.trouble_of_lun, by_node.values())}
+        worst = next((trouble for trouble in get_args(Trouble) if trouble in troubles), None)
+        yield LunLoadRow(wwid, _lun_figures([*by_node.values()]), nodes, worst)
 
 
 def _lun_figures(on_nodes: list[LunLoad]) -> Figures | None:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple, get_args
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core._load.document import SLOW_VERDICTS, LoadDiagnosis, Verdict
+from pathfleet.core._load.document import SLOW_VERDICTS, LoadDiagnosis, Trouble, Verdict
 from pathfleet.core._load.flows import DIRECTIONS, Direction, Flow, flow_sum, tells_latency_of_lun
 from pathfleet.core._load.node_load import DiskLoad, GuestLoad, LunLoad, NodeLoad, Usual
 from pathfleet.core._load.sources import leading, overloading, sources_on
@@ -32,12 +32,15 @@ class Measurements(Struct, frozen=True):
     """The `loads` of the nodes that have answered. `unheard`: the others.
 
     `arrays`: the id of each LUN's array by WWID. `slow_parts`: the id of the component that slows each connection.
+    `controllers`: the id of each target port's controller. `failing`: the nodes and WWIDs with recently failed I/O.
     """
 
     loads: Mapping[str, NodeLoad]
     unheard: tuple[str, ...] = ()
     arrays: Mapping[str, str] = {}
     slow_parts: Mapping[Way, str] = {}
+    controllers: Mapping[str, str] = {}
+    failing: Collection[tuple[str, str]] = ()
 
 
 class _Case(NamedTuple):
@@ -65,6 +68,13 @@ class _Case(NamedTuple):
         return _is_slow(self.flow.mean_ms - self.flow.request_bytes / SLOWEST_BYTES_PER_MS, usual_ms)
 
 
+class _BusyLuns(NamedTuple):
+    """Some LUNs, each on the node that uses it most."""
+
+    slow: list[LunLoad]
+    as_usual: list[LunLoad]
+
+
 def of_guest(name: str, node: str, measured: Measurements) -> LoadDiagnosis:
     """Return where the time of a running guest goes."""
     load = measured.loads.get(node)
@@ -83,6 +93,26 @@ def of_lun(wwid: str, measured: Measurements) -> LoadDiagnosis | None:
     return min((replace(diagnosis, is_shared=False) for diagnosis in by_node), key=urgency, default=None)
 
 
+def trouble_of_guest(guest: GuestLoad, load: NodeLoad) -> Trouble | None:
+    """Return whether a guest is stalled or slow, but not why. That is quick enough for all guests of a cluster."""
+    wwids = {wwid for disk in guest.disks for wwid in disk.luns}
+    own_luns = NodeLoad(tuple(load.by_wwid[wwid] for wwid in load.by_wwid.keys() & wwids))
+    return _trouble(_of_disks(guest, "", Measurements({"": own_luns})))
+
+
+def trouble_of_lun(lun: LunLoad) -> Trouble | None:
+    """Return whether a LUN is stalled or slow on a node, but not why."""
+    if not (lun.paths or lun.is_stalled):
+        return None
+    return _trouble(of_lun(lun.wwid, Measurements({"": NodeLoad((lun,))})))
+
+
+def _trouble(diagnosis: LoadDiagnosis | None) -> Trouble | None:
+    if diagnosis is None or diagnosis.verdict not in SLOW_VERDICTS:
+        return None
+    return "stalled" if diagnosis.verdict == "stalled" else "slow"
+
+
 def urgency(diagnosis: LoadDiagnosis) -> tuple[int, float]:
     """Return a sort key: a stall first, then the slow ones, then those that are unknown. The longest latency leads."""
     verdict: Verdict = diagnosis.verdict
@@ -97,7 +127,9 @@ def _of_disks(guest: GuestLoad, node: str, measured: Measurements) -> LoadDiagno
         # a few rare writes without a past must not hide that all else is as usual
         slowest_usual = max(diagnosis.latency_ms or 0 for diagnosis in diagnoses if diagnosis.verdict == "usual")
         diagnoses = [diagnosis for diagnosis in diagnoses if not _is_as_fast(diagnosis, slowest_usual)]
-    return min(diagnoses, key=urgency, default=LoadDiagnosis("idle", node))
+    worst = min(diagnoses, key=urgency, default=LoadDiagnosis("idle", node))
+    slow_luns = {diagnosis.wwid for diagnosis in diagnoses if diagnosis.wwid and diagnosis.verdict in SLOW_VERDICTS}
+    return replace(worst, also_slow=tuple(sorted(slow_luns.difference([worst.wwid]))))
 
 
 def _is_as_fast(diagnosis: LoadDiagnosis, usual_ms: float) -> bool:
@@ -114,6 +146,8 @@ def _of_disk(disk: DiskLoad, own_usual: Usual | None, node: str, measured: Measu
         if disk.is_stalled:
             yield LoadDiagnosis("stalled", node, wwid=wwid, disk=disk.name)
             continue
+        if (node, wwid) in measured.failing:
+            yield LoadDiagnosis("unknown", node, doubt="failed-io", wwid=wwid)
         io = lun.io if lun and disk.is_shared else disk.io
         if lun is None or io is None:
             yield LoadDiagnosis("unknown", node, doubt="no-samples", wwid=wwid)
@@ -221,14 +255,16 @@ def _in_san(case: _Case, facts: LoadDiagnosis, usual_ms: float, measured: Measur
     if _is_fast_beside(_latencies([elsewhere]), case.san_ms, usual_ms):
         sources = overloading({case.node: measured.loads[case.node]}, array_luns)
         return replace(facts, verdict="node", compared_ms=elsewhere.latency_ms, sources=sources)
-    are_slow = [*_compare_with_usual(array_luns - {case.lun.wwid}, case.direction, measured)]
-    is_whole_array = 2 * sum(are_slow) > len(are_slow)
+    others = _compare_with_usual(array_luns - {case.lun.wwid}, case.direction, measured)
+    controller = _slow_controller(case.lun, others, measured)
+    is_whole_array = controller is not None or len(others.slow) > len(others.as_usual)
     loaded = array_luns if is_whole_array else {case.lun.wwid}
     return replace(
         facts,
         verdict="array" if is_whole_array else "lun",
-        other_luns=len(are_slow),
-        slow_luns=sum(are_slow),
+        parts=(controller,) if controller else (),
+        other_luns=len(others.slow) + len(others.as_usual),
+        slow_luns=len(others.slow),
         has_one_path=len(of_paths) < 2,
         sources=overloading(measured.loads, loaded),
         unheard=measured.unheard,
@@ -249,18 +285,33 @@ def _luns_of_same_array(wwid: str, measured: Measurements) -> set[str]:
     return {wwid, *(other for other, its_array in measured.arrays.items() if its_array == array)}
 
 
-def _compare_with_usual(wwids: set[str], direction: Direction, measured: Measurements) -> Iterator[bool]:
-    """Yield for each of these LUNs that is busy and has a past whether it is slow, on the node that uses it most."""
-    busiest: dict[str, tuple[Flow, float]] = {}
+def _compare_with_usual(wwids: set[str], direction: Direction, measured: Measurements) -> _BusyLuns:
+    """Return those of these LUNs that are busy and have a past."""
+    busiest: dict[str, tuple[LunLoad, Flow, float]] = {}
     for load in measured.loads.values():
         for wwid in load.by_wwid.keys() & wwids:
             lun = load.by_wwid[wwid]
             flow, usual_ms = lun.at_paths(direction), (lun.usual or Usual()).latency_ms(direction)
             if usual_ms is None or not tells_latency_of_lun(flow, direction):
                 continue
-            if wwid not in busiest or flow.iops > busiest[wwid][0].iops:
-                busiest[wwid] = flow, usual_ms
-    return (_is_slow(flow.mean_ms, usual_ms) for flow, usual_ms in busiest.values())
+            if wwid not in busiest or flow.iops > busiest[wwid][1].iops:
+                busiest[wwid] = lun, flow, usual_ms
+    compared = _BusyLuns([], [])
+    for lun, flow, usual_ms in busiest.values():
+        (compared.slow if _is_slow(flow.mean_ms, usual_ms) else compared.as_usual).append(lun)
+    return compared
+
+
+def _slow_controller(lun: LunLoad, others: _BusyLuns, measured: Measurements) -> str | None:
+    """Return the id of a controller that has the I/O of several slow LUNs, and of none of those that are as usual."""
+
+    def controllers_of(luns: Sequence[LunLoad]) -> set[str | None]:
+        return {measured.controllers.get(path.target) for busy in luns for path in busy.paths}
+
+    if not (others.slow and others.as_usual):
+        return None
+    controller, *further = controllers_of([lun, *others.slow])
+    return None if further or controller in controllers_of(others.as_usual) else controller
 
 
 def _fills_own_queue(case: _Case, in_san: LoadDiagnosis) -> bool:

@@ -10,7 +10,9 @@ from msgspec import Struct
 from pathfleet.core._load.flows import Direction, Io
 
 Verdict = Literal["stalled", "path", "node", "lun", "array", "host-queue", "unknown", "usual", "idle"]
-Doubt = Literal["no-samples", "no-past", "few-requests", "large-requests", "uneven-paths", "unexplained"]
+Doubt = Literal["no-samples", "failed-io", "no-past", "few-requests", "large-requests", "uneven-paths", "unexplained"]
+#: What the figures of its own node show about a guest or LUN.
+Trouble = Literal["stalled", "slow"]
 SLOW_VERDICTS: Final[tuple[Verdict, ...]] = ("stalled", "path", "node", "lun", "array", "host-queue")
 
 
@@ -67,9 +69,10 @@ class LoadDiagnosis(Struct, frozen=True, rename="kebab"):
     `usual-seconds` of the last day.
 
     `compared-ms`: the latency of the faster paths or nodes, or else the guest's own usual one.
-    `slow-ms`: that of the slow paths. `parts`: the ids of their slow components.
+    `slow-ms`: that of the slow paths. `parts`: the ids of their slow components, or of a slow controller.
     `other-luns`: the busy LUNs of the same array, of which `slow-luns` are slow too. `sources`: those of most of the
     load, if that is the cause. `unheard`: the nodes whose load is unknown.
+    `also-slow`: the WWIDs of the guest's further LUNs that are slow.
     """
 
     verdict: Verdict
@@ -95,6 +98,7 @@ class LoadDiagnosis(Struct, frozen=True, rename="kebab"):
     is_shared: bool = False
     sources: tuple[LoadShare, ...] = ()
     unheard: tuple[str, ...] = ()
+    also_slow: tuple[str, ...] = ()
 
 
 class DiskLoadRow(Struct, frozen=True, rename="kebab"):
@@ -114,6 +118,7 @@ class GuestLoadRow(Struct, frozen=True, rename="kebab"):
     figures: Figures | None
     shared: bool
     disks: tuple[DiskLoadRow, ...]
+    trouble: Trouble | None = None
 
 
 class LunLoadRow(Struct, frozen=True, rename="kebab"):
@@ -122,6 +127,7 @@ class LunLoadRow(Struct, frozen=True, rename="kebab"):
     wwid: str
     figures: Figures | None
     nodes: Mapping[str, Figures | None]
+    trouble: Trouble | None = None
 
 
 class ClusterLoad(Struct, frozen=True, rename="kebab"):

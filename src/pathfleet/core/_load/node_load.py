@@ -46,7 +46,7 @@ class LunLoad(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """A LUN on a node. `io`: that of its map or namespace, null if unknown. `paths`: those with I/O.
 
     `volumes`: for a namespace, the I/O of the guests' volumes that lie only on it. `usual`: at its paths.
-    `is-stalled`: it has no usable path, or its I/O is stalled.
+    `is-stalled`: it has no usable path, it is suspended, or its I/O is stalled.
     """
 
     wwid: str

@@ -23,7 +23,7 @@ class Names(NamedTuple):
 
 def text_of(diagnosis: LoadDiagnosis, names: Names) -> str:
     """Return the answer with its numbers in one sentence. Further ones add the load and what is unknown."""
-    return " ".join((_answer(diagnosis, names), *_remarks(diagnosis)))
+    return " ".join((_answer(diagnosis, names), *_remarks(diagnosis, names)))
 
 
 def _answer(diagnosis: LoadDiagnosis, names: Names) -> str:
@@ -37,6 +37,8 @@ def _answer(diagnosis: LoadDiagnosis, names: Names) -> str:
         )
     if diagnosis.verdict == "stalled":
         return f"I/O to {lun} is stalled on {diagnosis.node}."
+    if diagnosis.doubt == "failed-io":
+        return f"I/O to {lun} has recently failed on {diagnosis.node}, which can pause a guest."
     if diagnosis.doubt == "no-samples":
         why = names.silent.get(diagnosis.node) or f"{diagnosis.node} has no samples of {lun} yet"
         return f"Cannot tell whether storage is slow: {why}."
@@ -67,7 +69,8 @@ def _doubt(diagnosis: LoadDiagnosis, takes: str, lun: str) -> str:
             f"Cannot tell why {takes}{instead}: no queue is known to be full,"
             f" and {lun} answers in {_against_usual(diagnosis)}."
         )
-    return f"Cannot tell whether it is usual that {takes}, because {lun} has had such I/O for less than an hour."
+    past = f"less than an hour of {diagnosis.direction}s"
+    return f"Cannot tell whether it is usual that {takes}: {lun} has {past} to compare."
 
 
 def _place(diagnosis: LoadDiagnosis, lun: str, names: Names) -> str:
@@ -84,6 +87,11 @@ def _place(diagnosis: LoadDiagnosis, lun: str, names: Names) -> str:
     if diagnosis.verdict == "node":
         elsewhere = milliseconds(diagnosis.compared_ms)
         return f" on all paths of {node}: {lun} answers in {in_san}, but in {elsewhere} for other nodes"
+    if diagnosis.parts:
+        return (
+            f" at {names.part(diagnosis.parts[0])}: {lun} answers in {in_san}, and all busy LUNs on that controller"
+            " are slow, but no others"
+        )
     array = names.arrays.get(diagnosis.wwid or "")
     return f" at {f'array {array}' if array else 'the array'}: {lun} answers in {in_san}, and {_other_luns(diagnosis)}"
 
@@ -109,19 +117,22 @@ def _against_usual(diagnosis: LoadDiagnosis) -> str:
     return f"{now} (usually {milliseconds(diagnosis.usual_ms)})"
 
 
-def _remarks(diagnosis: LoadDiagnosis) -> Iterator[str]:
+def _remarks(diagnosis: LoadDiagnosis, names: Names) -> Iterator[str]:
     if diagnosis.queue_ms and diagnosis.verdict != "host-queue":
         yield f"As a result, they wait {milliseconds(diagnosis.queue_ms)} in the queue of {diagnosis.node}."
     if diagnosis.sources:
         yield f"Most of the load comes from {listed(_source(source, diagnosis) for source in diagnosis.sources)}."
     elif diagnosis.verdict in ("lun", "array", "node"):
-        yield "No guest stands out with unusual load."
+        yield f"No guest stands out with unusual load on that {'LUN' if diagnosis.verdict == 'lun' else 'array'}."
+    if diagnosis.also_slow:
+        further = listed(map(names.lun, diagnosis.also_slow))
+        yield f"Its I/O to {further} is slow too, perhaps for another reason."
     if diagnosis.unheard:
         yield f"The load on {listed(diagnosis.unheard)} is unknown."
     if diagnosis.has_one_path:
         yield "Only one path has enough I/O, so it may also be that path."
     if diagnosis.doubt == "no-past":
-        yield "No queue is full, and no slow path matters."
+        yield f"They wait neither in the queue of {diagnosis.node} nor on a slow path."
     if diagnosis.is_shared:
         yield "Its disk is shared, so these are the figures of all I/O on the LUN."
     if diagnosis.guest and diagnosis.guest.startswith("VM") and diagnosis.verdict in ("usual", "idle"):
@@ -133,7 +144,7 @@ def _source(source: LoadShare, diagnosis: LoadDiagnosis) -> str:
     throughput = f"{megabytes:,.0f}" if megabytes >= 10 else f"{megabytes:.1f}"
     load = f"{source.share * 100:.0f} %, {source.iops:,.0f} IOPS, {throughput} MB/s"
     if not source.guests:
-        return f"I/O on {source.node} that is of no guest ({load})"
+        return f"I/O on {source.node} outside any guest ({load})"
     if source.is_shared:
         return f"the files of {listed(source.guests)} or other I/O on {source.node} ({load})"
     if source.guests == (diagnosis.guest,) and source.node == diagnosis.node:

@@ -504,6 +504,7 @@ KINDS: Final = (
         "Check the load and the log of the array, then the error counters of the switch.",
         kernel=(
             rf"{SCSI}(?:timing out command|(?P<code>{OFFLINED}) - not ready after error recovery)",
+            rf"{SCSI}FAILED Result: hostbyte=DID_TIME_OUT",
             rf"{QLOGIC}Abort command issued(?: nexus=(?P<nexus>\d+:\d+:\d+))?",
             rf"{EMULEX}(?:07[12]3 SCSI layer issued (?:Device|Target) Reset|0748 abort handler timed out)",
             rf"{_FNIC}TIMEOUT",
@@ -576,6 +577,7 @@ KINDS: Final = (
         "Check with `multipath -ll` whether the failed paths share a port or a LUN.",
         kernel=(r"device-mapper: multipath: (?:\d+:\d+: )?Failing path (?P<device>\d+:\d+)",),
         in_loop="If no link or session fails, the path passes its check and fails I/O. Check the log of the array.",
+        too_often=6,  # only in audits, because agents see the flapping itself
     ),
     Kind(
         "path-down",

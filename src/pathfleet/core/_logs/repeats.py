@@ -88,6 +88,8 @@ def _port_of(event: Event) -> str:
 def _counts(event: Event) -> bool:
     if event.is_former or not kind_of(event).too_often or not _port_of(event):
         return False
+    if event.kind == "path-failed":  # the paths of a LUN that is detached fail too, but do not return
+        return event.is_loop and event.is_over
     return not is_usual_reset(event)
 
 

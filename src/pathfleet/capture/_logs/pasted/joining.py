@@ -31,6 +31,8 @@ _DRIFT: Final = 120
 
 def in_text(captures: list[Capture], excerpts: list[Excerpt], hosts: Mapping[int, str], name: str) -> list[Capture]:
     """Return the captures of a text with its logs. `hosts` is by the first line of each output. `name` is no host."""
+    if len(captures) == 1:
+        captures = [_dated(captures[0], excerpts)]
     logs, starts, host = [], sorted(hosts, reverse=True), name
     for excerpt in excerpts:
         while starts and starts[-1] <= excerpt.line:
@@ -45,6 +47,14 @@ def in_text(captures: list[Capture], excerpts: list[Excerpt], hosts: Mapping[int
             logs.append(Capture(node, "text", trouble=_TROUBLE, trouble_kind=ONLY_LOG, lacks=lacks, log=log))
     every = captures + logs
     return [*_joined(every, ["" if capture.node == name else capture.node for capture in every]).values()]
+
+
+def _dated(capture: Capture, excerpts: Sequence[Excerpt]) -> Capture:
+    """Return a listing with the time of a `date -R` that was pasted with its log."""
+    taken = next((excerpt.taken for excerpt in excerpts if excerpt.taken), None)
+    if taken is None or capture.time is not None:
+        return capture
+    return replace(capture, time=taken.seconds, lacks=tuple(lack for lack in capture.lacks if lack != "time"))
 
 
 def across_files(captures: Sequence[Capture]) -> dict[int, Capture]:

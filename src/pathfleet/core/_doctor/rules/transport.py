@@ -10,8 +10,8 @@ from pathfleet.core._doctor.findings import TOGETHER, Examined, Match, rule
 @rule(
     "transport-errors",
     "warning",
-    "The kernel keeps logging damaged frames, lost links, timeouts or resets at a port. I/O pauses each time, "
-    "although all paths can be up.",
+    "The kernel keeps logging damaged frames, lost links, timeouts, resets or failed paths at a port. "
+    "I/O pauses each time, although all paths can be up.",
     "For damaged frames or a lost link, check the cable, the SFP and the error counters of the switch. For timeouts "
     "or resets, check the load and the log of the array first. The warning ends 15 minutes after the last error.",
     action="check the port and the array",
