@@ -11,7 +11,8 @@ from pathlib import Path
 from . import nvmet, target
 from .steps import STEP_SECONDS, run, settle, wait, write
 
-MILLISECONDS = 50
+#: An emulated host has the CPU time for about 100 requests a second.
+MILLISECONDS = 250
 DEPTH = 128
 _SIZE_MIB = 32
 _ISCSI_DISKS, _NVME_DISKS = (0, 1), (2, 3)

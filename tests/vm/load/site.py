@@ -47,7 +47,7 @@ VICTIM, NEIGHBOR, IDLE = Vm(101, "erp", 0), Vm(102, "backup", 0), Vm(103, "wiki"
 BYSTANDER, REMOTE = Vm(104, "mail", 0, is_on_shared_lun=False), Vm(105, "batch", 1)
 VMS = VICTIM, NEIGHBOR, IDLE, BYSTANDER, REMOTE
 #: The open requests of each busy guest on an ordinary day.
-USUAL_DEPTHS = {VICTIM: 4, BYSTANDER: 1, REMOTE: 1}
+USUAL_DEPTHS = {VICTIM: 4, BYSTANDER: 2, REMOTE: 2}
 
 
 class Site:

@@ -69,14 +69,14 @@ def test_flushes_are_no_wait_in_the_host(site):
 
 def test_a_full_queue_of_the_host(site):
     site.set_iscsi_depth(2)
-    site.load(NEIGHBOR, 16 if site.transport == "iscsi" else 8 * NVME_QUEUE)
+    site.load(NEIGHBOR, 16 if site.transport == "iscsi" else 6 * NVME_QUEUE)
     agrees_with_fio(site)
     diagnosis = site.until_verdict(VICTIM, "host-queue")
     assert blamed(diagnosis) == [("node1", NEIGHBOR.title)]
 
 
 def test_a_slow_lun(site):
-    site.at_array("delay", 200)
+    site.at_array("delay", 750)
     agrees_with_fio(site)
     diagnosis = site.until_verdict(VICTIM, "lun")
     assert (diagnosis["wwid"], diagnosis["other-luns"], blamed(diagnosis)) == (site.wwid, 1, [])
@@ -84,7 +84,7 @@ def test_a_slow_lun(site):
 
 
 def test_a_neighbor_on_another_node(site):
-    site.at_array("depth", 6)
+    site.at_array("depth", 8)
     site.load(REMOTE, 28)
     agrees_with_fio(site)
     assert blamed(site.until_verdict(VICTIM, "lun")) == [("node2", REMOTE.title)]
@@ -92,9 +92,9 @@ def test_a_neighbor_on_another_node(site):
 
 
 def test_a_slow_path(site):
-    site.load(VICTIM, 8)
-    site.load(REMOTE, 8)  # the other node tells a port of the array from one of the host
-    site.delay_fabric(250)
+    site.load(VICTIM, 20)
+    site.load(REMOTE, 20)  # the other node tells a port of the array from one of the host
+    site.delay_fabric(700)
     agrees_with_fio(site)
     (part,) = site.until_verdict(VICTIM, "path")["parts"]
     assert part == "fabric:A" or "10.77.0.1:" in part

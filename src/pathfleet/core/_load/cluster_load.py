@@ -55,7 +55,7 @@ class SanFacts(Struct, frozen=True):
 def san_facts(view: View, labels: Mapping[str, str], now: float) -> SanFacts:
     """Return the names of LUNs and arrays, the components that can slow them, and the LUNs with failed I/O."""
     fabric = view.fabric
-    slow_parts, titles, controllers = {}, {}, {}
+    slow_parts, titles, controllers = {}, {}, dict[str, str]()
     for controller in (part for part in fabric.parts.values() if part.kind == "controller"):
         titles[controller.id] = fabric.title(controller)
         controllers |= {portal_of(way.target): controller.id for way in fabric.connections([controller])}

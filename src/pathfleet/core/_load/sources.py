@@ -15,6 +15,8 @@ _MOST: Final = 0.5
 _NAMED: Final = 3
 #: A load is unusual from this multiple of the usual one.
 _UNUSUAL: Final = 2.0
+#: A neighbor need not raise the total, because it also displaces others. But it keeps the total above this share.
+_FALLEN: Final = 0.5
 
 
 class Source(NamedTuple):
@@ -98,11 +100,12 @@ def _is_unusual(flow: Flow, usual: Usual | None) -> bool:
 
 
 def overloading(loads: Mapping[str, NodeLoad], wwids: Collection[str]) -> tuple[LoadShare, ...]:
-    """Return the sources that can have made these LUNs slow. Below their usual load, all guests are only victims."""
+    """Return the sources that can have made these LUNs slow. If their load has fallen, all are only victims."""
     luns = [load.by_wwid[wwid] for load in loads.values() for wwid in load.by_wwid.keys() & wwids]
     now = io_sum(path.io for lun in luns for path in lun.paths).both
     usual = [lun.usual for lun in luns if lun.usual]
-    if now.iops < sum(past.iops for past in usual) and now.bytes < sum(past.bytes for past in usual):
+    usual_iops, usual_bytes = sum(past.iops for past in usual), sum(past.bytes for past in usual)
+    if now.iops < _FALLEN * usual_iops and now.bytes < _FALLEN * usual_bytes:
         return ()
     return leading(sources_on(loads, wwids), only_unusual=True)
 
