@@ -12,7 +12,7 @@ from . import nvmet, target
 from .steps import STEP_SECONDS, run, settle, wait, write
 
 #: An emulated host has the CPU time for about 100 requests a second.
-MILLISECONDS = 250
+MILLISECONDS = 150
 DEPTH = 128
 _SIZE_MIB = 32
 _ISCSI_DISKS, _NVME_DISKS = (0, 1), (2, 3)
@@ -28,6 +28,7 @@ def serve():
     settle()
     for number in range(len(WWIDS)):
         write(_disks()[number] / "queue/scheduler", "none")
+        write(_disks()[number] / "queue/wbt_lat_usec", 0)  # the throttling of writes would block a whole session
         depth(number, DEPTH)
         run("dmsetup", "create", f"disk{number}", "--table", _table(number, 0))
     _serve_iscsi()

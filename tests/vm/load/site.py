@@ -10,7 +10,7 @@ from tests.vm.guest import nvmet, slow_disks, target
 
 SECONDS = 300
 #: By transport, the disk of the array that the guests share. The next one has only the bystander.
-SHARED_DISK = {"iscsi": 0, "nvme": 2}
+SHARED_DISK = {"nvme": 2, "iscsi": 0}
 #: The smallest that the kernel accepts.
 NVME_QUEUE = 16
 _REPORT_SECONDS = 5
@@ -111,14 +111,15 @@ class Site:
         return slow_disks.WWIDS[SHARED_DISK[self.transport]]
 
     def load(self, vm, depth, options=""):
-        """Let a guest have so many requests open. `options` are those of fio."""
+        """Let a guest have so many requests open, half of them reads. `options` are those of fio."""
         self._run(vm, f"systemctl stop fio{vm.number}; rm -f /run/fio{vm.number}")
         if depth:
-            job = f"--name=disk --filename=/dev/{vm.volume(self.transport)} --iodepth={depth} --rw=randrw --bs=4k"
+            disk = f"--filename=/dev/{vm.volume(self.transport)} --iodepth={depth // 2} --bs=4k"
+            jobs = "--group_reporting --name=reads --rw=randread --name=writes --rw=randwrite"
             how = "--direct=1 --ioengine=libaio --time_based --runtime=1d --norandommap --thread"
             reports = f"--output-format=json --status-interval={_REPORT_SECONDS}"
             unit = f"--collect --unit=fio{vm.number} -p StandardOutput=append:/run/fio{vm.number}"
-            self._run(vm, f"systemd-run {unit} stdbuf -oL fio {job} {how} {reports} {options}")
+            self._run(vm, f"systemd-run {unit} stdbuf -oL fio {disk} {how} {reports} {options} {jobs}")
             block_until(lambda: self._reports(vm), seconds=SECONDS, every=2)
 
     def at_array(self, step, value):
@@ -126,8 +127,10 @@ class Site:
         step = f"{step} {SHARED_DISK[self.transport]} {value}"
         self.cluster.array.run(f"cd {installation.GUEST_HOME} && python3 -m guest.slow_disks '{step}'")
 
-    def set_iscsi_depth(self, requests):
-        self._run(VICTIM, f"echo {requests} | tee /sys/block/sd*/device/queue_depth")
+    def set_host_queues(self, *, are_small):
+        """Small ones have two requests for each iSCSI path, and use only one NVMe controller."""
+        self._run(VICTIM, f"echo {2 if are_small else 32} | tee /sys/block/sd*/device/queue_depth")
+        self._run(VICTIM, f"echo {'numa' if are_small else 'round-robin'} | tee /sys/class/nvme-subsystem/*/iopolicy")
 
     def delay_fabric(self, milliseconds):
         self.cluster.array.run(f"tc qdisc replace dev fabric-a root netem delay {milliseconds}ms")
@@ -176,7 +179,7 @@ class Site:
         self.load(REMOTE, USUAL_DEPTHS[REMOTE])
         self.at_array("delay", 0)
         self.at_array("depth", slow_disks.DEPTH)
-        self.set_iscsi_depth(32)
+        self.set_host_queues(are_small=False)
         self.delay_fabric(0)
 
 

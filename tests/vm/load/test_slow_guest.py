@@ -50,7 +50,7 @@ def blamed(diagnosis):
 
 
 def test_an_idle_guest_and_a_busy_healthy_one_get_no_blame(site):
-    site.load(NEIGHBOR, 8)
+    site.load(NEIGHBOR, 6)
     agrees_with_fio(site)
     assert site.top("--guests")["guests"][0]["name"] == NEIGHBOR.title
     assert blamed(site.until_verdict(VICTIM, "usual")) == []
@@ -59,7 +59,7 @@ def test_an_idle_guest_and_a_busy_healthy_one_get_no_blame(site):
 
 
 def test_flushes_are_no_wait_in_the_host(site):
-    site.load(NEIGHBOR, 8, "--fsync=1")
+    site.load(NEIGHBOR, 6, "--fsync=1")
     site.until_steady(STEADY_SECONDS)
     (figures,) = (lun["figures"] for lun in site.top(VICTIM.number)["luns"] if lun["wwid"] == site.wwid)
     print(f"\n{site.transport}: with flushes: {figures}")
@@ -68,15 +68,15 @@ def test_flushes_are_no_wait_in_the_host(site):
 
 
 def test_a_full_queue_of_the_host(site):
-    site.set_iscsi_depth(2)
-    site.load(NEIGHBOR, 16 if site.transport == "iscsi" else 6 * NVME_QUEUE)
+    site.set_host_queues(are_small=True)
+    site.load(NEIGHBOR, 16 if site.transport == "iscsi" else 4 * NVME_QUEUE)
     agrees_with_fio(site)
     diagnosis = site.until_verdict(VICTIM, "host-queue")
     assert blamed(diagnosis) == [("node1", NEIGHBOR.title)]
 
 
 def test_a_slow_lun(site):
-    site.at_array("delay", 750)
+    site.at_array("delay", 450)
     agrees_with_fio(site)
     diagnosis = site.until_verdict(VICTIM, "lun")
     assert (diagnosis["wwid"], diagnosis["other-luns"], blamed(diagnosis)) == (site.wwid, 1, [])
@@ -92,9 +92,9 @@ def test_a_neighbor_on_another_node(site):
 
 
 def test_a_slow_path(site):
-    site.load(VICTIM, 20)
-    site.load(REMOTE, 20)  # the other node tells a port of the array from one of the host
-    site.delay_fabric(700)
+    site.load(VICTIM, 16)
+    site.load(REMOTE, 16)  # the other node tells a port of the array from one of the host
+    site.delay_fabric(500)
     agrees_with_fio(site)
     (part,) = site.until_verdict(VICTIM, "path")["parts"]
     assert part == "fabric:A" or "10.77.0.1:" in part
