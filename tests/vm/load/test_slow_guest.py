@@ -69,7 +69,10 @@ def test_flushes_are_no_wait_in_the_host(site):
 
 def test_a_full_queue_of_the_host(site):
     site.set_host_queues(are_small=True)
-    site.load(NEIGHBOR, 16 if site.transport == "iscsi" else 4 * NVME_QUEUE)
+    if site.transport == "iscsi":
+        site.load(NEIGHBOR, 16)
+    else:  # a full NVMe queue blocks the thread that submits, so each waiting request needs its own
+        site.load(NEIGHBOR, 2, f"--numjobs={2 * NVME_QUEUE}")
     agrees_with_fio(site)
     diagnosis = site.until_verdict(VICTIM, "host-queue")
     assert blamed(diagnosis) == [("node1", NEIGHBOR.title)]
