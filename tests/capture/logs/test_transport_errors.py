@@ -95,7 +95,7 @@ def test_ordinary_events_are_no_warning(story):
 @pytest.mark.parametrize(
     ("message", "kind"),
     [
-        ("nvme nvme1: data digest error: recv {:#x} expected 0x2", "frames-damaged"),
+        ("nvme nvme1: data digest error: recv {:#x} expected 0x2", "nvme-digest-error"),
         ("nvme nvme1: NVME-FC{{0.3}}: io timeout: opcode 2 fctype 1 w10/11: x{:08x}/x00000000", "command-timeout"),
     ],
 )

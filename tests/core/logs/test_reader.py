@@ -21,6 +21,7 @@ def block(status, device, operation="0x1:(WRITE)", flags="0x800"):
 
 
 OF_KERNEL = [
+    ("nvme nvme2: data digest error: recv 0x1 expected 0x2", "nvme-digest-error", "nvme2"),
     (f"{SD}Add. Sense: Space allocation failed write protect", "pool-full", "sdb"),
     (f"{SD}ASC=0x27 ASCQ=0x7 ", "pool-full", "sdb"),
     (f"{NVME}(sct 0x0 / sc 0x81) DNR ", "pool-full", "nvme1c3n1"),
@@ -132,7 +133,6 @@ HINTS = {
     "nvme-option-invalid": "nvme_fabrics: missing parameter 'traddr=%s'",
     "lun-number-too-large": "sd 2:0:0:0: lun4194304 has a LUN larger than allowed by the host adapter",
     "adapter-fails": "qla2xxx [0000:3b:00.1]-5003:12: ISP System Error - mbx1=1h",
-    "nvme-digest-error": "nvme nvme2: data digest error: recv 0x1 expected 0x2",
     "nvme-connect-failed": "nvme nvme2: rdma connection establishment failed (-104)",
     "unit-not-ready": "sd 2:0:0:1: [sdb] Device not ready",
     "discard-refused": "sdb: WRITE SAME failed. Manually zeroing.",

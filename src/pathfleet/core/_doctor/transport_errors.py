@@ -54,6 +54,12 @@ _WORDS: Final = {
         "check error counters and cables",
         "Check the CRC error counters of all switch ports on the way to the array, then their SFPs and cables.",
     ),
+    "nvme-digest-error": _Words(
+        "NVMe data keeps arriving with a wrong checksum at {ports}",
+        "digest error",
+        "check error counters and offloads",
+        "Check the error counters and offloads of the network cards, then for updates of the kernel and the array.",
+    ),
     "command-timeout": _Words(
         "Commands keep timing out at {ports}",
         "timeout",

@@ -154,13 +154,6 @@ _SETUP_FAULTS: Final = (
             rf"{EMULEX}\d+ (?:(?:Deferred )?Adapter (?:Hardware Error|heartbeat)|SCSI layer issued Host Reset)",
         ),
     ),
-    Kind(
-        "nvme-digest-error",
-        "reason",
-        "NVMe data arrives with a wrong checksum",
-        "Check the error counters and offloads of the network cards, then for updates of the kernel and the array.",
-        pasted=(rf"{NVME}(?:header|data) digest error",),
-    ),
 )
 _REFUSALS: Final = (
     Kind(

@@ -382,10 +382,17 @@ KINDS: Final = (
             rf"{QLOGIC}.*Dropped frame\(s\) detected",
             rf"{_FNIC}DATA_CNT_MISMATCH",
             rf"{_CONNECTION}detected conn error \((?P<code>101[45])\)",
-            rf"{NVME}(?:header|data) digest error",
         ),
         action="check error counters and cables",
         too_often=3,  # a sound link has none, except at the moment at which it is unplugged
+    ),
+    Kind(
+        "nvme-digest-error",
+        "reason",
+        "NVMe data arrives with a wrong checksum",
+        "Check the error counters and offloads of the network cards, then for updates of the kernel and the array.",
+        kernel=(rf"{NVME}(?:header|data) digest error",),
+        too_often=3,
     ),
     Kind(
         "request-too-large",
