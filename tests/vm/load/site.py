@@ -72,7 +72,6 @@ class Site:
             node.guest.run(f"until test -e {_device(wwid)}; do sleep 0.5; done")
         node.guest.run("echo round-robin | tee /sys/class/nvme-subsystem/*/iopolicy")
         # as on a host with several CPUs, and so with several queues
-        print("schedulers:", node.guest.run("cat /sys/block/nvme*c*/queue/scheduler").stdout.decode().splitlines())
         node.guest.run("echo none | tee /sys/block/nvme*c*/queue/scheduler")
 
     def _make_volumes(self):

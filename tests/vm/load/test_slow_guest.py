@@ -2,10 +2,11 @@
 
 import pytest
 
+from tests.patience import block_until
 from tests.vm import image, machine
 from tests.vm.cluster import cluster as clusters
 from tests.vm.defaults import SUITE
-from tests.vm.load.site import BYSTANDER, IDLE, NEIGHBOR, NVME_QUEUE, REMOTE, SHARED_DISK, VICTIM, Site
+from tests.vm.load.site import BYSTANDER, IDLE, NEIGHBOR, NVME_QUEUE, REMOTE, SECONDS, SHARED_DISK, VICTIM, Site
 
 WINDOW_SECONDS = 30
 #: The window, and the time between two samples.
@@ -38,7 +39,9 @@ def site(using):
 
 def agrees_with_fio(site):
     site.until_steady(STEADY_SECONDS)
-    (guest,) = (guest for guest in site.top(VICTIM.number)["guests"] if guest["name"] == VICTIM.title)
+    # an emulated node can miss the deadline of a query
+    top = block_until(lambda: site.top(VICTIM.number), lambda top: top.get("silent") == {}, seconds=SECONDS, every=2)
+    (guest,) = (guest for guest in top["guests"] if guest["name"] == VICTIM.title)
     of_fio = site.of_fio(WINDOW_SECONDS)
     ours = {name: guest["figures"][name] for name in of_fio}
     print(f"\n{site.transport}:", *(f"{name} {ours[name]:.1f} (fio: {of_fio[name]:.1f})" for name in ours), sep="  ")
@@ -72,7 +75,7 @@ def test_a_full_queue_of_the_host(site):
     if site.transport == "iscsi":
         site.load(NEIGHBOR, 16)
     else:  # a full NVMe queue blocks the thread that submits, so each waiting request needs its own
-        site.load(NEIGHBOR, 2, f"--numjobs={2 * NVME_QUEUE}")
+        site.load(NEIGHBOR, 2, f"--numjobs={NVME_QUEUE}")
     agrees_with_fio(site)
     diagnosis = site.until_verdict(VICTIM, "host-queue")
     assert blamed(diagnosis) == [("node1", NEIGHBOR.title)]
