@@ -50,6 +50,7 @@ def _by_kind() -> Iterator[list[Case]]:
     for name, fault in FAULTS.items():
         if name in (
             "lag",
+            "noisy",
             "errors",
         ):  # they change no path, and tests/agent/traffic/test_meter.py follows them over time
             continue
