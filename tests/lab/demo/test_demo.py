@@ -334,7 +334,7 @@ async def test_no_fault_stops_an_agent_or_the_lab(tmp_path: Path, caplog: pytest
             if fault in ("manual", "chap", "acl"):  # they need another transport
                 continue
             component = SAMPLES[row.applies_to[0]]
-            inflict(demo.san, fault, component, VALUES.get(fault, ""))
+            inflict(demo.san, fault, component, (VALUES | {"noisy": "pve1"}).get(fault, ""))
             await all_read_again(demo)
             relieve(demo.san, fault, component)
             await all_read_again(demo)
