@@ -29,7 +29,6 @@ from pathfleet.core._doctor.rules import (
     settings,
     shared_wwids,
     sizes,
-    transport,
     work,
 )
 from pathfleet.core._doctor.rules.current import broken_luns, cluster, last_report, san, unknown_nodes
@@ -77,7 +76,6 @@ _CURRENT_FAILURES: tuple[Rule, ...] = (
 )
 RULES = _CURRENT_FAILURES + _rules(
     failed_io,
-    transport,
     identity,
     lvm,
     logins,

@@ -1,4 +1,4 @@
-"""Rules about paths that disagree with the others of their map."""
+"""Rules about paths that disagree with the others of their map, or that keep having errors."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from pathfleet.core._doctor.findings import Examined, Match, listed, rule
+from pathfleet.core._doctor.findings import TOGETHER, Examined, Match, listed, rule
 from pathfleet.core._fabric.causes.document import RESCAN_EMPTY
 from pathfleet.core._fabric.notes import port_name
 from pathfleet.core._fabric.report import portal_of
@@ -135,3 +135,21 @@ def path_limit_below_map(examined: Examined) -> Iterator[Match]:
 def equal_paths_apart(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
         yield from _matches(node, "idle at equal priority", {map_.wwid: map_.idle_paths for map_ in facts.maps or ()})
+
+
+@rule(
+    "transport-errors",
+    "warning",
+    "The kernel keeps logging damaged frames, lost links, timeouts, resets or failed paths at a port. "
+    "I/O pauses each time, although all paths can be up.",
+    "For damaged frames or a lost link, check the cable, the SFP and the error counters of the switch. For timeouts "
+    "or resets, check the load and the log of the array first. The warning ends 15 minutes after the last error.",
+    action="check the port and the array",
+    delay=120,
+    groups=(TOGETHER,),
+)
+def transport_errors(examined: Examined) -> Iterator[Match]:
+    if examined.logs:
+        from pathfleet.core._doctor import transport_errors  # noqa: PLC0415 - `status` loads the rules only to print
+
+        yield from transport_errors.matches(examined)
