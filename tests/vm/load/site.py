@@ -13,7 +13,7 @@ SECONDS = 300
 SHARED_DISK = {"nvme": 2, "iscsi": 0}
 #: The smallest that the kernel accepts.
 NVME_QUEUE = 16
-_REPORT_SECONDS = 5
+REPORT_SECONDS = 5
 _CONFIGURATION = b"""defaults {
     polling_interval 5
     max_polling_interval 20
@@ -119,10 +119,10 @@ class Site:
             disk = f"--filename=/dev/{vm.volume(self.transport)} --iodepth={depth // 2} --bs=4k"
             jobs = "--group_reporting --name=reads --rw=randread --name=writes --rw=randwrite"
             how = "--direct=1 --ioengine=libaio --time_based --runtime=1d --norandommap --thread"
-            reports = f"--output-format=json --status-interval={_REPORT_SECONDS}"
+            reports = f"--output-format=json --status-interval={REPORT_SECONDS}"
             unit = f"--collect --unit=fio{vm.number} -p StandardOutput=append:/run/fio{vm.number}"
             self._run(vm, f"systemd-run {unit} stdbuf -oL fio {disk} {how} {reports} {options} {jobs}")
-            block_until(lambda: self._reports(vm), seconds=SECONDS, every=2)
+            block_until(lambda: self.reports(vm), seconds=SECONDS, every=2)
 
     def at_array(self, step, value):
         """Apply a step of `slow_disks` to the shared LUN."""
@@ -157,16 +157,19 @@ class Site:
 
     def until_steady(self, seconds):
         """Wait until fio has measured the victim for so much longer."""
-        wanted = self._reports(VICTIM) + seconds // _REPORT_SECONDS
-        block_until(lambda: self._reports(VICTIM) >= wanted, seconds=SECONDS, every=_REPORT_SECONDS)
+        self.until_reports(self.reports(VICTIM) + seconds // REPORT_SECONDS)
 
-    def _reports(self, vm):
+    def until_reports(self, count):
+        block_until(lambda: self.reports(VICTIM) >= count, seconds=SECONDS, every=REPORT_SECONDS)
+
+    def reports(self, vm):
+        """Return how many reports the fio of a guest has written."""
         return int(self._run(vm, f"grep -c '^}}' /run/fio{vm.number} || true") or 0)
 
     def of_fio(self, seconds):
         """Return the figures of the victim in its last reports, with the names of `top`."""
-        reports = self._run(VICTIM, f"tail -c 200000 /run/fio{VICTIM.number}").split("\n}\n")[1:-1]
-        first, last = (json.loads(reports[place] + "}") for place in (-1 - seconds // _REPORT_SECONDS, -1))
+        reports = self._run(VICTIM, f"tail -c 1000000 /run/fio{VICTIM.number}").split("\n}\n")[1:-1]
+        first, last = (json.loads(reports[place] + "}") for place in (-1 - seconds // REPORT_SECONDS, -1))
         elapsed = (last["timestamp_ms"] - first["timestamp_ms"]) / 1000
         figures = {}
         for direction in ("read", "write"):
@@ -178,6 +181,7 @@ class Site:
 
     def repair(self):
         self.load(NEIGHBOR, 0)
+        self.load(VICTIM, USUAL_DEPTHS[VICTIM])
         self.load(REMOTE, USUAL_DEPTHS[REMOTE])
         self.at_array("delay", 0)
         self.at_array("depth", slow_disks.DEPTH)

@@ -1,12 +1,25 @@
 """Each cause of a slow guest gets its own answer on real kernels, with the figures that fio measures."""
 
+from statistics import fmean
+
 import pytest
 
 from tests.patience import block_until
 from tests.vm import image, machine
 from tests.vm.cluster import cluster as clusters
 from tests.vm.defaults import SUITE
-from tests.vm.load.site import BYSTANDER, IDLE, NEIGHBOR, NVME_QUEUE, REMOTE, SECONDS, SHARED_DISK, VICTIM, Site
+from tests.vm.load.site import (
+    BYSTANDER,
+    IDLE,
+    NEIGHBOR,
+    NVME_QUEUE,
+    REMOTE,
+    REPORT_SECONDS,
+    SECONDS,
+    SHARED_DISK,
+    VICTIM,
+    Site,
+)
 
 WINDOW_SECONDS = 30
 #: The window, and the time between two samples.
@@ -37,13 +50,30 @@ def site(using):
     using.repair()
 
 
-def agrees_with_fio(site):
-    site.until_steady(STEADY_SECONDS)
+def figures_of_victim(site):
     # an emulated node can miss the deadline of a query
     top = block_until(lambda: site.top(VICTIM.number), lambda top: top.get("silent") == {}, seconds=SECONDS, every=2)
     (guest,) = (guest for guest in top["guests"] if guest["name"] == VICTIM.title)
-    of_fio = site.of_fio(WINDOW_SECONDS)
-    ours = {name: guest["figures"][name] for name in of_fio}
+    return guest["figures"]
+
+
+def mean_of(readings):
+    means = {}
+    for direction in ("read", "write"):
+        iops, ms = f"{direction}-iops", f"{direction}-ms"
+        means[iops] = fmean(figures[iops] for figures in readings)
+        means[ms] = fmean([figures[ms] for figures in readings], weights=[figures[iops] for figures in readings])
+    return means
+
+
+def agrees_with_fio(site, windows=1):
+    """Compare the mean of so many windows of `top` in a row with what fio has measured in that time."""
+    first_end = site.reports(VICTIM) + STEADY_SECONDS // REPORT_SECONDS
+    readings = []
+    for window in range(windows):
+        site.until_reports(first_end + window * WINDOW_SECONDS // REPORT_SECONDS)
+        readings.append(figures_of_victim(site))
+    ours, of_fio = mean_of(readings), site.of_fio(windows * WINDOW_SECONDS)
     print(f"\n{site.transport}:", *(f"{name} {ours[name]:.1f} (fio: {of_fio[name]:.1f})" for name in ours), sep="  ")
     assert ours == pytest.approx(of_fio, rel=0.15)
 
@@ -74,9 +104,12 @@ def test_a_full_queue_of_the_host(site):
     site.set_host_queues(are_small=True)
     if site.transport == "iscsi":
         site.load(NEIGHBOR, 16)
+        agrees_with_fio(site)
     else:  # a full NVMe queue blocks the thread that submits, so each waiting request needs its own
         site.load(NEIGHBOR, 2, f"--numjobs={NVME_QUEUE}")
-    agrees_with_fio(site)
+        site.load(VICTIM, 2, "--numjobs=4")
+        # threads starve in turns, so two windows that end a few seconds apart can differ by a third
+        agrees_with_fio(site, windows=5)
     diagnosis = site.until_verdict(VICTIM, "host-queue")
     assert blamed(diagnosis) == [("node1", NEIGHBOR.title)]
 
