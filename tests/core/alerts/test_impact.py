@@ -50,6 +50,11 @@ def test_these_are_no_outages(parts):
     assert impact(*parts) is None
 
 
+def test_an_impact_has_the_nodes_that_lost_a_disk_without_a_map():
+    assert impact(node(), BARE_DISK).without_map == {"a"}
+    assert impact(node(VM, w=0), cause("no-path")).without_map == set()
+
+
 @pytest.mark.parametrize("state", [{}, OFFLINE], ids=["no cause is known", "the node falls silent"])
 def test_an_outage_stays_the_same_under_another_diagnosis(state):
     assert impact(node(VM, w=0, **state)) == impact(node(VM, w=0), cause("no-path"))

@@ -13,6 +13,7 @@ from pathfleet.core._doctor.findings import Examined
 from pathfleet.core._doctor.problems import Problem
 from pathfleet.core._doctor.rules.failed_io import IO_FAILED, off_clock_failures, unaccepted
 from pathfleet.core._doctor.silent_guests import LAST_REPORT_FAILED
+from pathfleet.core._fabric.model.graph import UsedDisk
 from pathfleet.core._logs.kinds import is_answer
 from pathfleet.core._matrix.column import Column
 from pathfleet.core._report.examination import mark
@@ -32,7 +33,7 @@ class Impact(Struct, frozen=True):
     """The marks of the nodes and LUNs of an outage (`places`), and of all that runs on them (`users`).
 
     `overdue`: those marks that have waited long enough for a diagnosis. `nodes`, `luns` and `guests` are those in
-    use, by name.
+    use, by name. `without_map`: the nodes that have lost a disk in use that has no map, and so no queue.
     """
 
     places: frozenset[str]
@@ -41,6 +42,12 @@ class Impact(Struct, frozen=True):
     nodes: frozenset[str] = frozenset()
     guests: frozenset[str] = frozenset()
     luns: frozenset[str] = frozenset()
+    without_map: frozenset[str] = frozenset()
+
+    @property
+    def nodes_without_io(self) -> frozenset[str]:
+        """The nodes whose users have lost a LUN, with or without a map."""
+        return self.nodes | self.without_map
 
     @property
     def marks(self) -> frozenset[str]:
@@ -107,10 +114,12 @@ class Impacts:
                         users.add(mark(f"{node} {user.name}"))
                     if user.kind == GUEST:
                         guests.add(user.name)
-        users.update(self._on_bare_disks(problem))
+        bare_disks = self._bare_disks_in_use(problem)
+        users.update(mark(f"{disk.node} {user}") for disk in bare_disks for user in disk.users)
         if users or (places and problem.cause):
             names = frozenset(nodes), frozenset(guests), frozenset(in_use)
-            return Impact(frozenset(places), frozenset(users), frozenset(), *names)
+            without_map = frozenset(disk.node for disk in bare_disks)
+            return Impact(frozenset(places), frozenset(users), frozenset(), *names, without_map)
         return None
 
     def awaits_use(self, problem: Problem, luns: Collection[str]) -> bool:
@@ -163,10 +172,10 @@ class Impacts:
                     lost[node] |= wwids
         return lost
 
-    def _on_bare_disks(self, problem: Problem) -> set[str]:
-        """Return the marks of the users of disks without a map, whose only connection a cause has taken."""
+    def _bare_disks_in_use(self, problem: Problem) -> list[UsedDisk]:
+        """Return the disks without a map whose only connection a cause has taken, if they have known users."""
         disks = [disk for cause in self._examined.causes if cause.id == problem.cause for disk in cause.disks]
-        return {mark(f"{disk.node} {user}") for disk in disks for user in disk.users}
+        return [disk for disk in disks if disk.users]
 
     def _of_failed_io(self) -> Impact:
         """Return the users that a message names. Acknowledged ones are news again when their I/O fails again."""

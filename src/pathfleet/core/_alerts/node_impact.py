@@ -96,6 +96,7 @@ def joined(
         nodes=frozenset(_union(impact.nodes for impact in impacts)),
         guests=frozenset(_union(impact.guests for impact in impacts)),
         luns=frozenset(_union(impact.luns for impact in impacts)),
+        without_map=frozenset(_union(impact.without_map for impact in impacts)),
     )
     alone = (_LATE if has_store else _ALONE).format(node=node)
     own = Condition(

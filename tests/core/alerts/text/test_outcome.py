@@ -36,6 +36,7 @@ UNKNOWN = "It is unknown whether I/O failed on a. Check the guests and mounts th
         (QUEUED, "a", Aftermath(), [INTERRUPTED, UNKNOWN]),
         (ProblemImpact("", ()), "", Aftermath(), [INTERRUPTED, UNKNOWN]),
         (ProblemImpact("", (), queued_until=Story().time + 20), "", Aftermath(), [INTERRUPTED, UNKNOWN]),
+        (ProblemImpact("", (), queued_until=Story().time + 59), "", Aftermath(), [INTERRUPTED, UNKNOWN]),
         (replace(QUEUED, io_fails=True), "", Aftermath(), [INTERRUPTED, UNKNOWN]),
     ],
 )
@@ -47,6 +48,21 @@ def test_what_the_end_says_about_io(queue, meanwhile_unknown, aftermath, lines):
     (title,) = story.at(60, aftermath=lambda _: aftermath)
     assert story.messages[-1].text.splitlines()[: len(lines)] == lines
     assert title.endswith("I/O failed: check the guests and mounts") == bool(aftermath.failed)
+
+
+@pytest.mark.parametrize(
+    ("impact", "first_line"),
+    [
+        pytest.param(IMPACT, INTERRUPTED, id="beside maps that queue"),
+        pytest.param(Impact(frozenset(), USERS, USERS), "I/O on a was interrupted for about 61 s.", id="alone"),
+    ],
+)
+def test_a_disk_without_a_map_has_no_queue(impact, first_line):
+    story, known = Story(), {"queue": lambda _: QUEUED, "aftermath": lambda _: Aftermath()}
+    story.at(0, replace(LOST_PORT, impact=replace(impact, without_map=frozenset("a"))), **known)
+    story.at(61, **known)
+    story.at(60, **known)
+    assert story.messages[-1].text.splitlines()[:2] == [first_line, UNKNOWN]
 
 
 def test_a_repair_gives_no_relief_while_another_cause_keeps_the_outage():

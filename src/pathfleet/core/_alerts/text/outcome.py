@@ -36,16 +36,16 @@ class Outcome(NamedTuple):
 def interruption_of(condition: Condition, row: Alert, now: Now) -> Interruption | None:
     """Return the interruption of a row after a message about its problem, None if no user waits."""
     impact = condition.impact
-    if impact is None or not impact.nodes or condition.kind == LAST_REPORT_FAILED:
+    if impact is None or not impact.nodes_without_io or condition.kind == LAST_REPORT_FAILED:
         return row.interruption
     queue = now.queue([condition])
     is_held = queue.queued_indefinitely or queue.queued_until is not None or mode_of(condition.id) is Mode.STALLED
     current = Interruption(
         start=_start_of_outage(condition, row, now),
-        nodes=tuple(impact.nodes),
+        nodes=tuple(impact.nodes_without_io),
         guests=tuple(impact.guests),
         luns=tuple(impact.luns),
-        was_queued=is_held and not queue.io_fails,
+        was_queued=is_held and not queue.io_fails and not impact.without_map,
         queued_until=queue.queued_until,
         is_background=condition.is_background,
     )
@@ -91,11 +91,16 @@ def _with_current_interruption(row: Alert, now: Now) -> Alert:
     if interruption is None:
         return row
     if state_of(row) in (State.EASING, *CLOSING):
-        return replace(row, interruption=replace(interruption, end=interruption.end or entered(row)))
-    has_run_out = interruption.queued_until is not None and now.time > interruption.queued_until
-    is_out_of_sight = not now.unknown.isdisjoint(interruption.nodes)
-    was_queued = interruption.was_queued and not has_run_out and not is_out_of_sight
+        end = interruption.end or entered(row)
+        return replace(row, interruption=replace(interruption, end=end, was_queued=_was_queued_at(end, interruption)))
+    is_in_sight = now.unknown.isdisjoint(interruption.nodes)
+    was_queued = is_in_sight and _was_queued_at(now.time, interruption)
     return replace(row, interruption=replace(interruption, end=None, was_queued=was_queued))
+
+
+def _was_queued_at(time: int, interruption: Interruption) -> bool:
+    has_run_out = interruption.queued_until is not None and time > interruption.queued_until
+    return interruption.was_queued and not has_run_out
 
 
 def _continued(condition: Condition, row: Alert, ended: Iterable[Interruption]) -> Interruption | None:
@@ -144,7 +149,7 @@ def _of_recovered(interruption: Interruption, now: Now) -> Outcome:
 
 
 def _nodes_without_io(outage: Condition) -> Collection[str]:
-    return outage.impact.nodes if outage.impact else outage.nodes
+    return outage.impact.nodes_without_io if outage.impact else outage.nodes
 
 
 def _users(interruption: Interruption) -> str:
