@@ -68,6 +68,12 @@ def test_errors_that_keep_coming_are_one_warning(messages, title):
     assert (event.count, event.first, event.last) == (len(messages), NOW - max(ages), NOW - min(ages))
 
 
+def test_a_session_that_flapped_days_ago_hides_no_errors_of_today():
+    ping_timeout = " connection9:0: ping timeout of 5 secs expired, recv timeout 5, last rx 1, last ping 2, now 3"
+    messages = every(20, ping_timeout, minutes=2, until=5 * 86400) + every(60, RESET.format(1), minutes=8)
+    assert [problem.code for problem in audit_of(n1=pasted(messages)).problems] == ["transport-errors"]
+
+
 QUIET = {
     "one failover": every(1, ABORT, minutes=3) + every(60, RESET.format(1), minutes=3),
     "an upgrade": [message for ago in (10, 500, 1300, 1800) for message in every(2, ABORT, minutes=1, until=ago)],

@@ -112,7 +112,8 @@ def _ports(node: str, examined: Examined) -> list[_Port]:
     causes = [cause for cause in examined.causes if node in cause.nodes and _accounts_for_errors(cause, examined)]
     events = [event for event in log.events if not any(_is_about(cause, event) for cause in causes)]
     if examined.is_audit:
-        if reasons.loops(log.events):  # a session that keeps dropping is a problem, and it fails and resets paths
+        # a session that keeps dropping is a problem, and it fails and resets paths
+        if reasons.recent(reasons.loops(log.events), log.as_of):
             events = [event for event in events if event.kind not in (RESET, "path-failed")]
         found = repeats(events, log.as_of)
     else:
