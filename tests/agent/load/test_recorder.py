@@ -95,6 +95,16 @@ def test_requests_that_hang_above_the_map_are_a_stall(host):
     assert host.recorder.load().guest("VM 101").disks[0].is_stalled
 
 
+def test_a_node_tells_the_usual_load_of_a_guest_that_has_left(host):
+    for _ in range(10):
+        host.sample(1000)
+    assert host.recorder.load().former_guests == {}
+    host.recorder.see_users(Users((), guest_disks=(GuestDisk("VM 102", "/srv", (host.wwid,)),)))
+    host.sample()
+    usual_iops = {key: usual.iops for key, usual in host.recorder.load().former_guests.items()}
+    assert usual_iops == {"101": pytest.approx(100, rel=0.01)}
+
+
 def test_old_samples_are_not_current(host):
     host.now += 100
     with pytest.raises(CannotTell):

@@ -1,6 +1,7 @@
 """Where the time goes, from the figures of two nodes. VM 1 on node `a` asks why it is slow."""
 
 import pytest
+from msgspec.structs import replace
 
 from pathfleet.core._load.diagnosis import Measurements, of_guest, of_lun
 from pathfleet.core._load.flows import Flow, Io, io_sum
@@ -155,6 +156,28 @@ def test_nothing_is_usual_without_evidence(on_a, verdict):
 
 def test_after_a_migration_the_past_of_another_node_counts():
     assert answer([vm(1, 100, 1), lun("data", 100, 1, usual=None)], [lun("data", 100, 1)]) == ("usual", [])
+
+
+@pytest.mark.parametrize(("former_iops", "blamed"), [(400, []), (100, [("a", "VM 2")])])
+def test_after_a_migration_a_guest_has_the_usual_load_of_its_former_node(former_iops, blamed):
+    migrated = replace(vm(2, 240, 9), usual=Usual(iops=0))
+    on_a = NodeLoad((lun("data", 300, 9),), (vm(1, 60, 9), migrated))
+    on_b = NodeLoad(former_guests={"VM 2": Usual(former_iops, former_iops * 4096)})
+    diagnosis = of_guest("VM 1", "a", Measurements({"a": on_a, "b": on_b}))
+    assert [(source.node, *source.guests) for source in diagnosis.sources] == blamed
+
+
+def test_a_guest_is_not_as_usual_only_because_a_backup_has_set_the_past_of_its_lun():
+    of_backups = replace(DAY, read_ms=12)
+    assert sentence([vm(1, 20, 20), lun("data", 20, 20, usual=of_backups)]).startswith(
+        "Cannot tell why reads take 20 ms instead of 1.0 ms"
+    )
+
+
+def test_a_disk_on_a_slow_tier_does_not_hide_that_the_fast_one_is_slow():
+    disks = DiskLoad("system", ("data",), reads(50, 12)), DiskLoad("archive", ("far",), reads(200, 8))
+    luns = lun("data", 50, 12), lun("far", 200, 8, usual=replace(DAY, iops=200, read_ms=8))
+    assert answer([GuestLoad("VM 1", disks, replace(DAY, iops=250, bytes=1e6, read_ms=6.5)), *luns]) == ("lun", [])
 
 
 def test_a_file_has_the_figures_of_its_lun():

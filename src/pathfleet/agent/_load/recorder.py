@@ -74,16 +74,20 @@ class LoadRecorder:
                 raise CannotTell("the agent has no recent sample of I/O; it takes the first ones soon after its start")
             verdicts = self._verdicts()
             load = self._meter.load(verdicts.slow, verdicts.stalled_luns)
+            former_keys = self._rings.guests().difference(guest_key(guest.name) for guest in load.guests)
         luns = (replace(lun, usual=self._usual_if_busy(("lun", lun.wwid), lun.io)) for lun in load.luns)
         guests = (
             replace(guest, usual=self._usual_if_busy(("guest", guest_key(guest.name)), guest.io))
             for guest in load.guests
         )
-        return NodeLoad(tuple(luns), tuple(guests))
+        pasts = {key: self._usual_of(("guest", key)) for key in sorted(former_keys)}
+        former_guests = {key: usual for key, usual in pasts.items() if usual and usual.iops}
+        return NodeLoad(tuple(luns), tuple(guests), former_guests)
 
     def _usual_if_busy(self, key: SeriesKey, io: Io | None) -> Usual | None:
-        if io is None or not io.both.is_measured:
-            return None
+        return self._usual_of(key) if io and io.both.is_measured else None
+
+    def _usual_of(self, key: SeriesKey) -> Usual | None:
         now = self._wall_clock()
         with self._lock:
             if (period := int(now // _USUAL_SECONDS)) != self._usual_period:

@@ -126,7 +126,7 @@ def _guest_rows(selection: Selection, loads: Mapping[str, NodeLoad]) -> Iterator
             disks = tuple(disk for disk in guest.disks if any(map(selection.has_lun, disk.luns)))
             if disks:
                 rows = tuple(DiskLoadRow(disk.name, disk.luns, figures_of(disk.io), disk.is_shared) for disk in disks)
-                selected = replace(guest, disks=disks)
+                selected = replace(guest, disks=disks, usual=guest.usual if disks == guest.disks else None)
                 figures, trouble = figures_of(selected.io), diagnosis.trouble_of_guest(selected, load)
                 yield GuestLoadRow(guest.name, node, figures, any(row.shared for row in rows), rows, trouble)
 

@@ -44,7 +44,7 @@ class Measurements(Struct, frozen=True):
 
 
 class _Case(NamedTuple):
-    """The reads or writes of a disk on one of its LUNs. `own_usual`: that of its guest."""
+    """The reads or writes of a disk on one of its LUNs. `own_usual`: that of its guest, if it has no other LUN."""
 
     node: str
     lun: LunLoad
@@ -95,8 +95,7 @@ def of_lun(wwid: str, measured: Measurements) -> LoadDiagnosis | None:
 
 def trouble_of_guest(guest: GuestLoad, load: NodeLoad) -> Trouble | None:
     """Return whether a guest is stalled or slow, but not why. That is quick enough for all guests of a cluster."""
-    wwids = {wwid for disk in guest.disks for wwid in disk.luns}
-    own_luns = NodeLoad(tuple(load.by_wwid[wwid] for wwid in load.by_wwid.keys() & wwids))
+    own_luns = NodeLoad(tuple(load.by_wwid[wwid] for wwid in load.by_wwid.keys() & guest.luns))
     return _trouble(_of_disks(guest, "", Measurements({"": own_luns})))
 
 
@@ -121,7 +120,8 @@ def urgency(diagnosis: LoadDiagnosis) -> tuple[int, float]:
 
 
 def _of_disks(guest: GuestLoad, node: str, measured: Measurements) -> LoadDiagnosis:
-    diagnoses = [diagnosis for disk in guest.disks for diagnosis in _of_disk(disk, guest.usual, node, measured)]
+    own_usual = guest.usual if len(guest.luns) == 1 else None  # the median of a fast and a slow LUN fits neither
+    diagnoses = [diagnosis for disk in guest.disks for diagnosis in _of_disk(disk, own_usual, node, measured)]
     is_known_usual = any(diagnosis.verdict == "usual" for diagnosis in diagnoses)
     if is_known_usual:
         # a few rare writes without a past must not hide that all else is as usual
@@ -188,7 +188,7 @@ def _diagnosis(case: _Case, measured: Measurements) -> LoadDiagnosis:
         return _in_queue(case, facts, measured)
     if is_lun_slow and _is_slow(case.flow.mean_ms, expected_ms):
         return replace(facts, verdict="unknown", doubt="large-requests")
-    if case.exceeds(max(own_ms or 0, case.san_ms)):
+    if case.exceeds(own_ms or case.san_ms):
         return replace(facts, verdict="unknown", doubt="unexplained", compared_ms=own_ms and round(own_ms, 3))
     if usual_seconds < CONCLUSIVE_SECONDS:
         return replace(facts, verdict="unknown", doubt="no-past")

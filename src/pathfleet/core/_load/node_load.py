@@ -96,12 +96,21 @@ class GuestLoad(Struct, frozen=True, omit_defaults=True):
         """The I/O of all its disks, None if that of one is unknown."""
         return known_sum(disk.io for disk in self.disks)
 
+    @property
+    def luns(self) -> set[str]:
+        """The WWIDs of the LUNs of all its disks."""
+        return {wwid for disk in self.disks for wwid in disk.luns}
 
-class NodeLoad(Struct, frozen=True, dict=True):  # cached_property needs `dict`
-    """The LUNs and guests of a node in the last 30 seconds."""
+
+class NodeLoad(Struct, frozen=True, dict=True, rename="kebab"):  # cached_property needs `dict`
+    """The LUNs and guests of a node in the last 30 seconds.
+
+    `former-guests`: by ID or else name, what was usual for the guests that have stopped or migrated away.
+    """
 
     luns: tuple[LunLoad, ...] = ()
     guests: tuple[GuestLoad, ...] = ()
+    former_guests: dict[str, Usual] = {}
 
     @cached_property
     def by_wwid(self) -> dict[str, LunLoad]:

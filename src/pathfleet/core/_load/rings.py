@@ -144,6 +144,10 @@ class LoadRings:
         """Return whether a guest or LUN has a series."""
         return key in self._kept.series
 
+    def guests(self) -> set[str]:
+        """Return the keys of the guests that have a series."""
+        return {name for kind, name in self._kept.series if kind == "guest"}
+
     def may_lack(self, key: SeriesKey, span: Span, now: float) -> bool:
         """Return whether I/O of a guest or LUN within a span may have found no room."""
         full_at, start = self._kept.full_at, now - _span_seconds(span)

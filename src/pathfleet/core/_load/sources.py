@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from pathfleet.core._load.document import LoadShare
 from pathfleet.core._load.flows import Flow, flow_sum, io_sum
-from pathfleet.core._load.node_load import GuestLoad, LunLoad, NodeLoad, Usual
+from pathfleet.core._load.node_load import GuestLoad, LunLoad, NodeLoad, Usual, guest_key
 
 #: The named sources together cause this much of the load. If that takes more of them, none stands out.
 _MOST: Final = 0.5
@@ -33,10 +33,11 @@ class Source(NamedTuple):
 def sources_on(loads: Mapping[str, NodeLoad], wwids: Collection[str]) -> list[Source]:
     """Return the sources of load on these LUNs, over all these nodes."""
     parts = defaultdict[tuple[str, tuple[str, ...]], list[Source]](list)
+    former_pasts = _pasts_of_former_guests(loads.values())
     for node, load in loads.items():
         guests_by_lun = _guests_by_lun(load)
         for wwid in load.by_wwid.keys() & wwids:
-            for source in _sources_of_lun(node, load.by_wwid[wwid], guests_by_lun[wwid]):
+            for source in _sources_of_lun(node, load.by_wwid[wwid], guests_by_lun[wwid], former_pasts):
                 parts[node, source.guests].append(source)
     return [
         Source(
@@ -51,15 +52,26 @@ def sources_on(loads: Mapping[str, NodeLoad], wwids: Collection[str]) -> list[So
     ]
 
 
+def _pasts_of_former_guests(loads: Iterable[NodeLoad]) -> dict[str, list[Usual]]:
+    """Return by `guest_key` what was usual on the nodes that a guest has left. On its new node, it seemed idle."""
+    pasts = defaultdict[str, list[Usual]](list)
+    for load in loads:
+        for key, usual in load.former_guests.items():
+            pasts[key].append(usual)
+    return pasts
+
+
 def _guests_by_lun(load: NodeLoad) -> dict[str, list[GuestLoad]]:
     by_lun = defaultdict[str, list[GuestLoad]](list)
     for guest in load.guests:
-        for wwid in {wwid for disk in guest.disks for wwid in disk.luns}:
+        for wwid in guest.luns:
             by_lun[wwid].append(guest)
     return by_lun
 
 
-def _sources_of_lun(node: str, lun: LunLoad, guests: Collection[GuestLoad]) -> Iterator[Source]:
+def _sources_of_lun(
+    node: str, lun: LunLoad, guests: Collection[GuestLoad], former_pasts: Mapping[str, list[Usual]]
+) -> Iterator[Source]:
     """Divide the I/O of a LUN on a node. Only bytes add up between layers, so they show what no guest's disk has."""
     total = io_sum(path.io for path in lun.paths).both
     if not total.iops:
@@ -70,9 +82,9 @@ def _sources_of_lun(node: str, lun: LunLoad, guests: Collection[GuestLoad]) -> I
     for guest, flow in flows:
         if flow.depth:
             depth = total.depth * explained * flow.depth / of_guests.depth
-            yield Source(
-                node, (guest.name,), depth, flow, _is_unusual(guest.io.both if guest.io else flow, guest.usual)
-            )
+            whole = guest.io.both if guest.io else flow
+            pasts = guest.usual, *former_pasts.get(guest_key(guest.name), ())
+            yield Source(node, (guest.name,), depth, flow, all(_is_unusual(whole, past) for past in pasts))
     if explained < 1:
         rest = 1 - explained
         with_files = tuple(guest.name for guest in guests if _has_shared_disk(guest, lun.wwid))
