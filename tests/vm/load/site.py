@@ -113,10 +113,14 @@ class Site:
         return slow_disks.WWIDS[SHARED_DISK[self.transport]]
 
     def load(self, vm, depth, options=""):
-        """Let a guest have so many requests open, half of them reads. `options` are those of fio."""
+        """Let a guest have so many requests open, half of them reads. `options` are those of fio.
+
+        Each request has its own thread. A full NVMe queue blocks the thread that submits, and fio would count the time
+        in which its other requests wait outside the kernel.
+        """
         self._run(vm, f"systemctl stop fio{vm.number}; rm -f /run/fio{vm.number}")
         if depth:
-            disk = f"--filename=/dev/{vm.volume(self.transport)} --iodepth={depth // 2} --bs=4k"
+            disk = f"--filename=/dev/{vm.volume(self.transport)} --numjobs={depth // 2} --bs=4k"
             jobs = "--group_reporting --name=reads --rw=randread --name=writes --rw=randwrite"
             how = "--direct=1 --ioengine=libaio --time_based --runtime=1d --norandommap --thread"
             reports = f"--output-format=json --status-interval={REPORT_SECONDS}"

@@ -105,9 +105,9 @@ def test_a_full_queue_of_the_host(site):
     if site.transport == "iscsi":
         site.load(NEIGHBOR, 16)
         agrees_with_fio(site)
-    else:  # a full NVMe queue blocks the thread that submits, so each waiting request needs its own
-        site.load(NEIGHBOR, 2, f"--numjobs={NVME_QUEUE}")
-        site.load(VICTIM, 2, "--numjobs=4")
+    else:
+        site.load(NEIGHBOR, 2 * NVME_QUEUE)
+        site.load(VICTIM, 8)
         # threads starve in turns, so two windows that end a few seconds apart can differ by a third
         agrees_with_fio(site, windows=5)
     diagnosis = site.until_verdict(VICTIM, "host-queue")
