@@ -13,7 +13,8 @@ from tests.truth.processes import Processes
 
 _MINUTE = 60
 _GUEST = re.compile(r"VM [0-9]+")
-_WITHOUT_PATH = re.compile(r"(?:Guests (?:without a path|on these LUNs)|(?:has|have) no path to [^.:]*): [^.;]*")
+_WITHOUT_PATH = re.compile(r"(?:Guests (?:without a path|on these LUNs)|(?:has|have) no path to [^.:;]*): [^.;]*")
+_LAST_USERS = re.compile(r"last in use by: [^.;]*")
 
 
 class MovingGuests(Guests):
@@ -47,14 +48,13 @@ class MovingGuests(Guests):
             if other_host == host and target is not source
         ]
 
+    def openers(self):
+        """Return by host and LUN the guests that have it open."""
+        return {(host, lun): self._users(self._san.nodes[host], lun) for host, lun in self._numbers}
+
     def without(self, paths):
         """Return the host of each guest that has a LUN open for which `paths` has none."""
-        return {
-            user: host
-            for host, lun in self._numbers
-            if not paths[host, lun]
-            for user in self._users(self._san.nodes[host], lun)
-        }
+        return {user: host for (host, lun), users in self.openers().items() if not paths[host, lun] for user in users}
 
     def _open(self):
         for host, lun in self._numbers:
@@ -82,6 +82,10 @@ class ReaderOfGuests(Reader):
         super().__init__(*arguments)
         #: By host, the last time at which each guest was without a path, as far as the cluster can know.
         self._lost_at = defaultdict(dict)
+        #: By host and LUN, the guests that had it open when it last had a path, or since then.
+        self._last_openers = defaultdict(set)
+        #: The last time at which each of those guests was one of a LUN without a path.
+        self._stranded_at = {}
         self._judged_messages = 0
 
     def _compare(self):
@@ -94,10 +98,24 @@ class ReaderOfGuests(Reader):
                 times.update(dict.fromkeys(times, now))
         recent = {guest for times in self._lost_at.values() for guest, at in times.items() if now - at <= _MINUTE}
         recent |= {outage.user for outage in self._guests.outages.values()}
+        last_users = recent | self._stranded(now)
         for message in self.mail.told[self._judged_messages :]:
             if healthy := _guests_in(_WITHOUT_PATH.findall(message.text)) - recent:
                 self._watcher.violated("healthy guest in an alert", f"{sorted(healthy)} in {message.title!r}")
+            if others := _guests_in(_LAST_USERS.findall(message.text)) - last_users:
+                self._watcher.violated("wrong last user in an alert", f"{sorted(others)} in {message.title!r}")
         self._judged_messages = len(self.mail.told)
+
+    def _stranded(self, now):
+        """Return the last guests of the LUNs that lacked a path within a minute. A reboot may have ended them."""
+        serving = hardware.serving(self._san)
+        for cell, guests in self._guests.openers().items():
+            if serving[cell]:
+                self._last_openers[cell] = set(guests)
+            else:
+                self._last_openers[cell].update(guests)
+                self._stranded_at.update(dict.fromkeys(self._last_openers[cell], now))
+        return {guest for guest, at in self._stranded_at.items() if now - at <= _MINUTE}
 
     def _lost(self):
         lost = self._guests.without(hardware.paths(self._san))
