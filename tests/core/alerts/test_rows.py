@@ -24,7 +24,8 @@ def warning(name, nodes="a"):
 
 def outage(name, users=("vm",), nodes="a"):
     marks = frozenset(map(mark, users))
-    return replace(warning(name, nodes), severity="error", impact=Impact(frozenset(map(mark, nodes)), marks, marks))
+    places = frozenset(mark(f"no-path {node}") for node in nodes)
+    return replace(warning(name, nodes), severity="error", impact=Impact(places, marks, marks))
 
 
 PORT, SWITCH = warning("host-port:a/1"), warning("switch:A/1", "ab")
@@ -137,6 +138,13 @@ def test_a_hidden_error_is_downgraded_in_the_messages_of_the_wider_one():
 def test_a_hidden_error_does_not_end_while_its_luns_have_no_path():
     story = hidden(LOST_PORT, LOST_SWITCH)
     assert for_a_minute(story, LOST_SWITCH) == []
+
+
+def test_a_hidden_error_ends_once_the_wider_one_leaves_its_node_a_path():
+    story = hidden(LOST_PORT, LOST_SWITCH)
+    only_on_b = replace(LOST_SWITCH, impact=outage(SWITCH.id, ["db"], "b").impact)
+    for_a_minute(story, only_on_b)
+    assert told(story, "pager") == [("end", f"error {PORT.id}")]
 
 
 def test_a_hidden_error_covers_no_further_outage_while_the_wider_one_is_muted():

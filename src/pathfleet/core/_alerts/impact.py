@@ -49,10 +49,18 @@ class Impact(Struct, frozen=True):
         """The nodes whose users have lost a LUN, with or without a map."""
         return self.nodes | self.without_map
 
+    def covers(self, node: str) -> bool:
+        """Return whether a node has lost a LUN, even an unused one. Other nodes of its cause still have paths."""
+        return node in self.without_map or any(_place(effect, node) in self.places for effect in (_NO_PATH, _STALLED))
+
     @property
     def marks(self) -> frozenset[str]:
         """All its marks."""
         return self.places | self.users
+
+
+def _place(effect: str, node_or_wwid: str) -> str:
+    return mark(f"{effect} {node_or_wwid}")
 
 
 class LastMaps:
@@ -104,7 +112,7 @@ class Impacts:
         nodes, guests, in_use = set[str](), set[str](), set[str]()
         for effect in (_NO_PATH, _STALLED):
             lost = self._lost(problem, luns, effect)
-            places.update(mark(f"{effect} {name}") for name in set(lost).union(*lost.values()))
+            places.update(_place(effect, name) for name in set(lost).union(*lost.values()))
             for node, wwids in lost.items():
                 for user in self._users_of(node, wwids):
                     users.add(mark(node))  # stands for those that it cannot name

@@ -230,7 +230,10 @@ def _has_same_harm(item: Item, condition: Condition) -> bool:
         return True
     if not (makes_luns_unusable(item) and makes_luns_unusable(condition)):
         return False
-    return not set(item.nodes).isdisjoint(condition.nodes) and _may_share_luns(item, condition)
+    shared_nodes = set(item.nodes).intersection(condition.nodes)
+    if condition.impact:
+        shared_nodes = set(filter(condition.impact.covers, shared_nodes))
+    return bool(shared_nodes) and _may_share_luns(item, condition)
 
 
 def heirs(rows: Mapping[str, Alert], now: Now) -> dict[str, str]:
