@@ -41,9 +41,17 @@ def test_the_subject_of_a_stall_names_its_guests_and_not_an_unused_dead_lun():
     assert "no path" not in page
 
 
-@pytest.mark.parametrize("background", ["killed-with-lock", "hanging-later-node", "later-node-without-route"])
-def test_an_outage_is_sent_in_time_although_its_sender_fails(background):
-    result = cases.run(cases.Case("node-cut-off", background))
+@pytest.mark.parametrize(
+    ("outage", "background"),
+    [
+        ("node-cut-off", "killed-with-lock"),
+        ("node-cut-off", "hanging-later-node"),
+        ("node-cut-off", "later-node-without-route"),
+        ("array-dead", "later-node-without-route"),
+    ],
+)
+def test_an_outage_is_sent_in_time_although_its_sender_fails(outage, background):
+    result = cases.run(cases.Case(outage, background))
     assert result.judged
     assert not result.violations, "\n".join(result.log)
 

@@ -103,8 +103,6 @@ class ClusterSender:
         self._locked_out_since: float | None = None
         #: The waiting messages that this node could not deliver, by route and id.
         self._failed_here: set[tuple[str, str]] = set()
-        #: The same for those that it has delivered for a node with a later release, without a note in the record.
-        self._sent_for_later: set[tuple[str, str]] = set()
         #: When each condition was first seen. An older release drops those that it does not know from the record.
         self._began: dict[str, int] = {}
         #: What servers accepted, by route and message, until the store has it.
@@ -250,16 +248,18 @@ class ClusterSender:
         return is_outlier(self._store.node or "", self._sender_columns(), offsets, self._wall_clock())
 
     async def _send_for(self, later: set[str]) -> None:
-        """Deliver the outages of nodes with a later release if these cannot. Any other node sends its own."""
+        """Try once each outage that the nodes with a later release could not deliver.
+
+        Only a success is written to the record. Without that, each affected node would send its own copy.
+        """
         running = (column.node for column in self._sender_columns() if has_running_agent(column, self._wall_clock()))
         if self._store.node != min(set(running) - later, default=None):
             return
         for outage in undelivered_outages(self.record, self.routes):
-            is_of_later = any(later.issuperset(item.nodes) for item in outage.alerts)
-            for route in outage.to if is_of_later else ():
-                if outbox.refusal_of(self.record, route, outage.id) and (route, outage.id) not in self._sent_for_later:
-                    self._sent_for_later.add((route, outage.id))
-                    await self.try_once(route, self.routes[route], outage)
+            for route in outage.to:
+                was_tried_here = (route, outage.id) in self._failed_here or (route, outage.id) in self._accepted
+                if outbox.refusal_of(self.record, route, outage.id) and not was_tried_here:
+                    await self._try(route, outage, is_due=False)
 
     def _has_untried_outage(self, known: Record) -> bool:
         outages = undelivered_outages(known, self.routes)
