@@ -184,3 +184,15 @@ def test_the_lab_reads_like_the_real_kernel(recording, fault, seconds, tmp_path)
     host.tree.write()
     restored(recording, tmp_path / "real")
     assert seen(host.san.nodes["n1"].sysfs) == seen(Sysfs(tmp_path / "sys")) == seen(Sysfs(tmp_path / "real"))
+
+
+@pytest.mark.parametrize("is_open", [True, False])
+def test_a_removed_namespace_keeps_its_name_while_it_is_open(tmp_path, is_open):
+    host = Host(tmp_path)
+    first, second, *_ = host.san.topology.luns
+    name = host.kernel.lun_devices()[first.wwid].name
+    host.kernel.set_open(first.wwid, is_open=is_open)
+    for lun in (first, second):
+        inflict(host.san, "unmap", lun.name, "")
+    relieve(host.san, "unmap", second.name, "")
+    assert (host.kernel.lun_devices()[second.wwid].name != name) == is_open

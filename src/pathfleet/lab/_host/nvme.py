@@ -67,13 +67,15 @@ class NvmeHost:
         self._subsystems: dict[str, int] = {}
         self.controllers: dict[Nexus, _Controller] = {}
         self.heads: dict[LiveLun, Head] = {}
+        #: The last disks of the namespaces that are gone.
+        self._removed: dict[LiveLun, Head] = {}
         #: By WWID, whether a new namespace is opened.
         self.opens: dict[str, bool] = {}
         self.devices: tuple[Device, ...] = ()
 
     def boot(self) -> None:
         """Start without devices, and connect."""
-        self.controllers, self.heads, self._subsystems = {}, {}, {}
+        self.controllers, self.heads, self._removed, self._subsystems = {}, {}, {}, {}
         self.connect()
 
     def connect(self, only: Nexus | None = None) -> None:
@@ -129,7 +131,8 @@ class NvmeHost:
             elif controller.lost_at is None:
                 self._lose(nexus, controller)
         for lun in [lun for lun in self.heads if not any(lun in of.paths for of in self.controllers.values())]:
-            self._emit(Uevent("remove", self.heads.pop(lun).name))
+            self._removed[lun] = self.heads.pop(lun)
+            self._emit(Uevent("remove", self._removed[lun].name))
         self.devices = tuple(self._devices())
 
     def _scan(self, nexus: Nexus, controller: _Controller) -> None:
@@ -141,11 +144,17 @@ class NvmeHost:
         controller.paths = {lun: _ANA.get(state, state.value) for lun, state in states.items()}
         for lun in states:
             if lun not in self.heads:
-                number = _free(head.number for head in self.heads.values() if head.subsystem == subsystem)
+                self._removed.pop(lun, None)
+                number = self._free_number(subsystem)
                 self.heads[lun] = Head(subsystem, number, lun.lun.wwid, open=self.opens.get(lun.wwid, False))
             if (head := self.heads[lun]).size != lun.size:
                 self._emit(Uevent("change" if head.size else "add", head.name))
                 head.size = lun.size
+
+    def _free_number(self, subsystem: int) -> int:
+        """Return the number for a new disk. A removed one keeps its own for as long as it is open."""
+        held = (head for head in self._removed.values() if self.opens.get(head.wwid, head.open))
+        return _free(head.number for head in (*self.heads.values(), *held) if head.subsystem == subsystem)
 
     def _devices(self) -> Iterator[Device]:
         above = "devices/virtual/nvme-subsystem/nvme-subsys"
