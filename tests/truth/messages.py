@@ -199,6 +199,8 @@ class Reader:
         self.acknowledged = set()
         #: When a host last had a release before 0.6.
         self._mixed_until = 0
+        #: Whether the admin has declared that LUNs come on demand.
+        self.is_on_demand = False
 
     async def start(self):
         async with MemoryStore("desk", self._cluster.store.memory) as store:
@@ -412,11 +414,18 @@ class Reader:
 
     def _is_being_removed(self, problem):
         """Return whether the LUNs of a warning are unused, have no path on its nodes, and work on another node."""
-        if problem.severity != "warning" or not self._watcher.unused.issuperset(problem.luns):
+        if problem.severity != "warning" or not self._is_unused_on_its_nodes(problem):
             return False
         cells = hardware.paths(self._san).items()
         with_path = {host for (host, lun), paths in cells if paths and lun.wwid in problem.luns}
         return bool(with_path) and with_path.isdisjoint(problem.nodes)
+
+    def _is_unused_on_its_nodes(self, problem):
+        """A guest on another node makes a LUN needed, unless it comes on demand."""
+        if not self.is_on_demand:
+            return self._watcher.unused.issuperset(problem.luns)
+        luns = [lun for lun in self._san.topology.luns if lun.wwid in problem.luns]
+        return not any(lun.mount or self._guests.runs(host, lun) for lun in luns for host in problem.nodes)
 
     def _least_severity(self, problem, wwid):
         """Return the severity that the alert of one of several LUNs needs. It is None while a boot may delay it."""

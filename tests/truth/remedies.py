@@ -109,7 +109,7 @@ class Desk:
     async def declare(self):
         code, output = await self._run("pathfleet fabric on-demand cluster")
         assert code == 0, output
-        self.is_on_demand = True
+        self.is_on_demand = self._reader.is_on_demand = True
 
     async def settled(self, step, *, is_ok=False):
         """Judge a cluster in which LUNs may be absent. `is_ok`: nothing has happened that an admin must know."""
