@@ -3,8 +3,10 @@
 import json
 
 import pytest
+from msgspec.structs import replace
 
 from pathfleet.api._load import operations
+from pathfleet.core._report import users
 from pathfleet.errors import NotFound
 from pathfleet.lab._fabric.faults import inflict
 from tests.cli.commands import run_beside
@@ -68,3 +70,22 @@ async def test_a_neighbor_on_another_node_is_named_until_that_node_is_silent(tmp
         of_its_guest = await command("top", "101")
         assert of_its_guest.code == 3
         assert "Cannot tell whether storage is slow: pathfleet on node pve1 is too old" in of_its_guest.out
+
+
+async def test_a_guest_without_room_in_the_report_is_still_measured(tmp_path, monkeypatch):
+    def without_room(report, *, encode=users.encode_report, **options):
+        others = tuple(user for user in report.users if user.kind != users.GUEST)
+        value = json.loads(encode(replace(report, users=others), **options))
+        return json.dumps(value | {"cut": len(report.users) - len(others)}).encode()
+
+    monkeypatch.setattr(users, "encode_report", without_room)
+    monkeypatch.setattr("pathfleet.core._guests.located.Whereabouts._configurations", {})  # as with libvirt
+    demo = furnished(tmp_path)
+    inflict(demo.san, "noisy", "vm1", "pve1")
+
+    async def command(*words):
+        return await run_beside("--config", str(demo.settings_file("pve3")), *words)
+
+    async with demo.running():
+        await until(lambda: command("top", "mail"), lambda ran: "from VM 101 (web) on pve1" in ran.out)
+        assert "no running guest, LUN or storage has this name" in (await command("top", "nosuch")).err

@@ -15,13 +15,23 @@ from pathfleet.api._traffic.gathering import NODE_SECONDS, of_nodes
 from pathfleet.api._view.matrix import ready
 from pathfleet.api._view.nodes import forwarded, own_maps
 from pathfleet.cluster._store.tokens import Role
+from pathfleet.core._guests.located import Located
 from pathfleet.core._load.cluster_load import cluster_load, diagnoses_of, san_facts
 from pathfleet.core._load.document import ClusterLoad, LoadDiagnosis
 from pathfleet.core._load.history import LoadHistory, NodeLoadHistory, merged
 from pathfleet.core._load.node_load import NodeLoad, guest_key
 from pathfleet.core._load.rings import Kind
-from pathfleet.core._load.selection import Selection, nodes_to_ask, nodes_with, select
-from pathfleet.core._text.words import count
+from pathfleet.core._load.selection import (
+    Selection,
+    measured_guests_named,
+    nodes_to_ask,
+    nodes_with,
+    nodes_with_unlisted_users,
+    of_guests,
+    select,
+)
+from pathfleet.core._text.typed_names import in_order
+from pathfleet.core._text.words import count, listed
 from pathfleet.core._traffic.history import SCALES, Span
 from pathfleet.errors import BadRequest, CannotTell, NotFound
 
@@ -158,7 +168,21 @@ async def _selection(call: Call, name: str | None) -> Selection:
     ready(live)
     await live.read_guests()
     live.review()
-    return select(live.view, name, time.time())
+    try:
+        return select(live.view, name, time.time())
+    except NotFound:
+        if name and (guests := await _unlisted_guests(call, name)):
+            return of_guests(guests)
+        raise
+
+
+async def _unlisted_guests(call: Call, name: str) -> tuple[Located, ...]:
+    """Return the guests with a name for which the report of their node had no room. The node still measures them."""
+    loads, silent = await _loads(call, nodes_with_unlisted_users(call.service.live.view), _BRIEF_SECONDS)
+    guests = measured_guests_named(loads, name)
+    if silent and not guests:
+        raise CannotTell(f"no known guest has this name, but not all guests on {listed(in_order(silent))} are known")
+    return guests
 
 
 async def _loads(call: Call, nodes: Collection[str], seconds: float) -> tuple[dict[str, NodeLoad], dict[str, str]]:

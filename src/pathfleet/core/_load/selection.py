@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Literal, NamedTuple
 
 from pathfleet.core._guests.located import Located, Whereabouts
+from pathfleet.core._load.node_load import NodeLoad
 from pathfleet.core._storage.luns.health import storage_health
 from pathfleet.core._text import typed_names
 from pathfleet.core._view.lun_status import wwid_named
@@ -36,7 +37,7 @@ def select(view: View, name: str | None, now: float) -> Selection:
         return Selection("lun" if len(wwids) == 1 else "storage", wwids=wwids)
     known = dict(view.known_luns())
     if guests := guests_named(view, name):
-        return Selection("guest", guests, frozenset[str]().union(*(guest.luns for guest in guests)))
+        return of_guests(guests)
     with suppress(NotFound):
         return _through_components(view, name)
     wwid = wwid_named(view, name)
@@ -49,6 +50,27 @@ def select(view: View, name: str | None, now: float) -> Selection:
 def guests_named(view: View, name: str) -> tuple[Located, ...]:
     """Return the guests with a typed name or ID."""
     everyone = Whereabouts(view.matrix.columns, view.fabric.stopped).everywhere()
+    return tuple(guest for guest in everyone if guest.is_called(name))
+
+
+def of_guests(guests: tuple[Located, ...]) -> Selection:
+    """Return the selection of some guests with their LUNs."""
+    return Selection("guest", guests, frozenset[str]().union(*(guest.luns for guest in guests)))
+
+
+def nodes_with_unlisted_users(view: View) -> set[str]:
+    """Return the nodes whose report had no room for all their guests and other users."""
+    reports = {node: column.published.users for node, column in view.matrix.columns.items()}
+    return {node for node, report in reports.items() if report and report.cut}
+
+
+def measured_guests_named(loads: Mapping[str, NodeLoad], name: str) -> tuple[Located, ...]:
+    """Return the guests with a typed name or ID among those that nodes measure."""
+    everyone = (
+        Located(guest.name, node, "running", frozenset(guest.luns))
+        for node, load in loads.items()
+        for guest in load.guests
+    )
     return tuple(guest for guest in everyone if guest.is_called(name))
 
 
