@@ -53,6 +53,8 @@ def test_these_are_no_outages(parts):
 def test_an_impact_has_the_nodes_that_lost_a_disk_without_a_map():
     assert impact(node(), BARE_DISK).without_map == {"a"}
     assert impact(node(VM, w=0), cause("no-path")).without_map == set()
+    opened_by_a_guest = UsedDisk("a", "sda")  # it has neither a mount nor a holder
+    assert impact(node(VM, w=0), cause("no-path", disks=(opened_by_a_guest,))).without_map == {"a"}
 
 
 @pytest.mark.parametrize("state", [{}, OFFLINE], ids=["no cause is known", "the node falls silent"])

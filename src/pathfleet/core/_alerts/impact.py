@@ -122,7 +122,7 @@ class Impacts:
                         users.add(mark(f"{node} {user.name}"))
                     if user.kind == GUEST:
                         guests.add(user.name)
-        bare_disks = self._bare_disks_in_use(problem)
+        bare_disks = self._bare_disks(problem)
         users.update(mark(f"{disk.node} {user}") for disk in bare_disks for user in disk.users)
         if users or (places and problem.cause):
             names = frozenset(nodes), frozenset(guests), frozenset(in_use)
@@ -180,10 +180,9 @@ class Impacts:
                     lost[node] |= wwids
         return lost
 
-    def _bare_disks_in_use(self, problem: Problem) -> list[UsedDisk]:
-        """Return the disks without a map whose only connection a cause has taken, if they have known users."""
-        disks = [disk for cause in self._examined.causes if cause.id == problem.cause for disk in cause.disks]
-        return [disk for disk in disks if disk.users]
+    def _bare_disks(self, problem: Problem) -> list[UsedDisk]:
+        """Return the disks in use without a map whose only connection a cause has taken."""
+        return [disk for cause in self._examined.causes if cause.id == problem.cause for disk in cause.disks]
 
     def _of_failed_io(self) -> Impact:
         """Return the users that a message names. Acknowledged ones are news again when their I/O fails again."""
