@@ -253,6 +253,24 @@ async def test_with_the_record_of_a_later_release_one_node_sends_once_and_writes
 
 
 @in_simulated_time
+async def test_a_node_follows_each_failed_try_of_a_later_release_on_each_route():
+    node = await sender(waiting(replace(OUTAGE, to=("chat", "mail"))), to=("chat", "mail"))
+    node.report("b", values(NOW, versions={"pathfleet": "90.0.0"}))
+
+    async def fails_there(route, second):
+        await node.write(record.FILE, record.encode(outbox.refused(node.stored, route, "timeout", NOW, OUTAGE.id)))
+        await steps(node, second, second + 1)
+
+    await fails_there("chat", 4)
+    node.errors["mail"] = DOWN
+    await fails_there("mail", 15)
+    del node.errors["mail"]
+    await fails_there("mail", 60)
+    assert [route for route, _ in node.tries] == ["chat", "mail", "mail"]
+    assert node.stored.messages == ()
+
+
+@in_simulated_time
 async def test_a_node_follows_the_record_again_after_a_downgrade():
     node = await sender()
     await node.write(record.FILE, LATER)

@@ -26,7 +26,7 @@ from pathfleet.cluster._view.live import Live
 from pathfleet.core._alerts import deliveries, node_impact, outbox, record, routes, rows
 from pathfleet.core._alerts.clock_outliers import is_outlier
 from pathfleet.core._alerts.conditions import Condition, heir
-from pathfleet.core._alerts.deadline import undelivered_outages
+from pathfleet.core._alerts.deadline import undelivered_outages, waiting_outages
 from pathfleet.core._alerts.decision import Now, follow
 from pathfleet.core._alerts.later_release import has_running_agent, later_senders
 from pathfleet.core._alerts.overview import UNREAD, Overview, overview
@@ -103,6 +103,8 @@ class ClusterSender:
         self._locked_out_since: float | None = None
         #: The waiting messages that this node could not deliver, by route and id.
         self._failed_here: set[tuple[str, str]] = set()
+        #: The failed tries of a later release that this node has followed with one of its own, by route and id.
+        self._followed_tries: dict[tuple[str, str], int] = {}
         #: When each condition was first seen. An older release drops those that it does not know from the record.
         self._began: dict[str, int] = {}
         #: What servers accepted, by route and message, until the store has it.
@@ -248,17 +250,20 @@ class ClusterSender:
         return is_outlier(self._store.node or "", self._sender_columns(), offsets, self._wall_clock())
 
     async def _send_for(self, later: set[str]) -> None:
-        """Try once each outage that the nodes with a later release could not deliver.
+        """Try an outage each time that the nodes with a later release could not deliver it to a route.
 
         Only a success is written to the record. Without that, each affected node would send its own copy.
         """
         running = (column.node for column in self._sender_columns() if has_running_agent(column, self._wall_clock()))
         if self._store.node != min(set(running) - later, default=None):
             return
-        for outage in undelivered_outages(self.record, self.routes):
-            for route in outage.to:
-                was_tried_here = (route, outage.id) in self._failed_here or (route, outage.id) in self._accepted
-                if outbox.refusal_of(self.record, route, outage.id) and not was_tried_here:
+        for outage in waiting_outages(self.record):
+            for route in filter(self.routes.__contains__, outage.to):
+                refusal = outbox.refusal_of(self.record, route, outage.id)
+                if refusal is None or refusal.reached or (route, outage.id) in self._accepted:
+                    continue
+                if refusal.tries > self._followed_tries.get((route, outage.id), 0):
+                    self._followed_tries[route, outage.id] = refusal.tries
                     await self._try(route, outage, is_due=False)
 
     def _has_untried_outage(self, known: Record) -> bool:

@@ -171,6 +171,12 @@ def undelivered_outages(record: Record, routes: Collection[str]) -> list[Message
     return [message for message in begins if any(item.key in keys for item in message.alerts)]
 
 
+def waiting_outages(record: Record) -> list[Message]:
+    """Return the messages about outages that some route has yet to accept."""
+    begins = (message for message in record.messages if message.event == "begin")
+    return [message for message in begins if any(map(_is_outage, message.alerts))]
+
+
 def _is_outage(item: Item) -> bool:
     return item.severity == "error" and (is_of_paths(item) or item.kind in (IO_FAILED, LAST_REPORT_FAILED))
 
