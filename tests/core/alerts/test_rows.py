@@ -24,8 +24,10 @@ def warning(name, nodes="a"):
 
 def outage(name, users=("vm",), nodes="a"):
     marks = frozenset(map(mark, users))
-    places = frozenset(mark(f"no-path {node}") for node in nodes)
-    return replace(warning(name, nodes), severity="error", impact=Impact(places, marks, marks))
+    impact = Impact(
+        frozenset(map(mark, nodes)), marks, marks, lost=dict.fromkeys(nodes, frozenset(warning(name).luns))
+    )
+    return replace(warning(name, nodes), severity="error", impact=impact)
 
 
 PORT, SWITCH = warning("host-port:a/1"), warning("switch:A/1", "ab")
@@ -140,10 +142,11 @@ def test_a_hidden_error_does_not_end_while_its_luns_have_no_path():
     assert for_a_minute(story, LOST_SWITCH) == []
 
 
-def test_a_hidden_error_ends_once_the_wider_one_leaves_its_node_a_path():
+@pytest.mark.parametrize("on_a", [{}, {"a": frozenset(["another LUN"])}], ids=["all its LUNs", "that LUN"])
+def test_a_hidden_error_ends_once_the_wider_one_leaves_its_node_a_path(on_a):
     story = hidden(LOST_PORT, LOST_SWITCH)
-    only_on_b = replace(LOST_SWITCH, impact=outage(SWITCH.id, ["db"], "b").impact)
-    for_a_minute(story, only_on_b)
+    on_b = outage(SWITCH.id, ["db"], "b").impact
+    for_a_minute(story, replace(LOST_SWITCH, impact=replace(on_b, lost=on_b.lost | on_a)))
     assert told(story, "pager") == [("end", f"error {PORT.id}")]
 
 

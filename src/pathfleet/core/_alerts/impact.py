@@ -34,6 +34,7 @@ class Impact(Struct, frozen=True):
 
     `overdue`: those marks that have waited long enough for a diagnosis. `nodes`, `luns` and `guests` are those in
     use, by name. `without_map`: the nodes that have lost a disk in use that has no map, and so no queue.
+    `lost`: by node, the LUNs without I/O, even unused ones. The other nodes and LUNs of its cause still have paths.
     """
 
     places: frozenset[str]
@@ -43,24 +44,17 @@ class Impact(Struct, frozen=True):
     guests: frozenset[str] = frozenset()
     luns: frozenset[str] = frozenset()
     without_map: frozenset[str] = frozenset()
+    lost: Mapping[str, frozenset[str]] = {}
 
     @property
     def nodes_without_io(self) -> frozenset[str]:
         """The nodes whose users have lost a LUN, with or without a map."""
         return self.nodes | self.without_map
 
-    def covers(self, node: str) -> bool:
-        """Return whether a node has lost a LUN, even an unused one. Other nodes of its cause still have paths."""
-        return node in self.without_map or any(_place(effect, node) in self.places for effect in (_NO_PATH, _STALLED))
-
     @property
     def marks(self) -> frozenset[str]:
         """All its marks."""
         return self.places | self.users
-
-
-def _place(effect: str, node_or_wwid: str) -> str:
-    return mark(f"{effect} {node_or_wwid}")
 
 
 class LastMaps:
@@ -110,10 +104,12 @@ class Impacts:
             return self._of_failed_io()
         places, users = set[str](), set[str]()
         nodes, guests, in_use = set[str](), set[str](), set[str]()
+        all_lost = defaultdict[str, frozenset[str]](frozenset)
         for effect in (_NO_PATH, _STALLED):
             lost = self._lost(problem, luns, effect)
-            places.update(_place(effect, name) for name in set(lost).union(*lost.values()))
+            places.update(mark(f"{effect} {name}") for name in set(lost).union(*lost.values()))
             for node, wwids in lost.items():
+                all_lost[node] |= wwids
                 for user in self._users_of(node, wwids):
                     users.add(mark(node))  # stands for those that it cannot name
                     nodes.add(node)
@@ -127,7 +123,7 @@ class Impacts:
         if users or (places and problem.cause):
             names = frozenset(nodes), frozenset(guests), frozenset(in_use)
             without_map = frozenset(disk.node for disk in bare_disks)
-            return Impact(frozenset(places), frozenset(users), frozenset(), *names, without_map)
+            return Impact(frozenset(places), frozenset(users), frozenset(), *names, without_map, dict(all_lost))
         return None
 
     def awaits_use(self, problem: Problem, luns: Collection[str]) -> bool:

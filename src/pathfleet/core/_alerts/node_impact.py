@@ -97,6 +97,7 @@ def joined(
         guests=frozenset(_union(impact.guests for impact in impacts)),
         luns=frozenset(_union(impact.luns for impact in impacts)),
         without_map=frozenset(_union(impact.without_map for impact in impacts)),
+        lost={node: frozenset(_union(impact.lost.get(node, ()) for impact in impacts))},
     )
     alone = (_LATE if has_store else _ALONE).format(node=node)
     own = Condition(

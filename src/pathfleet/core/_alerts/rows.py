@@ -6,7 +6,7 @@ The row then stays, and is `part_of` the wider one. So it is no news if its prob
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from msgspec.structs import replace
@@ -206,12 +206,13 @@ def _has_lost_its_harm(name: str, row: Alert, now: Now) -> bool:
     if row.severity != "error" or is_finding:
         return False
     item = item_of(name, row, now)
-    return not is_harming(row.nodes, (condition for condition in now.conditions if _may_share_luns(item, condition)))
+    of_same_luns = (condition for condition in now.conditions if _may_have_any(item, condition.luns))
+    return not is_harming(row.nodes, of_same_luns)
 
 
-def _may_share_luns(item: Item, condition: Condition) -> bool:
-    are_all_listed = 0 < len(item.luns) < LUNS_KEPT and bool(condition.luns)
-    return not are_all_listed or not set(item.luns).isdisjoint(condition.luns)
+def _may_have_any(item: Item, luns: Collection[str]) -> bool:
+    are_all_listed = 0 < len(item.luns) < LUNS_KEPT and bool(luns)
+    return not are_all_listed or not set(item.luns).isdisjoint(luns)
 
 
 def _problem_with_same_harm(name: str, row: Alert, now: Now) -> str | None:
@@ -231,9 +232,15 @@ def _has_same_harm(item: Item, condition: Condition) -> bool:
     if not (makes_luns_unusable(item) and makes_luns_unusable(condition)):
         return False
     shared_nodes = set(item.nodes).intersection(condition.nodes)
-    if condition.impact:
-        shared_nodes = set(filter(condition.impact.covers, shared_nodes))
-    return bool(shared_nodes) and _may_share_luns(item, condition)
+    return any(_may_have_lost_on(node, item, condition) for node in shared_nodes)
+
+
+def _may_have_lost_on(node: str, item: Item, condition: Condition) -> bool:
+    """Return whether a problem may leave a LUN of an alert without I/O on a node."""
+    impact = condition.impact
+    if impact is None or node in impact.without_map:
+        return _may_have_any(item, condition.luns)
+    return node in impact.lost and _may_have_any(item, impact.lost[node])
 
 
 def heirs(rows: Mapping[str, Alert], now: Now) -> dict[str, str]:
