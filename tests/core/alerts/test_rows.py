@@ -156,6 +156,15 @@ def test_a_hidden_error_covers_no_further_outage_while_the_wider_one_is_muted():
     assert story.at(5, muted, replace(outage("lun:1"), settled=False), heir=HIDES) == ["lun:1"]
 
 
+def test_flapping_does_not_end_if_its_part_goes_down_just_before_that():
+    flapping = replace(warning(f"unsteady:{PORT.id}"), kind="unsteady")
+    story = Story()
+    story.at(0, flapping)
+    story.at(600)
+    story.at(60, LOST_PORT, heir=lambda _: PORT.id)
+    assert told(story, "mail", after=1) == [("begin", f"error {PORT.id}")]
+
+
 def test_two_rows_never_hide_each_other():
     story = hidden()
     story.at(5, PORT, heir={SWITCH.id: PORT.id}.get)

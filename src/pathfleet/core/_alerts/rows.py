@@ -20,7 +20,7 @@ from pathfleet.core._alerts.text import outcome
 from pathfleet.core._doctor.rules import BY_CODE
 from pathfleet.core._doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
 from pathfleet.core._doctor.silent_guests import LAST_REPORT_FAILED
-from pathfleet.core._fabric.model.ids import Mode, mode_of
+from pathfleet.core._fabric.model.ids import CauseId, Mode, mode_of
 
 #: Rows by name, which is the id of their problem.
 Rows = dict[str, Alert]
@@ -153,6 +153,8 @@ def _while_absent(name: str, row: Alert, rows: Mapping[str, Alert], now: Now) ->
     """Return the row of a problem that is not found now, None if it is forgotten."""
     if not row.message and not _is_kept_unannounced(name, row, now):
         return None
+    if state_of(row) is State.ENDING and _is_down_again(name, now):
+        return in_state(replace(row, is_narrowed=False), State.OPEN, now.time)
     sighting = _sighting_of_absent(name, row, now)
     wider = rows.get(row.part_of or "")
     if wider is None or state_of(wider) in CLOSING:
@@ -162,6 +164,12 @@ def _while_absent(name: str, row: Alert, rows: Mapping[str, Alert], now: Now) ->
         return in_state(replace(row, is_narrowed=False), State.OPEN, now.time)
     is_narrowed = sighting is Sighting.GONE and mode_of(name) is Mode.UNSTEADY and set(row.nodes) > set(wider.nodes)
     return moved(replace(row, is_narrowed=is_narrowed), sighting, now.time)
+
+
+def _is_down_again(name: str, now: Now) -> bool:
+    """Return whether the part of a flapping row is down, so that "Not repeated" would be false."""
+    cause = CauseId.parse(name)
+    return cause.mode is Mode.UNSTEADY and any(condition.id == cause.subject for condition in now.conditions)
 
 
 def _is_kept_unannounced(name: str, row: Alert, now: Now) -> bool:
