@@ -82,10 +82,16 @@ class Sighting:
             return {*routes}
         return routes.keys() - informed - node_impact.failing_routes(self.shared)
 
+    @property
+    def has_running_deadline(self) -> bool:
+        """Whether it has users that the cluster has yet to announce."""
+        if not node_impact.users_of(self.condition) or self.is_decided:
+            return False
+        return not node_impact.announcements(self.shared, self.condition)
+
     def grow(self, clock: float) -> None:
         """Note that further LUNs or users are affected. They share a deadline that is still running."""
-        had_no_deadline = not node_impact.users_of(self.condition)
-        if had_no_deadline or self.is_decided or node_impact.announcements(self.shared, self.condition):
+        if not self.has_running_deadline:
             self.grown_at = clock
         self.shared_since = clock
         self.is_decided = self.is_handed_over = False
@@ -138,7 +144,8 @@ class OwnView:
         present = {condition.id: condition for condition in self._joined(now, overdue, has_store=has_store)}
         for name, condition in present.items():
             start = clock - _OVERDUE_SECONDS + _RESUMED_SECONDS if name in overdue else clock
-            new = Sighting(condition, first_seen=start, last_seen=clock, shared_since=clock, grown_at=start)
+            grown_at = min(start, self._start_of_outage_behind(condition) or start)
+            new = Sighting(condition, first_seen=start, last_seen=clock, shared_since=clock, grown_at=grown_at)
             impact = self.impacts.setdefault(name, new)
             before = impact.condition
             if _extent(condition) - _extent(before):
@@ -154,6 +161,13 @@ class OwnView:
                 impact.is_decided = True
             if clock - impact.last_seen > _KEPT_SECONDS:
                 del self.impacts[name]
+
+    def _start_of_outage_behind(self, condition: Condition) -> float | None:
+        """Return the start of an unannounced outage, whose failed I/O becomes a problem only when a path returns."""
+        outage = self.impacts.get(node_impact.paths_id(self._node))
+        if condition.kind != IO_FAILED or outage is None or not outage.has_running_deadline:
+            return None
+        return outage.grown_at
 
     def forget_unconfirmed_records(self) -> None:
         """Note that the store fails. If it has not worked during an impact, its record may be out of date."""
