@@ -165,6 +165,17 @@ def test_flapping_does_not_end_if_its_part_goes_down_just_before_that():
     assert told(story, "mail", after=1) == [("begin", f"error {PORT.id}")]
 
 
+def test_the_end_of_a_better_cause_does_not_close_the_outage_that_it_leaves():
+    guessed = replace(LOST_PORT, is_provisional=True)
+    story = Story()
+    story.at(0, guessed)
+    story.at(90, LOST_SWITCH, heir=HIDES)
+    story.at(1)
+    story.at(60, guessed)
+    assert [message.event for message in story.messages[-2:]] == ["begin", "end"]
+    assert open_keys(story.messages) == {story.messages[-2].key}
+
+
 def test_two_rows_never_hide_each_other():
     story = hidden()
     story.at(5, PORT, heir={SWITCH.id: PORT.id}.get)

@@ -31,8 +31,9 @@ def follow(record: Record, now: Now) -> Record:
     alerts = rows.observed(alerts, now)
     alerts, updates = news.with_better_causes(alerts, already_paged, now)
     # ends come before beginnings, because a row that outlasts a wider one is news
+    before_ends = alerts
     alerts, endings = ends.ended(alerts, now)
-    alerts, beginnings = news.announced(alerts, now)
+    alerts, beginnings = news.announced(alerts, before_ends, now)
     # only an announced row can include others
     alerts = rows.with_included_rows(alerts, now)
     reminders = news.reminders(alerts, record.reminded, now)

@@ -71,13 +71,16 @@ def _needs_page(condition: Condition, paged: deadline.Paged) -> bool:
     return condition.is_overdue or not users.isdisjoint(paged.lacks(condition))
 
 
-def announced(rows: Rows, now: Now) -> tuple[Rows, list[Message]]:
-    """Announce the problems that have lasted long enough, or that are worse than their last message says."""
+def announced(rows: Rows, before_ends: Rows, now: Now) -> tuple[Rows, list[Message]]:
+    """Announce the problems that have lasted long enough, or that are worse than their last message says.
+
+    No new alert gets a key of the rows `before_ends`, because an end that is sent after it would close its incident.
+    """
     conditions = _sendable(now)
     routes_by_row = _routes_with_news(conditions, rows, now)
     if not routes_by_row:
         return rows, []
-    after = rows | {name: _as_sent(rows[name], conditions[name], rows, now) for name in routes_by_row}
+    after = rows | {name: _as_sent(rows[name], conditions[name], before_ends, now) for name in routes_by_row}
     newly_hidden = {name: heir for name, heir in heirs(rows, now).items() if not rows[name].part_of}
     messages = []
     for batch in grouping.batches(routes_by_row, after, now.routes):
