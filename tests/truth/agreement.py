@@ -32,8 +32,9 @@ def disagreements(
     examined = live.view.examined(time.time())
     listed = Counter((each.code, each.severity) for each in status.problems)
     serious = {severity for _, severity in listed} - {"info"}
+    is_ok = not serious and ("daemon-not-running", "info") not in listed  # its meaning says that the plug-in warns
 
-    if (line.code == CRITICAL, line.code == OK) != ("error" in serious, not serious):
+    if (line.code == CRITICAL, line.code == OK) != ("error" in serious, is_ok):
         yield f"--one-line exits with {line.code} for {[*listed]}"
 
     page = {word for each in overview(status, Choice(True), None) for word in "".join(t for t, _ in each).split()}
