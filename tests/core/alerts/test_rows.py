@@ -166,12 +166,11 @@ def test_flapping_does_not_end_if_its_part_goes_down_just_before_that():
 
 
 def test_the_end_of_a_better_cause_does_not_close_the_outage_that_it_leaves():
-    guessed = replace(LOST_PORT, is_provisional=True)
     story = Story()
-    story.at(0, guessed)
-    story.at(90, LOST_SWITCH, heir=HIDES)
-    story.at(1)
-    story.at(60, guessed)
+    story.at(0, LOST_PORT)
+    story.at(30, outage(SWITCH.id), heir=HIDES)
+    story.at(100)
+    story.at(60, LOST_PORT)
     assert [message.event for message in story.messages[-2:]] == ["begin", "end"]
     assert open_keys(story.messages) == {story.messages[-2].key}
 
