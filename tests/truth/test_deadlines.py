@@ -47,6 +47,7 @@ def test_the_subject_of_a_stall_names_its_guests_and_not_an_unused_dead_lun():
         ("node-cut-off", "killed-with-lock"),
         ("node-cut-off", "hanging-later-node"),
         ("failed-io", "hanging-later-node"),
+        ("stall", "hanging-later-node"),
         ("node-cut-off", "later-node-without-route"),
         ("array-dead", "later-node-without-route"),
     ],

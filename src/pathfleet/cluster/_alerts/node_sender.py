@@ -238,8 +238,11 @@ class OwnAlerts:
         unsent = (impact for name, impact in own.impacts.items() if name not in self._state.record.alerts)
         ready = (impact for impact in unsent if impact.is_due(clock) and not impact.is_gathering(clock))
         due = [impact for impact in ready if impact.uninformed(self._state.routes)]
-        if not self.store_trouble:
-            due = [impact for impact in due if impact.is_overdue(clock) and not impact.informed(self._state.routes)]
+        if due and not self.store_trouble:
+            # during an upgrade, no other node may step in for a sender that hangs
+            even_if_over = self._alerts.has_several_releases()
+            overdue = (impact for impact in due if impact.is_overdue(clock, even_if_over=even_if_over))
+            due = [impact for impact in overdue if not impact.informed(self._state.routes)]
         return [impact.condition for impact in due if not self._is_muted_in_cluster(impact.condition)]
 
     def _is_muted_in_cluster(self, own: Condition) -> bool:

@@ -60,9 +60,11 @@ class Sighting:
         """Return whether further failed I/O is so new that it may lack LUNs, which return one after the other."""
         return self.condition.kind == IO_FAILED and clock - self.grown_at < _HEAD_START_SECONDS
 
-    def is_overdue(self, clock: float) -> bool:
+    def is_overdue(self, clock: float, *, even_if_over: bool = False) -> bool:
         """Return whether users are affected, and the cluster should have announced that by now."""
-        is_old = self.is_present and clock - self.grown_at >= _OVERDUE_SECONDS
+        has_lasted = self.last_seen - self.first_seen >= _HEAD_START_SECONDS
+        counts = self.is_present or (even_if_over and has_lasted)
+        is_old = counts and clock - self.grown_at >= _OVERDUE_SECONDS
         return is_old and bool(node_impact.users_of(self.condition)) and not self.is_handed_over
 
     def informed(self, routes: Mapping[str, Route]) -> set[str]:

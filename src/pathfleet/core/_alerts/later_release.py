@@ -23,6 +23,12 @@ def later_senders(own_version: str, senders: Collection[Column], offsets: Mappin
     return later
 
 
+def releases_of(senders: Collection[Column]) -> set[Release]:
+    """Return the releases of the senders that have reported one."""
+    infos = (column.published.info for column in senders)
+    return {_release(info.versions.pathfleet) for info in infos if info and info.versions.pathfleet}
+
+
 def has_running_agent(column: Column, now: float) -> bool:
     """Return whether a node is online, and its agent has reported recently."""
     info = column.published.info
