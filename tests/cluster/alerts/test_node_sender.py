@@ -365,3 +365,23 @@ async def test_a_message_has_the_local_time(send, tmp_path):
     async with running(tmp_path) as node:
         await send(node)
         assert "17:00" in node.tries[0][1].text  # NOW is 08:00 UTC
+
+
+@pytest.mark.parametrize(("is_large", "is_muted"), [(True, False), (False, True)], ids=["large", "muted"])
+@in_simulated_time
+async def test_failed_io_after_a_short_outage_is_left_to_a_cluster_that_is_on_time(is_large, is_muted, tmp_path):
+    async with running(tmp_path, is_large=is_large) as node:
+        await asyncio.sleep(60)
+        if is_muted:
+            await node.write(mutes.FILE, muting(ERP))
+        await node.publish(ERP)
+        for second in range(100):
+            if second == 28:
+                node.readings.values = lambda: values(NOW, (), 1)
+                await node.publish()
+            if second % 5 == 0:
+                await node.live.read()
+                await node.alerts.step()
+            await asyncio.sleep(1)
+        assert node.sent == []
+        assert "io-failed:cluster" in [message.alerts[0].id for _, message in node.tries]

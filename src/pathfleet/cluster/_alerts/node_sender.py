@@ -198,7 +198,13 @@ class OwnAlerts:
         now = time.time()
         own = self._own = self._own or OwnView(self._node, now)
         own.judge(values, self._state.files, now)
-        own.follow(now, time.monotonic(), has_store=not self.store_trouble, overdue=self._overdue_at_start)
+        own.follow(
+            now,
+            time.monotonic(),
+            has_store=not self.store_trouble,
+            overdue=self._overdue_at_start,
+            may_lack_standby=self._alerts.may_lack_standby(),
+        )
         if self._live.outage:
             own.forget_unconfirmed_records()
         self._live.own_values = values if is_shown or (self.store_trouble and own.conditions) else None
@@ -239,8 +245,7 @@ class OwnAlerts:
         ready = (impact for impact in unsent if impact.is_due(clock) and not impact.is_gathering(clock))
         due = [impact for impact in ready if impact.uninformed(self._state.routes)]
         if due and not self.store_trouble:
-            # during an upgrade, no other node may step in for a sender that hangs
-            even_if_over = self._alerts.has_several_releases()
+            even_if_over = self._alerts.may_lack_standby()
             overdue = (impact for impact in due if impact.is_overdue(clock, even_if_over=even_if_over))
             due = [impact for impact in overdue if not impact.informed(self._state.routes)]
         return [impact.condition for impact in due if not self._is_muted_in_cluster(impact.condition)]

@@ -141,12 +141,25 @@ class OwnView:
         self.conditions = tuple(condition for condition in counting if node_impact.own_id(condition, self._node))
         self._began = {condition.id: self._began.get(condition.id, now) for condition in self.conditions}
 
-    def follow(self, now: float, clock: float, *, has_store: bool, overdue: Collection[str] = ()) -> None:
-        """Update the impacts from the conditions. Those that were `overdue` at a restart do not start over."""
+    def follow(
+        self,
+        now: float,
+        clock: float,
+        *,
+        has_store: bool,
+        overdue: Collection[str] = (),
+        may_lack_standby: bool = False,
+    ) -> None:
+        """Update the impacts from the conditions. Those that were `overdue` at a restart do not start over.
+
+        If the cluster's sender `may_lack_standby`, neither does failed I/O after its outage. Otherwise, that would
+        only race the cluster's own message.
+        """
         present = {condition.id: condition for condition in self._joined(now, overdue, has_store=has_store)}
         for name, condition in present.items():
             start = clock - _OVERDUE_SECONDS + _RESUMED_SECONDS if name in overdue else clock
-            grown_at = min(start, self._start_of_outage_behind(condition) or start)
+            outage_start = self._start_of_outage_behind(condition) if may_lack_standby else None
+            grown_at = min(start, outage_start or start)
             new = Sighting(condition, first_seen=start, last_seen=clock, shared_since=clock, grown_at=grown_at)
             impact = self.impacts.setdefault(name, new)
             before = impact.condition

@@ -28,7 +28,7 @@ from pathfleet.core._alerts.clock_outliers import is_outlier
 from pathfleet.core._alerts.conditions import Condition, heir
 from pathfleet.core._alerts.deadline import undelivered_outages, waiting_outages
 from pathfleet.core._alerts.decision import Now, follow
-from pathfleet.core._alerts.later_release import has_running_agent, later_senders, releases_of
+from pathfleet.core._alerts.later_release import has_running_agent, has_yielding_sender, later_senders
 from pathfleet.core._alerts.overview import UNREAD, Overview, overview
 from pathfleet.core._alerts.record import Alert, Message, Record
 from pathfleet.core._alerts.routes import Route
@@ -153,9 +153,9 @@ class ClusterSender:
         offsets = self._live.fabric.clock_offsets
         return later_senders(__version__, self._sender_columns(), offsets, self._wall_clock()) - {self._store.node}
 
-    def has_several_releases(self) -> bool:
-        """Return whether the senders run different releases."""
-        return self._live.has_view and len(releases_of(self._sender_columns())) > 1
+    def may_lack_standby(self) -> bool:
+        """Return whether it is possible that no node steps in for a sender that hangs, as during an upgrade."""
+        return self._live.has_view and has_yielding_sender(self._sender_columns())
 
     def _sender_columns(self) -> list[Column]:
         columns = self._live.view.matrix.columns

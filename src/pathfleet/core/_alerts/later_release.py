@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from typing import Final
 
 from pathfleet.core._alerts.clock_outliers import is_outlier
 from pathfleet.core._config.releases import Release, releases
 from pathfleet.core._matrix.column import Column
 from pathfleet.core._store.wire import STALE
+
+#: Nodes with an earlier release keep deciding beside those with a later one.
+_FIRST_TO_YIELD: Final = (0, 7)
 
 
 def later_senders(own_version: str, senders: Collection[Column], offsets: Mapping[str, int], now: float) -> set[str]:
@@ -23,10 +27,11 @@ def later_senders(own_version: str, senders: Collection[Column], offsets: Mappin
     return later
 
 
-def releases_of(senders: Collection[Column]) -> set[Release]:
-    """Return the releases of the senders that have reported one."""
+def has_yielding_sender(senders: Collection[Column]) -> bool:
+    """Return whether one of the senders leaves the alerts to another, and so would not step in if that one hangs."""
     infos = (column.published.info for column in senders)
-    return {_release(info.versions.pathfleet) for info in infos if info and info.versions.pathfleet}
+    known = {_release(info.versions.pathfleet or "") for info in infos if info}
+    return len({release for release in known if release >= _FIRST_TO_YIELD}) > 1
 
 
 def has_running_agent(column: Column, now: float) -> bool:
