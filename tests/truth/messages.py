@@ -51,7 +51,7 @@ class Service:
     """The server of a route. It refuses messages that are longer than `limit`, and the one after `picky` others.
 
     `told`: the messages that it accepted. `opened`: by key, the alerts that began in them and did not end. `last`: the
-    last one about each part. `never`: those that it will never take as they are.
+    last one about each part. `never`: those that it will never take as they are, with the time of each try.
     `refused`: the alerts whose last message is one. `waiting`: the times of all refusals of each message.
     """
 
@@ -95,7 +95,7 @@ class Service:
             self.refused |= {item.id: message for item in message.alerts}
             renamed = (self.opened[item.key] for item in message.alerts if item.key in self.opened)
             self.refused |= {item.id: message for item in renamed}
-            self.never.append(message)
+            self.never.append((time.time(), message))
             return "400 Bad Request"
         del self.waiting[message.id]
         self.refused = {name: each for name, each in self.refused.items() if each.id != message.id}
@@ -134,6 +134,14 @@ class Service:
             each.time >= int(since) or any(self._lasted(item, each, since) for item in each.alerts)
             for each in self.told
             if each.severity == "error" and _names(each, user)
+        )
+
+    def refuses_to_name(self, user, since):
+        """Return whether it refused what `names` asks for. The page of an outage that has ended is no `begin`."""
+        return any(
+            message.time >= int(since) or (tried >= since and (message.event, message.severity) == ("begin", "error"))
+            for tried, message in self.never
+            if _names(message, user)
         )
 
     def _lasted(self, item, begin, time_):
@@ -492,11 +500,8 @@ class Reader:
             if service.names(each.user, each.since):
                 self._named.add((service.name, each))
                 continue
-            is_refused = any(
-                _names(message, each.user) for message in service.never if message.time >= int(each.since)
-            )
             if each.is_noted:
-                excuse = is_refused and Excuse.REFUSED
+                excuse = service.refuses_to_name(each.user, each.since) and Excuse.REFUSED
             else:
                 excuse = Excuse.UNNOTED_HARM if each.is_seen else Excuse.UNSEEN_HARM
             text = f"{each.user} on {each.host} lost I/O to {each.lun} at {each.failed - self._began:.0f} s"
