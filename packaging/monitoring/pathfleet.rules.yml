@@ -10,7 +10,7 @@ groups:
           and on (job) up unless on (job) pathfleet_luns
       - record: cluster:pathfleet_alert:max
         expr: max without (instance) (pathfleet_alert)
-      # An alert stays open while its end cannot be seen.
+      # An alert stays open while its end cannot be seen. A gap of 5 minutes between two evaluations ends it.
       - record: cluster:pathfleet_alert_reported:max
         expr: >-
           max without (instance) (pathfleet_alert_reported)

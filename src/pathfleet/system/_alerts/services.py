@@ -228,7 +228,11 @@ def _fitted(service: NotifyBase, message: Message) -> Message:
 
 
 def _track(service: NotifyBase, progress: Progress, incident: str) -> None:
-    """Extend Apprise's own list of the targets and pieces that are done, which lasts only for one call."""
+    """Extend Apprise's own list of the targets and pieces that are done, which lasts only for one call.
+
+    Apprise lists neither the chats of a Telegram URL with `template=`, nor a task of Vikunja or Taskade whose details
+    were refused. Each try repeats these.
+    """
     is_delivered, mark_delivered = service.is_delivered, service.mark_delivered
     piece = ""
 

@@ -62,6 +62,7 @@ class Pools:
 
     def suspended(self) -> list[str]:
         """Return the pools that have stopped their I/O after errors."""
+        # with failmode=continue, OpenZFS from before September 2023 does not show this state
         return [name for name in self.guids if self._sysfs.text(f"{POOLS}/{name}/state") == "SUSPENDED"]
 
     def unsure(self, disks: Iterable[Disk], maps: Iterable[MapFacts]) -> list[str]:
