@@ -16,9 +16,9 @@ from tests.manual.pages import PAGES, lines, matches, steps
 PLACEHOLDER = re.compile(r"\b[A-Z]{2,}\b|^[A-Z]$|[$…]")
 #: The other programs of the manual. They need a real node, so no test runs them from there.
 NOT_RUN = {
-    *("apt", "dnf", "zypper", "wget", "make", "python3", "pip", "systemctl", "journalctl"),
+    *("apt", "dnf", "zypper", "make", "python3", "pip", "systemctl", "journalctl"),
     *("cat", "cp", "echo", "export", "ln", "mkdir", "sed", "tar"),
-    *("ansible", "ha-manager", "iscsiadm", "nvme", "pvesh", "pvesm", "sleep"),
+    *("ansible", "ha-manager", "iscsiadm", "nvme", "pvesh", "pvesm"),
 }
 
 

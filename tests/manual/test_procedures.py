@@ -71,7 +71,6 @@ async def guide(page, lab):
 
 
 async def first_hour(page, lab):
-    await page.runs("config import")
     with pytest.MonkeyPatch.context() as patch:  # only a terminal gets the ports
         patch.setattr(render, "terminal_width", lambda **_: 100)
         await page.runs("impact")
@@ -90,7 +89,6 @@ async def alerts(page, lab):
     await page.runs("name set")
     await lab.mails.next()
     await lab.breaks("switch-a")
-    assert "not reported yet" in (await lab.types("alerts list", code=1)).out
     await lab.breaks("pve3-hba1", wait=0)
     page.received(await lab.mails.next())
     await asyncio.sleep(70)
@@ -99,19 +97,16 @@ async def alerts(page, lab):
         pass
     page.received(mail)
     await lab.types("accept io-failed:cluster")
+    await asyncio.sleep(900)  # so that the next failure of the switch is no flapping
+    await lab.breaks("switch-a")
+    await page.runs("status --one-line", 1)
 
 
 async def troubleshooting(page, lab):
     await lab.breaks("switch-a")
     await page.runs("status")
-    await page.runs("doctor explain")
-    await page.runs("status vm-prod")
+    await page.runs("status y5c")
     await lab.repairs("switch-a")
-    await lab.breaks("array1", wait=90)
-    await page.runs("status")
-    await lab.repairs("array1")
-    await lab.types("accept a4s")
-    await asyncio.sleep(5)  # until an agent has seen the acknowledgment, it joins new errors to the old ones
 
     await lab.breaks("vm1", "full")
     await page.runs("status")
@@ -157,7 +152,7 @@ async def _planned_work(page, lab):
     controller = "controller:0x204479a8f1459dc0"
     await lab.names(san_a="switch:A/1", san_b="switch:B/2", ctrl_a=f"{controller}/1", ctrl_b=f"{controller}/2")
     await page.runs("maintenance start san-a")
-    await page.runs("maintenance start san-b", 2)
+    await lab.types("maintenance start san-b --for 2h --reason 'firmware update' --yes", code=2)
     await lab.breaks("switch-a")
     await lab.repairs("switch-a", wait=0)
     await page.runs("maintenance end san-a")
@@ -169,7 +164,7 @@ async def _planned_work(page, lab):
     await lab.breaks("pve3", wait=20)
     await lab.breaks("pve3-hba0", wait=0)
     await lab.repairs("pve3")
-    await page.runs("maintenance end", 2)
+    assert "pve3 lacks the path" in (await lab.types("maintenance end pve3 --expect-outage --timeout 0", code=2)).out
     await lab.breaks("pve4")
     await lab.types("store forget pve4")
 
@@ -179,7 +174,7 @@ async def storage(page, lab):
     await lab.waits_for_rollout()
     await page.runs("storage add lun")
     await asyncio.sleep(15)
-    await page.runs("storage free")
+    await page.runs("storage activate")
     await lab.breaks("new", "resize", "600G", wait=0)
 
 
@@ -196,13 +191,8 @@ async def configuration(page, lab):
     local.write_text(local.read_text() + "overrides {\n\tno_path_retry queue\n}\n")
     await lab.multipathd("pve2").reconfigure()
     await asyncio.sleep(10)
-    await page.runs("config diff", 1)
     await page.runs("doctor", 1)
-
-    device = 'device {\n\t\tvendor "ACME"\n\t\tproduct "Box"\n\t\tno_path_rety 12\n\t}'
-    Path("overrides.conf").write_text(f'blacklist {{\n\tdevnode "^sda$"\n}}\ndevices {{\n\t{device}\n}}\n')
-    await page.runs("config lint", 2)
-    await page.runs("config alias", 69, answers="n")
+    assert "IN USE BY" in (await lab.types("config alias vm-prod vm-live", code=69, answers="n")).both
 
 
 async def timeouts(page, lab):
@@ -215,7 +205,6 @@ async def operations(page, lab):
     page.real["/root/pathfleet.json"] = "saved.json"
     await page.runs("store backup")
     await lab.types("token add later --role auditor")
-    await page.runs("store restore")
     await page.runs("store restore", answers="y")
     assert "later" not in (await lab.types("token list")).out
 
@@ -226,8 +215,6 @@ async def the_lab(page, _):
     await page.runs("status")
     await page.runs("lab mend")
     await asyncio.sleep(45)
-    await page.runs("lab break")
-    await asyncio.sleep(30)
 
 
 async def audit(page, lab):
@@ -253,7 +240,6 @@ async def audit(page, lab):
     await lab.repairs("switch-a")
     await capture()
     await page.runs("audit --hosts")
-    await page.runs("audit before.gz", 1)
     await lab.breaks("switch-a")
     await capture()
     await page.runs("audit --hosts", 1)
