@@ -36,7 +36,7 @@ _SAN = topology(16, 1000)
 _HOURS = 7 * 24
 _PAGES = (
     *("cluster", "problems", "history?range=7d", "fabric", "configuration", "nodes"),
-    *("luns", "guests", "storage", "maintenance", "settings", "start"),
+    *("luns", "luns/WWID", "guests", "storage", "settings", "start"),
 )
 #: Notes the time of the frame after the first cell of the matrix, and of that after the status and all responses.
 _STOPWATCH = """
@@ -67,7 +67,8 @@ def rows() -> Iterator[Row]:
         old, new = (_signed_in(browser, link) for link in links.values())
         week = _data(new, "history/outages?since=7d")["outages"]
         assert len(week) >= _HOURS, len(week)
-        contenders = {name: partial(_load, new, name, "whole") for name in _PAGES}
+        lun = _data(new, "status")["luns"][0]["wwid"]
+        contenders = {name: partial(_load, new, name.replace("WWID", lun), "whole") for name in _PAGES}
         times = take_turns({"0.4": partial(_load, old, "cluster", "matrix"), **contenders}, rounds=7, repeats=1)
     yield Row("the matrix of 0.4", times["0.4"].best, times["0.4"].median, "s")
     for name in _PAGES:

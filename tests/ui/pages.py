@@ -19,7 +19,6 @@ PAGES = (
     "cluster",
     "problems",
     "settings",
-    "maintenance",
     "history",
     "fabric",
     "configuration",
@@ -40,6 +39,12 @@ async def signed_in(page: Page, here: Site, at: str = "", *, token: str | None =
     await page.get_by_label("Token").fill(token or here.tokens[Role.AUDITOR])
     await page.get_by_role("button", name="Sign in").click()
     await page.get_by_text("Live", exact=True).wait_for()
+
+
+async def open_problems(page: Page) -> None:
+    """Go to the list of all problems by its links."""
+    await page.get_by_role("navigation", name="Pages").get_by_role("link", name="Cluster").click()
+    await page.get_by_role("link", name="All problems").click()
 
 
 async def accessible(page: Page) -> None:

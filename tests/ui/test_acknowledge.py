@@ -6,7 +6,7 @@ from pathlib import Path
 from playwright.async_api import Page, expect
 
 from tests.cli.commands import run
-from tests.ui.pages import accessible, picture
+from tests.ui.pages import accessible, open_problems, picture
 from tests.ui.running_demo import SOON_MS, Running, all_are
 
 
@@ -31,7 +31,7 @@ async def test_only_decommissioning_makes_luns_optimal(page: Page, demo: Running
     await expect(page.get_by_role("main")).to_contain_text("is down")
     await picture(page, "acknowledged-fabric")
 
-    await navigation.get_by_role("link", name="Problems").click()
+    await open_problems(page)
     await page.get_by_role("button", name="Undo: Controller").click()
     await begin.click()
     await dialog.get_by_role("radio", name="Decommission").check()

@@ -19,7 +19,7 @@ from tests.ui.pages import accessible, picture, signed_in
 async def test_an_auditor_sees_that_no_alerts_are_sent(page: Page, here: Site) -> None:
     await signed_in(page, here, "#/problems")
     await expect(page.get_by_text("No alerts are sent.")).to_be_visible()
-    await page.get_by_role("link", name="Alerts and mutes").click()
+    await page.get_by_role("link", name="Alert settings").click()
     await expect(page.get_by_text("An administrator can add a notification target.")).to_be_visible()
     await expect(page.get_by_role("button", name="Add target…")).to_have_count(0)
     await accessible(page)

@@ -57,7 +57,7 @@ async def test_an_operator_can_accept_a_cause(page: Page) -> None:
         await accessible(page)
         await dialog.get_by_role("button", name="Acknowledge problem").click()
         await expect(causes(page).get_by_role("listitem")).to_have_count(1)
-        await causes(page).get_by_role("link", name="1 acknowledged or muted").click()
+        await causes(page).get_by_role("link", name="All problems (1 silenced)").click()
         await expect(page.get_by_text("a new adapter is ordered")).to_be_visible()
 
 
@@ -90,7 +90,7 @@ async def test_the_details_name_each_lun_once_and_tell_that_the_alert_was_sent(p
             has=page.get_by_role("button", name="Switch 1 of fabric A is down")
         )
         await switch.get_by_role("button").click()
-        await expect(switch.locator('a[href^="#/cluster?text="]')).to_have_count(12)
+        await expect(switch.locator('a[href^="#/luns/"]')).to_have_count(12)
         await expect(switch).to_contain_text("Sent. Notification target ops: accepted a message at")
 
 
@@ -101,9 +101,9 @@ async def test_a_cell_names_its_cause(page: Page) -> None:
         await cell.hover()
         await expect(page.get_by_role("tooltip")).to_contain_text("): link is down")
         await cell.click()
-        panel = page.get_by_role("complementary")
-        await expect(panel).to_contain_text("): link is down")
-        await expect(panel.get_by_role("link", name="Show in fabric")).to_be_visible()
+        state = page.get_by_role("region", name="State")
+        await state.get_by_role("button", name="): link is down", expanded=False).click()
+        await expect(state.get_by_role("link", name="Show in fabric")).to_be_visible()
         await accessible(page)
 
 
@@ -120,7 +120,7 @@ async def test_nodes_and_luns_that_fare_alike_are_shown_once(page: Page) -> None
             "optimal 4/4, 10 nodes"
         )
         await page.locator('[data-line="1"] > [data-column="1"]').click()
-        await expect(page.get_by_role("complementary")).to_contain_text("Shown for 59 LUNs on 1 node")
+        await expect(names.nth(2)).to_have_text("lun0")
         await page.get_by_role("checkbox", name="Problems only").check()
         await expect(heads(page)).to_have_text(["node3", "node7"])
 

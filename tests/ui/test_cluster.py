@@ -66,9 +66,8 @@ async def test_a_flag_of_an_optimal_lun_is_shown_and_explained(page: Page) -> No
         for told in ("suspended", "the kernel holds its I/O"):
             await expect(page.get_by_role("tooltip")).to_contain_text(told)
         await cell(page, "mail", "pve1").click()
-        panel = page.get_by_role("complementary")
-        await expect(panel.get_by_role("listitem").filter(has_text="pve2")).to_contain_text("suspended")
-        await panel.get_by_role("link", name="pve2").click()
+        panel = page.get_by_role("region", name="Paths")
+        await panel.get_by_role("button", name=re.compile("pve2.*suspended")).click()
         await expect(panel).to_contain_text("the kernel holds its I/O")
         await picture(page, "flagged")
         await accessible(page)
@@ -111,21 +110,21 @@ async def test_arrow_keys_move_from_cell_to_cell_and_enter_opens(cluster_page: P
     await expect(cell(cluster_page, "db-data", "pve2")).to_be_focused()
     await expect(cluster_page.get_by_role("tooltip")).to_contain_text("3 of 4 paths usable")
     await cluster_page.keyboard.press("Enter")
-    await expect(cluster_page.get_by_role("complementary")).to_contain_text("db-data")
-    assert f"lun={scene.wwid(0)}&node=pve2" in cluster_page.url
-    await cluster_page.keyboard.press("Escape")
-    await expect(cluster_page.get_by_role("complementary")).to_have_count(0)
+    await expect(cluster_page.get_by_role("heading", level=1)).to_have_text("db-data")
+    assert cluster_page.url.endswith(f"#/luns/{scene.wwid(0)}?node=pve2")
+    await cluster_page.go_back()
+    await expect(cell(cluster_page, "db-data", "pve2")).to_be_visible()
 
 
 async def test_the_tab_key_reaches_one_cell_only(cluster_page: Page) -> None:
-    await cell(cluster_page, "db-data", "pve3").click()
+    await cell(cluster_page, "db-data", "pve3").focus()
     assert await cluster_page.locator('td[tabindex="0"]').count() == 1
     await expect(cell(cluster_page, "db-data", "pve3")).to_have_attribute("tabindex", "0")
 
 
 async def test_an_address_opens_a_cell_with_its_current_paths(here: Site, page: Page) -> None:
     await signed_in(page, here, f"#/cluster?lun={scene.wwid(0)}&node=pve1")
-    panel = page.get_by_role("complementary")
+    panel = page.get_by_role("main")
     await expect(panel).to_contain_text(scene.wwid(0))
     await expect(panel.get_by_role("row", name=re.compile("^sdc"))).to_contain_text("down")
     await expect(panel).to_contain_text("check cable, switch port, target port and LUN mapping")
@@ -324,7 +323,10 @@ async def test_text_from_vendors_and_nodes_is_escaped(page: Page) -> None:
     )
     async with site(name="pve1", memory=await scene.cluster({"pve1": scene.Speech(), "pve2": speech})) as here:
         await signed_in(page, here, f"#/cluster?lun={scene.wwid(0)}&node=pve2")
-        await expect(page.get_by_role("complementary").get_by_role("heading", name=evil)).to_be_visible()
+        await expect(page.get_by_role("heading", name=evil, level=1)).to_be_visible()
+        await expect(page.get_by_role("region", name="Paths")).to_contain_text(evil)
+        assert await page.locator("img:not([role])").count() == 0
+        await page.get_by_role("link", name="Cluster", exact=True).click()
         await page.get_by_role("columnheader", name="pve2").hover()
         await expect(page.get_by_role("tooltip")).to_contain_text(evil)
         assert await page.locator("img:not([role])").count() == 0
@@ -349,7 +351,7 @@ async def test_the_chosen_theme_survives_a_reload(cluster_page: Page) -> None:
 async def test_it_fits_a_phone_without_sideways_scrolling(cluster_page: Page) -> None:
     await cluster_page.set_viewport_size({"width": 390, "height": 800})
     await cell(cluster_page, "db-data", "pve1").click()
-    await expect(cluster_page.get_by_role("complementary")).to_be_visible()
+    await expect(cluster_page.get_by_role("region", name="Paths")).to_be_visible()
     await picture(cluster_page, "phone")
     assert await cluster_page.evaluate("document.documentElement.scrollWidth") == 390
     await accessible(cluster_page)
@@ -418,7 +420,7 @@ async def test_a_missing_lun_can_be_accepted_as_removed(page: Page) -> None:
     async with site(name="pve1", memory=memory, had=had) as here:
         await signed_in(page, here, token=here.tokens[Role.OPERATOR])
         await cell(page, "mail", "pve1").click()
-        panel = page.get_by_role("complementary")
+        panel = page.get_by_role("main")
         await panel.get_by_role("button", name="Decommission LUN").click()
         question = page.get_by_role("dialog", name="Decommission mail on pve1")
         await expect(question).to_contain_text("no longer missing there")
@@ -427,5 +429,6 @@ async def test_a_missing_lun_can_be_accepted_as_removed(page: Page) -> None:
         await question.get_by_role("button", name="Decommission LUN").click()
         await expect(question).to_have_count(0)
         assert had.luns == []
-        await cell(page, "mail", "pve2").click()
+        await panel.get_by_role("button", name=re.compile("^pve2")).click()
+        await expect(panel.get_by_role("group", name="pve2")).to_be_visible()
         await expect(panel.get_by_role("button", name="Decommission LUN")).to_have_count(0)

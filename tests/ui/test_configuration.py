@@ -464,9 +464,8 @@ async def test_it_works_on_a_phone_with_the_dark_theme(here: Site, page: Page) -
     await as_admin(page, here, "luns")
     for part in ("luns", "defaults", "overrides", f"luns/{scene.wwid(0)}"):
         await page.goto(f"{here.url}/#/configuration/{part}")
-        await expect(
-            page.get_by_role("heading", name="LUNs" if "luns" in part else "Configuration", exact=True)
-        ).to_be_visible()
+        title = {"luns": "Storage", f"luns/{scene.wwid(0)}": "db-data"}.get(part, "Configuration")
+        await expect(page.get_by_role("heading", level=1)).to_have_text(title)
         if part == "overrides":
             await page.get_by_role("textbox", name="Custom configuration").wait_for()
         wide = await page.evaluate(

@@ -101,7 +101,7 @@ async def test_the_table_answers_for_every_part(broken: Site, page: Page) -> Non
     await expect(page.get_by_role("row", name="Controller 1 of")).to_contain_text("Yes, without redundancy")
 
 
-@pytest.mark.parametrize("at", ["#/fabric", "#/fabric?part=switch:B/2", "#/fabric?view=table", "#/maintenance"])
+@pytest.mark.parametrize("at", ["#/fabric", "#/fabric?part=switch:B/2", "#/fabric?view=table"])
 async def test_it_is_accessible(broken: Site, page: Page, at: str) -> None:
     await signed_in(page, broken, at)
     await expect(page.get_by_role("button", name="Fabric B").first).to_be_visible()
@@ -132,7 +132,7 @@ async def test_only_what_failed_looks_broken_and_only_a_plain_yes_is_green(page:
             ("Switch 2", "healthy"),
         ):
             await expect(page.get_by_role("row", name=name)).to_contain_text(text)
-        await expect(page.get_by_label("Steps")).to_have_count(0)
+        await expect(page.get_by_role("region", name="Plan maintenance")).to_have_count(0)
         answer = page.get_by_role("complementary").get_by_role("status")
         await page.get_by_role("button", name="pve2", exact=True).click()
         await expect(answer).to_have_class(re.compile("conditional"))
@@ -143,11 +143,11 @@ async def test_only_what_failed_looks_broken_and_only_a_plain_yes_is_green(page:
 
 async def test_the_menu_of_a_phone_leads_to_maintenance(broken: Site, page: Page) -> None:
     await page.set_viewport_size({"width": 390, "height": 800})
-    await signed_in(page, broken, "#/fabric")
+    await signed_in(page, broken)
     await page.get_by_role("button", name="Menu").press("Enter")
     await fits(page)
-    await page.get_by_role("link", name="Maintenance").press("Enter")
-    await expect(page.get_by_label("Steps")).to_be_visible()
+    await page.get_by_role("link", name="Fabric").press("Enter")
+    await expect(page.get_by_role("region", name="Plan maintenance")).to_be_visible()
     await expect(page.get_by_role("navigation", name="Pages")).to_be_hidden()
     await expect(page.get_by_role("main")).to_be_focused()
 

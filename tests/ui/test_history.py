@@ -122,8 +122,8 @@ async def test_a_week_has_a_bar_of_seconds_and_shows_what_was_not_recorded(morni
 
 
 async def test_a_lun_on_a_node_links_to_its_own_changes(flapping: Site, page: Page) -> None:
-    await signed_in(page, flapping, f"#/cluster?lun={LUN}&node=pve2")
-    await page.get_by_role("complementary").get_by_role("link", name="Open History").click()
+    await signed_in(page, flapping, f"#/luns/{LUN}?node=pve2")
+    await page.get_by_role("link", name="Open History").click()
     await page.get_by_text("Single changes").click()
     changes = page.get_by_role("list", name="Changes")
     await expect(changes).to_contain_text("2 times since")

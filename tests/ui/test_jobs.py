@@ -39,7 +39,7 @@ async def visit(page: Page, demo: Running, address: str) -> None:
 
 
 async def test_two_switches_take_their_turns(page: Page, demo: Running, tmp_path: Path) -> None:
-    await visit(page, demo, "#/maintenance")
+    await visit(page, demo, "#/fabric")
     panel, step, dialog = (
         page.get_by_label("Selected components"),
         page.locator("[aria-current=step]"),
@@ -127,10 +127,10 @@ async def test_an_import_writes_what_it_previewed_and_the_command_would(
     assert "nothing to import" in await run(tmp_path, "config import --dry-run")
 
 
-async def test_a_lun_grows_and_retires_from_its_panel(page: Page, demo: Running, tmp_path: Path) -> None:
+async def test_a_lun_grows_and_retires_from_its_page(page: Page, demo: Running, tmp_path: Path) -> None:
     wwid = next(lun.wwid for lun in topology("demo").luns if lun.name == "backup1")
-    await visit(page, demo, f"#/cluster?lun={wwid}")
-    panel, dialog = page.get_by_role("complementary"), page.get_by_role("dialog")
+    await visit(page, demo, f"#/luns/{wwid}?node=pve2")
+    panel, dialog = page.get_by_role("main"), page.get_by_role("dialog")
     for access in ("optimized", "non-optimized"):
         await expect(panel.get_by_label("Paths on pve2").get_by_role("cell", name=access, exact=True)).to_have_count(2)
     await page.context.grant_permissions(["clipboard-read", "clipboard-write"])
@@ -163,24 +163,31 @@ async def test_a_lun_grows_and_retires_from_its_panel(page: Page, demo: Running,
     await press(panel, "Retire…")
     await dialog.get_by_role("textbox").fill(wwid)
     await press(dialog, "Retire on all nodes")
-    await expect(page.locator("aside")).to_have_count(0, timeout=SOON_MS)
+    await expect(page.get_by_text(f"No node reports the LUN {wwid}")).to_be_visible(timeout=SOON_MS)
     await expect(dialog).to_contain_text(re.compile(rf"array now\. It is number \d+ on array .+ WWID {wwid}"))
-    await expect(page.get_by_text("of this link is not known")).to_have_count(0)
 
 
-async def test_the_panel_of_a_failed_lun_has_its_array_its_guests_and_the_time_left(
+async def test_the_page_of_a_failed_lun_has_its_array_its_guests_and_the_time_left(
     page: Page, demo: Running, tmp_path: Path
 ) -> None:
     await visit(page, demo, "#/fabric")
     await page.get_by_role("button", name=re.compile("^Array ")).click()
     await submit(page, "Set name", Name="vault")
-    await page.evaluate("wwid => { location.hash = `#/cluster?lun=${wwid}` }", topology("demo").luns[0].wwid)
-    panel = page.get_by_role("complementary")
-    await expect(panel).to_contain_text(re.compile(r"Guests\s*VM 101.*Array\s*vault.*LUN number\s*\d", re.DOTALL))
+    await page.evaluate("wwid => { location.hash = `#/luns/${wwid}` }", topology("demo").luns[0].wwid)
+    await page.set_viewport_size({"width": 1366, "height": 768})
+    panel = page.get_by_role("main")
+    await expect(panel).to_contain_text(re.compile(r"Guests\s*VM 101.*number \d+, array vault", re.DOTALL))
     for switch in ("switch-a", "switch-b"):
         await run(tmp_path, f"lab break {switch}")
     await expect(panel).to_contain_text(re.compile(r"I/O is queued .*\d+ s more"), timeout=SOON_MS)
     await expect(panel.get_by_role("cell", name="optimized")).to_have_count(0)
+    for first in (
+        panel.get_by_role("list", name="Problems of this LUN"),
+        panel.get_by_role("table", name="Paths on"),
+        panel.get_by_role("region", name="State").get_by_role("link", name="VM 101"),
+        panel.get_by_role("slider", name="Latency"),
+    ):
+        await expect(first).to_be_in_viewport()
     await picture(page, "job-failed")
     await accessible_in_both_themes(page)
 
@@ -223,9 +230,11 @@ async def test_a_lun_is_added_from_the_scan_to_its_storage(page: Page, demo: Run
     await accessible(page)
     await press(page, "New storage…")
     await press(dialog, "Create storage")
-    await expect(page.get_by_role("link", name="Storage fresh")).to_be_visible()
+    await expect(page.get_by_role("region", name="State").get_by_role("link", name="fresh")).to_be_visible()
+    await press(page, "Show settings")
     settings = page.get_by_role("region", name="Effective settings")
     await expect(settings.get_by_role("heading", level=3)).to_have_text([re.compile("On pve1.4")], timeout=SOON_MS)
+    await expect(settings).to_be_in_viewport()
     await expect(settings).to_contain_text("If all paths drop, I/O fails after", timeout=SOON_MS)
     await expect(settings.get_by_role("row", name="no_path_retry").first).to_contain_text("multipath.conf")
     await picture(page, "luns-settings")

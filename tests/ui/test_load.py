@@ -36,6 +36,7 @@ async def test_a_slow_guest_leads_to_its_lun_and_its_noisy_neighbor(page, tmp_pa
         await page.get_by_role("link", name="VM 102").click()
         answer = page.get_by_role("group", name="Where the time goes")
         await expect(answer).to_contain_text(re.compile(r"Slow LUN.*comes from VM 101 \(web\) on pve1"))
+        await expect(page.get_by_role("list", name="Paths")).to_contain_text(re.compile(r"data\s+optimal\s+4/4"))
         await expect(page.get_by_text("Simulated samples")).to_be_visible()
         await expect(page.get_by_role("slider", name="Throughput")).to_be_in_viewport(ratio=1)
         await expect(page.get_by_role("table", name="Other guests").get_by_role("rowheader")).to_have_text(
@@ -47,8 +48,8 @@ async def test_a_slow_guest_leads_to_its_lun_and_its_noisy_neighbor(page, tmp_pa
         await page.get_by_role("table", name="Disks").get_by_role("link", name="data").click()
         guests = page.get_by_role("table", name="Guests", exact=True).get_by_role("rowheader")
         await expect(guests).to_have_text(["VM 101 (web)", "VM 102 (mail)"])
-        await expect(page.get_by_role("slider", name="Throughput")).to_be_in_viewport(ratio=1)
         latency = page.get_by_role("slider", name="Latency")
+        await expect(latency).to_be_in_viewport(ratio=1)
         await expect(latency).to_have_attribute("aria-valuetext", re.compile("most I/O on pve1.*Wait in host"))
         await page.get_by_label("Nodes shown").select_option("pve2")
         await expect(latency).to_have_attribute("aria-valuetext", re.compile("most I/O on pve2"))

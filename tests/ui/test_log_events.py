@@ -27,7 +27,7 @@ async def test_failed_requests_are_not_green_and_their_messages_stay_text(page):
         await expect(page.get_by_role("rowheader").first).to_contain_text("mail")
         await picture(page, "io-errors")
         for name, luns in (("Problems", " [mail]"), ("History", "")):
-            await page.get_by_role("navigation").get_by_role("link", name=name).click()
+            await page.evaluate("name => { location.hash = `#/${name}` }", name.lower())
             await expect(page.get_by_role("heading", name=name, level=1)).to_be_attached()
             await page.get_by_role("main").get_by_text("in use failed on pve1").first.click()
             log = page.get_by_role("list", name="Log")

@@ -1,4 +1,4 @@
-"""The panel of one LUN on all nodes, and the name of a LUN."""
+"""The page of a LUN, and the name of a LUN."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pathfleet.core._fabric.notes import port_name
 from tests.api.site import Site, site
 from tests.core.fabric.san import Fault, San, stored, topology
 from tests.fakes import MemoryStore
-from tests.ui.pages import accessible_in_both_themes, picture, signed_in
+from tests.ui.pages import accessible_in_both_themes, fits, picture, signed_in
 
 
 @pytest.fixture
@@ -25,12 +25,12 @@ async def here() -> AsyncIterator[Site]:
         yield served
 
 
-async def test_the_panel_names_the_nodes_without_the_lun_and_begins_with_the_worst(page: Page) -> None:
+async def test_the_page_names_the_nodes_without_the_lun_and_begins_with_the_worst(page: Page) -> None:
     faults = Fault("break", "switch-a"), Fault("unmap", "pve1", "scratch")
     async with site(name="pve1", memory=await stored(*faults)) as here:
         wwid = next(lun.wwid for lun in topology("demo").luns if lun.name == "scratch")
-        await signed_in(page, here, f"#/cluster?lun={wwid}")
-        panel = page.get_by_role("complementary", name="LUN on all nodes")
+        await signed_in(page, here, f"#/luns/{wwid}")
+        panel = page.get_by_role("main")
         await expect(panel).to_contain_text("No map on pve3\N{EN DASH}4, and none expected.")
         await expect(panel).to_contain_text(
             re.compile("is not presented.*pve1 has no path.*pve2 runs on half", re.DOTALL)
@@ -49,8 +49,8 @@ async def test_a_leftover_volume_is_no_use(here: Site, page: Page) -> None:
     for node in answer["nodes"]:
         node.update({"use": "needed", "use-reason": reason, "users": [{"kind": "volume-group", "name": "prod"}]})
     await page.route(re.compile(r"/multipath/lun\?"), lambda route: route.fulfill(json={"data": answer}))
-    await signed_in(page, here, f"#/cluster?lun={wwid}")
-    shown = page.get_by_role("complementary", name="LUN on all nodes").get_by_role("group", name="pve1")
+    await signed_in(page, here, f"#/luns/{wwid}")
+    shown = page.get_by_role("main").get_by_role("group", name="pve1")
     await expect(shown).to_contain_text(reason)
     await expect(shown).not_to_contain_text("In use by")
 
@@ -58,51 +58,55 @@ async def test_a_leftover_volume_is_no_use(here: Site, page: Page) -> None:
 async def test_a_link_shows_the_answer_of_the_api_and_follows_it(here: Site, page: Page) -> None:
     wwid = await shared_lun(here)
     answer: Any = await here.data(f"/cluster/multipath/lun?name={wwid}")
-    await signed_in(page, here, f"#/cluster?lun={wwid}")
-    panel = page.get_by_role("complementary", name="LUN on all nodes")
+    await signed_in(page, here, f"#/luns/{wwid}")
+    panel = page.get_by_role("main")
     problems = panel.get_by_role("list", name="Problems of this LUN").get_by_role("listitem")
     await expect(problems).to_contain_text(["Switch 1 of fabric A is down"])
     assert len(answer["nodes"]) == 4
     for node in answer["nodes"]:
+        await panel.get_by_role("button", name=re.compile(f"^{node['node']} degraded 2/4")).click()
+        await expect(panel.get_by_role("group", name=node["node"])).to_contain_text("In use by")
         rows = panel.get_by_role("table", name=f"Paths on {node['node']}").locator("tbody tr")
         await expect(rows).to_contain_text([path["state"] for path in node["paths"]])
         await expect(rows).to_contain_text([port_name(path["target"])[-8:] for path in node["paths"]])
         await expect(rows.filter(has_text="down").filter(has_text="A/1")).to_have_count(2)
+    await panel.get_by_role("button", name=re.compile("^pve1")).click()
     await expect(panel.get_by_role("group", name="pve1")).to_contain_text("In use by no guest")
-    await expect(panel.get_by_role("button", name=re.compile("Set name|Grow|Retire"))).to_have_count(0)
+    await expect(panel.get_by_role("button", name=re.compile("Set name|Grow|Retire"), disabled=False)).to_have_count(0)
     await picture(page, "lun")
     await accessible_in_both_themes(page)
 
     async with MemoryStore("pve3", here.memory) as store:
         for key, value in San(topology("demo")).values("pve3", int(time.time()) - 3600).items():
             await store.put(key, value)
+    await panel.get_by_role("button", name="pve3 unknown").click()
     await expect(panel.get_by_role("group", name="pve3")).to_contain_text("In use by unknown")
     await expect(panel.get_by_role("group", name="pve3").get_by_role("cell", name="usable")).to_have_count(0)
 
     async def refuse(route: Route) -> None:
         await route.fulfill(status=503, json={"message": "no view"})
 
-    await panel.get_by_role("link", name="pve2", exact=True).press("Enter")
     await page.route("**/multipath/lun?*", refuse)
-    await page.get_by_role("link", name="Show on all nodes").press("Enter")
-    await expect(panel.get_by_role("alert")).to_contain_text("no view")
-    await expect(panel.get_by_text("Problems of this LUN")).to_have_count(0)
-    await page.goto(f"{here.url}/#/cluster?lun=36gone")
-    await expect(page.get_by_text("The LUN 36gone of this link is not known.")).to_be_visible()
+    await panel.get_by_role("button", name=re.compile("^pve2")).press("Enter")
+    await expect(panel.get_by_role("region", name="State").get_by_role("alert")).to_contain_text("no view")
+    await expect(problems).to_have_count(0)
+    await expect(panel.get_by_text("No problems")).to_have_count(0)
+    await page.goto(f"{here.url}/#/luns/36gone")
+    await expect(page.get_by_text("No node reports the LUN 36gone.")).to_be_visible()
 
 
 async def test_a_name_appears_in_the_matrix_and_changes_no_configuration(here: Site, page: Page) -> None:
     wwid, before = await shared_lun(here), await here.data("/cluster/multipath")
     await page.set_viewport_size({"width": 390, "height": 800})
-    await signed_in(page, here, f"#/cluster?lun={wwid}", token=here.tokens[Role.ADMIN])
-    panel = page.get_by_role("complementary")
+    await signed_in(page, here, f"#/luns/{wwid}", token=here.tokens[Role.ADMIN])
+    panel = page.get_by_role("main")
     await panel.get_by_role("button", name="Set name…").click()
     await page.get_by_label("Name", exact=True).fill("ledger")
     await page.keyboard.press("Enter")
     await expect(panel.get_by_role("heading", name="ledger")).to_be_visible()
     await expect(panel.get_by_role("table", name="Paths on pve1")).to_be_visible()
     await picture(page, "phone-lun")
-    assert await panel.evaluate("panel => panel.scrollWidth <= panel.clientWidth")
+    await fits(page)
     assert await here.data("/cluster/multipath") == before
     await page.goto(f"{here.url}/#/cluster?text=ledger")
     await expect(page.locator("tbody .name")).to_have_text(["ledger"])

@@ -28,9 +28,10 @@ async def test_another_size_marks_the_lun_and_a_silent_node_may_have_guests(page
         await expect(rows).to_contain_text(["vm-prod-01", "mail"])  # the one with a storage is first
         await expect(rows.first.locator(".meta").last).to_have_text("?")
         await picture(page, "size-differs")
-        for name, row in (("LUNs", "mail"), ("Storage", "vg-prod")):
+        await page.get_by_role("navigation", name="Pages").get_by_role("link", name="Storage").click()
+        for name, row in (("LUNs", "mail"), ("Storages", "vg-prod")):
             await page.get_by_role("navigation").get_by_role("link", name=name).click()
-            await expect(page.get_by_role("heading", name=name, level=1)).to_be_attached()
+            await expect(page.get_by_role("main").locator("[aria-current=page]")).to_have_text(name)
             await expect(page.get_by_role("row", name=row)).to_contain_text("size differs")
 
 

@@ -59,4 +59,4 @@ async def test_it_fits_a_phone_without_sideways_scrolling(here: Site, page: Page
 async def test_missing_luns_of_a_node_are_named(here: Site, page: Page) -> None:
     await signed_in(page, here, "#/nodes/pve2")
     await page.get_by_role("alert").filter(has_text="1 LUN is missing").get_by_role("link", name="vm-prod-01").click()
-    await expect(page.get_by_role("complementary")).to_contain_text("expected by storage vg-prod")
+    await expect(page.get_by_role("region", name="Paths")).to_contain_text("expected by storage vg-prod")

@@ -21,7 +21,7 @@ from tests.api.site import Site, site
 from tests.core.examined import map_
 from tests.fakes import MemoryStore
 from tests.ui import scene
-from tests.ui.pages import accessible, accessible_in_both_themes, fits, picture, signed_in
+from tests.ui.pages import accessible, accessible_in_both_themes, fits, open_problems, picture, signed_in
 
 EVIL = '<img src=x onerror="document.title=1">'
 REASON = f"First run `rm -r /` {EVIL}"
@@ -60,7 +60,7 @@ def line(page: Page, title: str) -> Locator:
 
 
 def muted(page: Page) -> Locator:
-    return lines(page, "Acknowledged and muted")
+    return lines(page, "Silenced problems")
 
 
 async def mute(here: Site, code: str, subject: str | None, reason: str, *, days: int = 3) -> None:
@@ -74,11 +74,10 @@ async def examine(page: Page) -> None:
 
 
 async def counts(page: Page, count: int) -> None:
-    """Wait until the list, the header, the navigation and the tab have this number of problems."""
+    """Wait until the list, the header and the tab have this number of problems."""
     await expect(lines(page)).to_have_count(count)
     await expect(page.get_by_role("heading", name=f"{count} problems", exact=True)).to_be_visible()
     await expect(page.get_by_role("banner").get_by_role("button", name=f"{count} problems")).to_be_visible()
-    await expect(page.get_by_role("banner").get_by_role("link", name=f"Problems {count}")).to_be_visible()
     await expect(page).to_have_title(f"{count} problems · Problems · pathfleet")
 
 
@@ -113,17 +112,7 @@ async def test_each_problem_is_one_line_with_details_on_request(page: Page, here
     await expect(line(page, FAILED)).to_contain_text("Not sent, because no notification target takes it.")
     await accessible_in_both_themes(page)
     await line(page, FAILED).get_by_role("link", name="backup-01").click()
-    await expect(page.locator("tbody .name")).to_have_count(1)
-
-
-@pytest.mark.parametrize(("old", "new"), [("alerts", "problems"), ("doctor?node=pve3", "problems?node=pve3")])
-async def test_links_to_the_former_pages_lead_to_the_problems(page: Page, here: Site, old: str, new: str) -> None:
-    await signed_in(page, here, f"#/{old}")
-    await expect(page).to_have_url(f"{here.url}/#/{new}")
-    await expect(lines(page).first).to_be_visible()
-    await page.get_by_role("link", name="Fabric").click()
-    await page.goto(f"{here.url}/#/{old}")
-    await expect(page.get_by_role("heading", level=1)).to_have_text("Problems")
+    await expect(page.get_by_role("heading", level=1)).to_have_text("backup-01")
 
 
 async def test_an_examination_adds_to_the_same_list_and_repeats_nothing(page: Page, here: Site) -> None:
@@ -257,9 +246,9 @@ async def test_a_muted_problem_has_its_end_scope_and_reason(page: Page, here: Si
     for told in (FAILED, f"Muted everywhere until {when}", REASON):
         await expect(muted(page)).to_contain_text(told)
     await expect(page.get_by_role("button", name="Undo")).to_have_count(0)
-    await page.get_by_role("link", name="Alerts and mutes").click()
-    await expect(page.get_by_role("table", name="Mutes")).to_contain_text(REASON)
-    await expect(page.get_by_role("button", name=re.compile("Undo|Add mute"))).to_have_count(0)
+    await page.get_by_role("link", name="Alert settings").click()
+    await expect(page.get_by_role("table", name="Silenced problems")).to_contain_text(REASON)
+    await expect(page.get_by_role("button", name=re.compile("Undo|Mute a problem"))).to_have_count(0)
     assert await page.locator("main :is(code, img)").count() == 0
 
 
@@ -267,8 +256,8 @@ async def test_an_operator_mutes_a_code_on_a_node_and_undoes_that(page: Page, he
     await signed_in(page, here, "#/problems", token=here.tokens[Role.OPERATOR])
     await examine(page)
     title = await line(page, SINGLE).locator("strong").inner_text()
-    await page.get_by_role("link", name="Alerts and mutes").click()
-    await page.get_by_role("button", name="Add mute…").click()
+    await page.get_by_role("link", name="Alert settings").click()
+    await page.get_by_role("button", name="Mute a problem…").click()
     dialog = page.get_by_role("dialog")
     await dialog.get_by_label("Problem").select_option(label=title)
     await dialog.get_by_label("Days").fill("3")
@@ -278,15 +267,15 @@ async def test_an_operator_mutes_a_code_on_a_node_and_undoes_that(page: Page, he
     await dialog.get_by_label("Reason").fill("a small array")
     await accessible(page)
     await dialog.get_by_role("button", name="Mute").click()
-    await expect(page.get_by_role("table", name="Mutes")).to_contain_text("a small array")
+    await expect(page.get_by_role("table", name="Silenced problems")).to_contain_text("a small array")
     (kept,) = await diagnosis.muted(here.store)
     assert (kept.code, kept.subject, kept.accepted) == ("single-path", "pve1", None)
     assert abs(kept.until - time.time() - 3 * DAY) < 60
-    await page.get_by_role("navigation").get_by_role("link", name="Problems").click()
+    await open_problems(page)
     await expect(muted(page)).to_contain_text(SINGLE)
-    await page.get_by_role("link", name="Alerts and mutes").click()
-    await page.get_by_role("table", name="Mutes").get_by_role("button", name="Undo").click()
-    await expect(page.get_by_text("Nothing is acknowledged or muted.")).to_be_visible()
+    await page.get_by_role("link", name="Alert settings").click()
+    await page.get_by_role("table", name="Silenced problems").get_by_role("button", name="Undo").click()
+    await expect(page.get_by_text("No problem is silenced.")).to_be_visible()
 
 
 async def test_a_mute_that_ended_meanwhile_is_an_error(page: Page, here: Site) -> None:

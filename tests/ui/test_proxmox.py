@@ -29,7 +29,7 @@ async def test_the_configuration_of_proxmox_ve_can_be_changed(page: Page) -> Non
         await picture(page, "cluster-on-proxmox")
         await page.goto(page.url.replace("cluster", "configuration"))
         await expect(page.get_by_text("Proxmox VE applies this configuration")).to_be_visible()
-        await page.get_by_role("navigation", name="Pages").get_by_role("link", name="LUNs").click()
+        await page.get_by_role("navigation", name="Pages").get_by_role("link", name="Storage").click()
         await expect(page.get_by_role("link", name="db-data")).to_be_visible()
         await page.get_by_role("button", name="Add LUN…").click()
         await expect(page.get_by_text("Cannot read the disks of").filter(has_text="pve4")).to_be_visible()

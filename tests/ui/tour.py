@@ -56,7 +56,7 @@ async def _visit_all(page: Page, scene: str) -> None:
         elif address == "luns":
             await page.get_by_role("rowheader").get_by_role("link").first.click()
             await _save(page, f"{scene}-lun")
-            await page.get_by_role("main").get_by_role("link", name="Settings").click()
+            await page.get_by_role("button", name="Show settings").click()
             await _save(page, f"{scene}-lun-settings")
         elif address == "fabric?view=table":
             await page.get_by_role("table").get_by_role("button", name="host2").first.click()

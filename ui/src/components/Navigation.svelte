@@ -3,19 +3,17 @@
   import { lab } from "../lib/lab.svelte";
   import { pages } from "../lib/pages";
   import { link, route } from "../lib/route.svelte";
-  import { status } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
 
   let { onchoose }: { onchoose: () => void } = $props();
-  const at = $derived(route.parts[0] ?? "cluster");
-  const inLab = $derived(at === "cluster" && lab.known !== null && route.query.has("lab"));
+  const shown = $derived(route.parts[0] ?? "cluster");
+  const at = $derived(pages[shown]?.under ?? shown);
+  const inLab = $derived(shown === "cluster" && lab.known !== null && route.query.has("lab"));
 </script>
 
 <nav aria-label={texts.nav.label}>
-  {#each Object.entries(pages).filter(([, page]) => !page.unlisted) as [name, page] (name)}
-    <a href={link([name])} aria-current={at === name && !inLab ? "page" : undefined} onclick={onchoose}>
-      {page.title}{#if name === "problems" && status.counted.length}{" "}<span class="count number">{status.counted.length}</span>{/if}
-    </a>
+  {#each Object.entries(pages).filter(([, page]) => page.tab) as [name, page] (name)}
+    <a href={link([name])} aria-current={at === name && !inLab ? "page" : undefined} onclick={onchoose}>{page.tab}</a>
   {/each}
   {#if lab.known}
     <a href={link(["cluster"], { lab: "open" })} aria-current={inLab ? "page" : undefined} onclick={onchoose}>{texts.lab.title}</a>
@@ -44,14 +42,6 @@
     color: var(--text);
     font-weight: 500;
     border-bottom-color: var(--accent);
-  }
-  .count {
-    margin-left: 6px;
-    padding: 0 6px;
-    border-radius: 9px;
-    background: var(--unknown-soft);
-    color: var(--text);
-    font-size: var(--text-s);
   }
   @media (max-width: 900px) {
     nav {

@@ -8,11 +8,10 @@
     title: string;
     /** Its name for screen readers, if that is not the title. */
     label?: string | undefined;
-    wide?: boolean;
     onclose: () => void;
     children: Snippet;
   }
-  let { title, label, wide = false, onclose, children }: Props = $props();
+  let { title, label, onclose, children }: Props = $props();
 
   function onkeydown(event: KeyboardEvent) {
     if (event.key === "Escape" && !(event.target as Element).closest("dialog")) onclose();
@@ -20,7 +19,7 @@
 </script>
 
 <!-- svelte-ignore a11y_no_noninteractive_element_interactions (Escape in any of its controls) -->
-<aside class:wide aria-label={label ?? title} {onkeydown}>
+<aside aria-label={label ?? title} {onkeydown}>
   <header>
     <h2>{title}</h2>
     <Button kind="quiet" onclick={onclose} aria-label={texts.close} title={texts.close}><span aria-hidden="true">✕</span></Button>
@@ -43,9 +42,6 @@
     background: var(--surface);
     overflow-wrap: anywhere;
   }
-  .wide {
-    width: clamp(460px, 34%, 620px);
-  }
   header {
     display: flex;
     justify-content: space-between;
@@ -56,8 +52,7 @@
     font-size: var(--text-l);
   }
   @media (max-width: 900px) {
-    aside,
-    .wide {
+    aside {
       position: fixed;
       inset: auto 0 0;
       z-index: 10;

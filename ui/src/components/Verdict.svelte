@@ -18,7 +18,7 @@
 <svelte:window onhashchange={() => (open = false)} />
 
 {#if status.problems.some(isWindow)}
-  <a class="signed window" href={link(["maintenance"])}><Glyph state="maintenance" />{texts.maintenance.title}</a>
+  <a class="signed window" href={link(["fabric"])}><Glyph state="maintenance" />{texts.maintenance.title}</a>
 {/if}
 {#if worst}
   <Button kind="quiet" onclick={() => (open = true)}><Glyph state={signOf(worst)} /> {status.summary}</Button>
@@ -27,7 +27,7 @@
   <Dialog bind:open title={status.summary || t.title}>
     <Harm problems={status.counted}>{#snippet list(problems)}<LiveList {problems} label={t.title} />{/snippet}</Harm>
     {#snippet actions()}
-      <a class="all" href={link(["problems"])} onclick={() => (open = false)}>{t.page}</a>
+      <a class="all" href={link(["problems"])} onclick={() => (open = false)}>{t.all}</a>
       <Button onclick={() => (open = false)}>{texts.close}</Button>
     {/snippet}
   </Dialog>

@@ -17,22 +17,23 @@ import { texts } from "./texts";
 export interface Page {
   title: string;
   component: Component;
-  /** The header has no link to it. */
-  unlisted?: boolean;
+  /** The title of its own tab in the header. */
+  tab?: string;
+  /** The page whose tab it shares. */
+  under?: string;
 }
 
 export const pages: Record<string, Page> = {
-  cluster: { title: texts.nav.cluster, component: Cluster },
-  problems: { title: texts.problems.title, component: Problems },
-  history: { title: texts.history.page, component: History },
-  fabric: { title: texts.nav.fabric, component: Fabric },
-  nodes: { title: texts.nav.nodes, component: Nodes },
-  luns: { title: texts.luns.title, component: Luns },
-  guests: { title: texts.guests.title, component: Guests },
-  storage: { title: texts.nav.storage, component: Storage },
-  maintenance: { title: texts.maintenance.title, component: Fabric },
-  configuration: { title: texts.nav.configuration, component: Configuration },
-  settings: { title: texts.alerts.page, component: Settings },
-  search: { title: texts.search.title, component: Search, unlisted: true },
-  start: { title: texts.start.title, component: Start, unlisted: true },
+  cluster: { title: texts.nav.cluster, component: Cluster, tab: texts.nav.cluster },
+  problems: { title: texts.problems.title, component: Problems, under: "cluster" },
+  history: { title: texts.history.page, component: History, tab: texts.history.page },
+  fabric: { title: texts.nav.fabric, component: Fabric, tab: texts.nav.fabric },
+  nodes: { title: texts.nav.nodes, component: Nodes, tab: texts.nav.nodes },
+  luns: { title: texts.luns.title, component: Luns, tab: texts.nav.storage },
+  guests: { title: texts.guests.title, component: Guests, under: "luns" },
+  storage: { title: texts.detail.storages, component: Storage, under: "luns" },
+  configuration: { title: texts.nav.configuration, component: Configuration, tab: texts.nav.configuration },
+  settings: { title: texts.alerts.page, component: Settings, tab: texts.alerts.page },
+  search: { title: texts.search.title, component: Search },
+  start: { title: texts.start.title, component: Start },
 };

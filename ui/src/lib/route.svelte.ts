@@ -1,5 +1,5 @@
 /**
- * The current page: `#/cluster?lun=WWID&node=NAME`. It is in the hash because the web UI can be below any path, and
+ * The current page: `#/luns/WWID?node=NAME`. It is in the hash because the web UI can be below any path, and
  * because browsers do not send the hash.
  */
 class Route {
@@ -36,22 +36,27 @@ export function link(parts: string[], query: Record<string, string> = {}): strin
 }
 
 /** Return the `href` of a guest's page. Guests on several nodes can have one name. */
-export const guestLink = ({ name, node }: { name: string; node: string }) => link(["guests", name], { node });
+export const guestLink = ({ name, node }: { name: string; node?: string | null }) => link(["guests", name], node ? { node } : {});
 
-/** Return the `href` of the page with a LUN's I/O. */
-export const lunLink = (wwid: string) => link(["luns", wwid, "performance"]);
+/** Return the `href` of a LUN's page. It shows the paths of `node`, or else those of the worst node. */
+export const lunLink = (wwid: string, node?: string | null) => link(["luns", wwid], node ? { node } : {});
 
 /** Former addresses, which bookmarks and sent alerts can have. */
 const MOVED: [former: RegExp, now: string][] = [
   [/^#\/?(doctor|alerts)\/?(?=\?|$)/, "#/problems"],
   [/^#\/?problems\/alerts\b/, "#/settings"],
   [/^#\/?configuration\/luns\b/, "#/luns"],
+  [/^#\/?luns\/([^/?]+)\/performance\b/, "#/luns/$1"],
+  [/^#\/?maintenance\b/, "#/fabric"],
 ];
 
 /** Return the hash, after replacing a former address. */
 function current(): string {
   let hash = location.hash;
   for (const [former, now] of MOVED) hash = hash.replace(former, now);
+  const { parts, query } = parse(hash);
+  const lun = query.get("lun");
+  if (lun && (parts[0] ?? "cluster") === "cluster") hash = lunLink(lun, query.get("node"));
   if (hash !== location.hash) history.replaceState(null, "", hash);
   return hash;
 }

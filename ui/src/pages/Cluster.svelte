@@ -1,4 +1,4 @@
-<!-- What is broken, and the matrix. The address has the filters, the open cell and the lab panel. -->
+<!-- What is broken, and the matrix. The address has the filters and the lab panel. -->
 <script lang="ts">
   import { untrack } from "svelte";
   import { SvelteSet } from "svelte/reactivity";
@@ -12,7 +12,6 @@
   import { texts } from "../lib/texts";
   import { filters, matching, ordered, titled } from "../lib/view";
   import { lines, nodeGroups } from "./cluster/alike";
-  import Detail from "./cluster/Detail.svelte";
   import Filters from "./cluster/Filters.svelte";
   import Guests from "./cluster/Guests.svelte";
   import Lab from "./cluster/Lab.svelte";
@@ -51,12 +50,6 @@
       return { columns: groups, lines: lines(named, groups, open) };
     });
   });
-  const open = $derived(status.rows.get(route.query.get("lun") ?? ""));
-  const node = $derived(route.query.get("node") ?? "");
-  const alike = $derived<[number, number]>([
-    table.lines.findLast((line) => open && line.alike?.includes(open))?.alike?.length ?? 1,
-    (open && table.columns.find((column) => column.names.includes(node))?.cell(open)?.nodes.length) || 1,
-  ]);
 
   function toggle(first: string) {
     if (!opened.delete(first)) opened.add(first);
@@ -73,14 +66,12 @@
 </script>
 
 <Page title={texts.cluster.title} bare>
-  <Overview chosen={cause?.id ?? null} cramped={Boolean(open) || route.query.has("lab")} />
+  <Overview chosen={cause?.id ?? null} cramped={route.query.has("lab")} />
   <div class="card matrix">
     <Filters {chosen} {cause} luns={found.rows.length} nodes={found.columns.length} />
     <Guests text={chosen.text} onfound={(matches) => (guests = matches)} />
     {#if !status.known}
       <p class="empty dim" role="status">{feed.state === "lost" ? "" : texts.cluster.loading}</p>
-    {:else if route.query.has("lun") && !open}
-      <div class="empty"><Notice kind="warning">{texts.detail.noSuch(route.query.get("lun") ?? "")}</Notice></div>
     {:else if status.rows.size === 0}
       <div class="empty"><Notice>{texts.cluster.empty}</Notice></div>
     {:else if found.rows.length === 0 && !guests.length}
@@ -94,7 +85,6 @@
   <Offer />
   {#snippet panel()}
     {#if lab.known && route.query.has("lab")}<Lab known={lab.known} />{/if}
-    {#if open}<Detail row={open} {node} {alike} />{/if}
   {/snippet}
 </Page>
 

@@ -1,7 +1,4 @@
-<!--
-  The SAN from nodes to arrays: what broke, and what happens without a part. The selected parts are in the address.
-  As the page Maintenance, it also leads through the steps.
--->
+<!-- The SAN from nodes to arrays: what broke, what happens without a part, and its maintenance. The selected parts are in the address. -->
 <script lang="ts">
   import { untrack } from "svelte";
   import Commands from "../components/Commands.svelte";
@@ -47,7 +44,6 @@
     // Each event changes the version, so thousands of cells need not be tracked.
     return found && untrack(() => new Model(found, causes, rows.values(), columns, ids));
   });
-  const isGuided = $derived(route.parts[0] === "maintenance");
   const asTable = $derived(route.query.get("view") === "table");
   const chosen = $derived((route.query.get("part") ?? "").split("|").filter((id) => model?.parts.has(id)));
   const inventory = $derived(fabric ? t.count(status.columns.size, fabric["host-ports"].length + fabric["array-ports"].length, fabric.connections.length) : "");
@@ -79,7 +75,7 @@
 
 <svelte:window onkeydown={(event) => event.key === "Escape" && chosen.length && !document.querySelector("dialog[open]") && route.set({ part: undefined })} />
 
-<Page title={isGuided ? texts.maintenance.title : t.title} about={inventory} tabs={{ label: t.view, links: [tab(t.picture, "picture"), tab(t.table, "table")] }}>
+<Page title={t.title} about={inventory} tabs={{ label: t.view, links: [tab(t.picture, "picture"), tab(t.table, "table")] }}>
   {#snippet actions()}
     {#if model}
       <Find {model} onfind={(id) => route.set({ part: id })} />
@@ -93,9 +89,9 @@
       {#if work.id === started?.id && work.ended === null}
         {#each started.warnings as text (text)}<Notice kind="warning"><Commands {text} /></Notice>{/each}
       {/if}
-      <Window {work} {windows} {model} {unread} {isGuided} isNew={work.id === started?.id} ondone={read} ondismiss={() => sessionStorage.setItem(DISMISSED, String((dismissed = work.id)))} />
+      <Window {work} {windows} {model} {unread} isNew={work.id === started?.id} ondone={read} ondismiss={() => sessionStorage.setItem(DISMISSED, String((dismissed = work.id)))} />
     {:else}
-      {#if isGuided}<Plan {model} {chosen} />{/if}
+      <Plan {model} {chosen} />
     {/each}
     <div class="san">
       <div class="card">

@@ -1,10 +1,10 @@
 <!-- One guest, or all guests of the cluster with a filter that is part of the address. -->
 <script lang="ts">
-  import Page from "../components/Page.svelte";
   import { route } from "../lib/route.svelte";
   import { texts } from "../lib/texts";
   import Guest from "./guests/Guest.svelte";
   import GuestTable from "./guests/GuestTable.svelte";
+  import Frame from "./storage/Frame.svelte";
 
   const t = texts.guests;
   const name = $derived(route.parts[1]);
@@ -14,10 +14,10 @@
 {#if name}
   {#key name}<Guest {name} />{/key}
 {:else}
-  <Page title={t.title}>
+  <Frame>
     {#snippet actions()}
       <input type="search" size="28" maxlength="200" aria-label={t.filter} placeholder={t.filter} value={text} oninput={(event) => route.set({ text: event.currentTarget.value })} />
     {/snippet}
     <GuestTable title={text ? t.matching : t.all} {text} rows={100} />
-  </Page>
+  </Frame>
 {/if}

@@ -1,7 +1,6 @@
 <script lang="ts">
   import Button from "../components/Button.svelte";
   import Notice from "../components/Notice.svelte";
-  import Page from "../components/Page.svelte";
   import { route } from "../lib/route.svelte";
   import { session } from "../lib/session.svelte";
   import { status } from "../lib/status.svelte";
@@ -9,6 +8,7 @@
   import { natural } from "../lib/typed";
   import { current } from "./configuration/current.svelte";
   import Detail from "./storage/Detail.svelte";
+  import Frame from "./storage/Frame.svelte";
   import { known } from "./storage/known.svelte";
   import List from "./storage/List.svelte";
   import NewStorage from "./storage/NewStorage.svelte";
@@ -30,7 +30,7 @@
   }
 </script>
 
-<Page title={t.title}>
+<Frame>
   {#snippet actions()}
     <label>{t.asOn} <select value={node} onchange={(event) => route.set({ node: event.currentTarget.value })}>
       {#each nodes as name (name)}<option>{name}</option>{/each}
@@ -45,5 +45,5 @@
   {:else if !known.why}
     <p class="dim">{texts.loading}</p>
   {/if}
-</Page>
+</Frame>
 {#if adding}<NewStorage onclose={closed} />{/if}

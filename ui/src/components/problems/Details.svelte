@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
   import { range, sharing } from "../../lib/format";
-  import { link } from "../../lib/route.svelte";
+  import { link, lunLink } from "../../lib/route.svelte";
   import { status, type Problem } from "../../lib/status.svelte";
   import { NAMED, texts } from "../../lib/texts";
   import { natural } from "../../lib/typed";
@@ -14,8 +14,8 @@
   const t = texts.problems.terms;
   const nameOf = (wwid: string) => status.nameOf(wwid);
   const nodeLink = (node: string) => link(["nodes", node]);
-  /** The matrix lacks a LUN that has no map on any node. */
-  const lunLink = (wwid: string) => (status.rows.has(wwid) ? link(["cluster"], { text: wwid, lun: wwid }) : link(["luns", "add"], { text: wwid }));
+  /** The list of LUNs to add has those without a map on any node. */
+  const lunHref = (wwid: string) => (status.rows.has(wwid) ? lunLink(wwid) : link(["luns", "add"], { text: wwid }));
 
   const flapping = $derived(status.flapping.get(problem.id));
   const users = $derived([...sharing((status.causeOf(problem)?.users ?? []).map(({ node, name }) => [node, name]))]);
@@ -52,7 +52,7 @@
     <dt>{t.luns}</dt>
     <dd>
       {#each groups.slice(0, NAMED) as { luns, nodes }, at (at)}
-        <p>{@render named(luns, lunLink, nameOf)} {on(nodes)}</p>
+        <p>{@render named(luns, lunHref, nameOf)} {on(nodes)}</p>
       {/each}
       {texts.andMore(groups.length)}
     </dd>

@@ -33,7 +33,7 @@
   <List {problems} {label} {impacts} {below}>
     {#snippet actions(problem)}
       {@render extra?.(problem)}
-      {#if isWindow(problem)}<a href={link(["maintenance"])}>{t.job}</a>{/if}
+      {#if isWindow(problem)}<a href={link(["fabric"])}>{t.job}</a>{/if}
       {#if session.may("operator") && (problem.mute || problem.code !== "maintenance")}
         {@const mute = problem.mute}
         {#if mute}

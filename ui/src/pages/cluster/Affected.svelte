@@ -1,9 +1,9 @@
-<!-- The running guests that the problems harm, the worst first. A name leads to the LUNs of its guest. -->
+<!-- The running guests that the problems harm, the worst first. A name leads to the page of its guest. -->
 <script lang="ts">
   import Facts from "../../components/Facts.svelte";
   import Glyph from "../../components/Glyph.svelte";
   import Section from "../../components/Section.svelte";
-  import { link } from "../../lib/route.svelte";
+  import { guestLink } from "../../lib/route.svelte";
   import { signOf, status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
 
@@ -20,7 +20,7 @@
         {@const rest = guests.length - shown.length + more}
         <dt class="signed"><Glyph state={kind === "unknown" ? kind : signOf({ severity })} />{t.harms[kind] ?? kind}</dt>
         <dd>
-          {#each shown as name, at (at)}<a href={link(["cluster"], { text: name })}>{name}</a>{/each}
+          {#each shown as name, at (at)}<a href={guestLink({ name })}>{name}</a>{/each}
           {#if rest}<span class="dim">{t.moreGuests(rest)}</span>{/if}
         </dd>
       {/each}

@@ -4,7 +4,7 @@
 -->
 <script lang="ts">
   import { tick } from "svelte";
-  import { route } from "../../lib/route.svelte";
+  import { lunLink } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
   import { visible } from "../../lib/view";
   import type { Line, NodeGroup } from "./alike";
@@ -31,7 +31,6 @@
   let active = $state<Place>({ line: 0, column: 0 });
   let tip = $state<ReturnType<typeof placeOf>>(null);
 
-  const [lun, node] = $derived([route.query.get("lun"), route.query.get("node") ?? ""]);
   const narrow = $derived(width < 720);
   /** Names and facts get the width that the nodes do not need. */
   const spare = $derived(Math.max(0, width - 528 - columns.length * 120));
@@ -52,18 +51,17 @@
     column: Math.min(active.column, columns.length - 1),
   });
 
-  /** Open the panel of a cell. The name of a group opens the group. */
+  /** Open the page of a cell's LUN, or the group of LUNs that share the cell. */
   function open(place: Place) {
     const [line, column] = [lines[place.line], columns[place.column]];
     if (!line?.row) return;
-    if (!column && line.alike.length > 1) return ontoggle(line.row.wwid);
-    route.set({ lun: line.row.wwid, node: (column?.cell(line.row)?.nodes[0] ?? column?.first)?.node });
+    if (line.alike.length > 1) return ontoggle(line.row.wwid);
+    location.hash = lunLink(line.row.wwid, (column?.cell(line.row)?.nodes[0] ?? column?.first)?.node);
   }
 
   async function keydown(event: KeyboardEvent) {
     if (!(event.target instanceof HTMLElement) || event.altKey || event.metaKey) return;
     if (event.key === "Enter" && placeOf(event.target)) return open(at);
-    if (event.key === "Escape") return route.set({ lun: undefined, node: undefined });
     const page = Math.max(1, Math.floor((height - HEAD) / ROW) - 1);
     const next = stepped(event, at, { lines, columns: columns.length, page });
     if (!next) return;
@@ -89,15 +87,6 @@
     const focused = placeOf(document.activeElement);
     if (focused && (focused.line < first || focused.line >= last)) box.focus({ preventScroll: true });
   }
-
-  $effect(() => {
-    // Show the cell in the address once, when the page opens.
-    const line = lines.findIndex(({ row, alike }) => row && alike.some((each) => each.wwid === lun));
-    if (revealed || line < 0) return;
-    revealed = true;
-    void reveal({ line, column: Math.max(0, columns.findIndex((column) => column.names.includes(node))) });
-  });
-  let revealed = false;
 </script>
 
 <!-- svelte-ignore a11y_no_noninteractive_tabindex, a11y_no_noninteractive_element_interactions (it scrolls, and its cells take the keys) -->
@@ -127,7 +116,7 @@
   aria-label={texts.cluster.matrix}
   tabindex="0"
 >
-  <MatrixTable {lines} {columns} rows={[first, last]} cells={[from, to]} {sizes} {at} {lun} {node} />
+  <MatrixTable {lines} {columns} rows={[first, last]} cells={[from, to]} {sizes} {at} />
 </div>
 {#if tip && (tip.column < 0 || columns[tip.column])}
   <Tip anchor={tip.element} line={lines[tip.line]} column={columns[tip.column]} />

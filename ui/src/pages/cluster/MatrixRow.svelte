@@ -18,16 +18,14 @@
     wide: boolean;
     /** The column of the cell with keyboard focus, null if it is in another row. */
     active: number | null;
-    /** The node of the open cell in this row, or null. */
-    open: string | null;
   }
-  let { line, index, columns, from, narrow, wide, active, open }: Props = $props();
+  let { line, index, columns, from, narrow, wide, active }: Props = $props();
 </script>
 
 {#if line.row}
   {@const { head } = line.row}
   {@const many = line.alike.length > 1}
-  <tr data-line={index} aria-rowindex={index + 2} class:open={open !== null}>
+  <tr data-line={index} aria-rowindex={index + 2}>
     <th
       scope="row"
       class="lead"
@@ -57,7 +55,7 @@
       {@const number = from + place}
       {#if found}
         {@const { cell, nodes } = found}
-        <td class="cell {lookOf(cell)}" class:chosen={open !== null && group.names.includes(open)} data-column={number} aria-colindex={number + 2} tabindex={active === number ? 0 : -1} aria-label={labelOf(cell, nodes.length, group)}>{drawn(cell, nodes.length, group)}</td>
+        <td class="cell {lookOf(cell)}" data-column={number} aria-colindex={number + 2} tabindex={active === number ? 0 : -1} aria-label={labelOf(cell, nodes.length, group)}>{drawn(cell, nodes.length, group)}</td>
       {:else}
         <td class="cell absent" data-column={number} aria-colindex={number + 2} tabindex={active === number ? 0 : -1} aria-label={texts.absent}></td>
       {/if}
@@ -100,10 +98,6 @@
   }
   tr:hover > :is(th, .meta, .absent) {
     background: var(--hover);
-  }
-  .open > :is(th, .meta) { background: var(--accent-soft); }
-  .chosen {
-    box-shadow: inset 0 0 0 2px var(--accent);
   }
   .meta {
     color: var(--text-dim);

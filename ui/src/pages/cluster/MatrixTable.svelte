@@ -17,11 +17,8 @@
     sizes: Sizes;
     /** The position of the keyboard focus. */
     at: Place;
-    /** The open cell. */
-    lun: string | null;
-    node: string;
   }
-  let { lines, columns, rows, cells, sizes, at, lun, node }: Props = $props();
+  let { lines, columns, rows, cells, sizes, at }: Props = $props();
 
   const [first, last] = $derived(rows);
   const [from, to] = $derived(cells);
@@ -50,16 +47,7 @@
     <tr aria-hidden="true" style:height="{first * sizes.row}px"></tr>
     {#each lines.slice(first, last) as line, place (line.key)}
       {@const index = first + place}
-      <MatrixRow
-        {line}
-        {index}
-        columns={seen}
-        {from}
-        {narrow}
-        {wide}
-        active={at.line === index ? at.column : null}
-        open={line.alike?.some((each) => each.wwid === lun) ? node : null}
-      />
+      <MatrixRow {line} {index} columns={seen} {from} {narrow} {wide} active={at.line === index ? at.column : null} />
     {/each}
     <tr aria-hidden="true" style:height="{(lines.length - last) * sizes.row}px"></tr>
   </tbody>

@@ -30,11 +30,11 @@
     <h2><span class="sign" style:background="var(--{sign}-soft, var(--accent-soft))"><Glyph state={sign} /></span>{text}</h2>
     <div class="links">
       <Load />
-      {#if problems.length > SHOWN || muted}<a href={link(["problems"])}>{t.others(Math.max(0, problems.length - SHOWN), muted)}</a>{/if}
       {#if status.gaps.length}<a href={link(["problems"])}>{texts.overview.gaps(status.gaps.length)}</a>{/if}
       {#if status.openAdvice.length}
         <a class="signed" href={link(["problems"])}>{#if urgent}<Glyph state="degraded" />{/if}{t.suggestions(status.openAdvice.length, urgent)}</a>
       {/if}
+      <a href={link(["problems"])}>{t.others(Math.max(0, problems.length - SHOWN), muted)}</a>
     </div>
   </header>
   <Harm {problems} limit={SHOWN}>

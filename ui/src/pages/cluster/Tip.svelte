@@ -1,4 +1,4 @@
-<!-- The tooltip of a cell, a LUN or a node. Screen readers use the panel instead, which has the same text. -->
+<!-- The tooltip of a cell, a LUN or a node. Screen readers use the page of the LUN instead, which has the same text. -->
 <script lang="ts">
   import StateWord from "../../components/StateWord.svelte";
   import { clock } from "../../lib/clock.svelte";

@@ -37,7 +37,7 @@
   {#each others.slice(0, OTHERS_SHOWN) as problem (problem.id)}
     <div><Glyph state={signOf(problem)} /> {problem.title}</div>
   {/each}
-  {#if others.length}<p><a href={link(["problems"])}>{t.openProblems}</a></p>{/if}
+  {#if others.length}<p><a href={link(["problems"])}>{texts.problems.all}</a></p>{/if}
   {#if !causes.length}<p class="dim">{t.selectHint}</p>{/if}
   {#if silent.length}<p class="dim">{t.silent(range(silent))}</p>{/if}
 </Section>

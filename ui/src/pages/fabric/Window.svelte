@@ -3,6 +3,7 @@
   import { onDestroy, untrack } from "svelte";
   import Button from "../../components/Button.svelte";
   import Commands from "../../components/Commands.svelte";
+  import JobSteps from "../../components/JobSteps.svelte";
   import Notice from "../../components/Notice.svelte";
   import Section from "../../components/Section.svelte";
   import { get } from "../../lib/api";
@@ -15,7 +16,6 @@
   import EndMaintenance from "./EndMaintenance.svelte";
   import { failureOf, isSafe, nextParts, stepOf, type Work } from "./job";
   import { title, type Model } from "./model";
-  import Steps from "./Steps.svelte";
 
   interface Props {
     work: Work;
@@ -25,11 +25,10 @@
     unread: string;
     /** The user has just started it. */
     isNew: boolean;
-    isGuided: boolean;
     ondone: () => void;
     ondismiss: () => void;
   }
-  let { work, windows, model, unread, isNew, isGuided, ondone, ondismiss }: Props = $props();
+  let { work, windows, model, unread, isNew, ondone, ondismiss }: Props = $props();
   const t = texts.maintenance;
   const NEXT_SHOWN = 4;
   const question = new Question(() => get("/cluster/multipath/maintenance/progress", { query: { window: work.id } }));
@@ -76,7 +75,7 @@
 </script>
 
 <Section title={t.of(work.subject)} about={t.by(work.reason, work.author, moment(latest.ended ?? latest.until), latest.state)}>
-  {#if isGuided}<Steps at={danger && step === "work" ? "check" : step} />{/if}
+  <JobSteps label={t.stepsLabel} steps={t.steps} at={danger && step === "work" ? "check" : step} />
   {#if danger}<Notice kind={danger.answer === "no" ? "error" : "warning"} title={t.stop}>{danger.summary || danger.reason}</Notice>{/if}
   <div class="controls">
     <p class="sentence" role="status" tabindex="-1" bind:this={line}>{sentence}</p>

@@ -3,8 +3,7 @@ import type { Schema } from "../../lib/api";
 import type { Model, Part } from "./model";
 
 export type Work = Schema["MaintenanceWindow"];
-export const STEPS = ["check", "start", "work", "return", "end", "next"] as const;
-export type Step = (typeof STEPS)[number];
+export type Step = "check" | "start" | "work" | "return" | "end" | "next";
 
 /** No event reports the progress of a window. */
 export const AGAIN_MS = 3000;

@@ -4,7 +4,7 @@
   import StateWord from "../../components/StateWord.svelte";
   import type { Schema } from "../../lib/api";
   import { exactly } from "../../lib/outages.svelte";
-  import { guestLink, link } from "../../lib/route.svelte";
+  import { guestLink, link, lunLink } from "../../lib/route.svelte";
   import { NAMED, texts } from "../../lib/texts";
 
   let { guest, withNode }: { guest: Schema["GuestRow"]; withNode: boolean } = $props();
@@ -18,7 +18,7 @@
 </th>
 {#if withNode}<td><a href={link(["nodes", guest.node])}>{guest.node}</a></td>{/if}
 <td class="wide">
-  {#each luns.slice(0, NAMED) as [lun, label], at (lun)}{at ? ", " : ""}<a href={link(["cluster"], { lun, node: guest.node })}>{label}</a>{/each}{texts.andMore(luns.length)}
+  {#each luns.slice(0, NAMED) as [lun, label], at (lun)}{at ? ", " : ""}<a href={lunLink(lun, guest.node)}>{label}</a>{/each}{texts.andMore(luns.length)}
 </td>
 <td>
   <div class="paths">

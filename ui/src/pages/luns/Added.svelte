@@ -4,7 +4,7 @@
   import Button from "../../components/Button.svelte";
   import Section from "../../components/Section.svelte";
   import { range } from "../../lib/format";
-  import { link } from "../../lib/route.svelte";
+  import { lunLink } from "../../lib/route.svelte";
   import { session } from "../../lib/session.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -31,7 +31,7 @@
 
   function closed(done: boolean) {
     isCreating = false;
-    if (done) location.hash = link(["luns", wwid]);
+    if (done) location.hash = lunLink(wwid);
   }
 </script>
 
@@ -41,7 +41,7 @@
   <p>{isReady ? t.offer : t.waits(node)}</p>
   <div class="controls">
     <Button kind="primary" disabled={!isReady || !known.storages || !!current.lack() || !!row?.head.storages.length} onclick={() => (isCreating = true)}>{texts.storage.create.open}</Button>
-    <a href={link(["luns", wwid])}>{t.finish}</a>
+    <a href={lunLink(wwid)}>{t.finish}</a>
   </div>
 </Section>
 {#if isCreating}<NewStorage {wwid} onclose={closed} />{/if}

@@ -41,7 +41,7 @@
   {/snippet}
   <Table label={texts.luns.all} {columns} {rows} key={({ wwid }) => wwid} empty={luns.length ? t.noneMatches : texts.luns.none}>
     {#snippet row({ wwid, name, alias, head })}
-      <th scope="row"><a href={head ? lunLink(wwid) : link(["luns", wwid])}>{name}</a>{#if alias && alias !== name}{" "}({alias}){/if}</th>
+      <th scope="row"><a href={lunLink(wwid)}>{name}</a>{#if alias && alias !== name}{" "}({alias}){/if}</th>
       <td><State {wwid} /></td>
       <td class="end">{bytes(head?.size)}</td>
       <td class="wide">{head?.["array-label"] ?? head?.array}</td>

@@ -1,109 +1,101 @@
-<!-- One LUN: its state, its effective settings and its own properties. -->
+<!-- One LUN: its state, problems, users and paths, then its I/O, its past and its settings. The address can choose a node. -->
 <script lang="ts">
-  import Button from "../../components/Button.svelte";
+  import { onDestroy, untrack } from "svelte";
+  import History from "../../components/History.svelte";
   import Notice from "../../components/Notice.svelte";
+  import Page from "../../components/Page.svelte";
+  import LiveList from "../../components/problems/LiveList.svelte";
   import Section from "../../components/Section.svelte";
-  import { del, post, put, type Schema } from "../../lib/api";
-  import { link } from "../../lib/route.svelte";
+  import { get } from "../../lib/api";
+  import { feed } from "../../lib/feed.svelte";
+  import { Question } from "../../lib/question.svelte";
+  import { link, route } from "../../lib/route.svelte";
+  import { session } from "../../lib/session.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import { current } from "../configuration/current.svelte";
-  import { draft as draftOf } from "../configuration/draft.svelte";
-  import Properties from "../configuration/Properties.svelte";
-  import Review from "../configuration/Review.svelte";
-  import Roll from "../configuration/Roll.svelte";
-  import type { How, Write } from "../configuration/write";
-  import Effective from "./Effective.svelte";
-  import Head from "./Head.svelte";
+  import Jobs from "./Jobs.svelte";
+  import LivePaths from "./LivePaths.svelte";
+  import LunName from "./LunName.svelte";
+  import Paths from "./Paths.svelte";
+  import Performance from "./Performance.svelte";
+  import { placesOf } from "./places";
+  import Settings from "./Settings.svelte";
+  import Summary from "./Summary.svelte";
 
   let { wwid }: { wwid: string } = $props();
-  const t = texts.configuration.lun;
-  const draft = $derived(draftOf(wwid));
-  const rows = $derived(current.properties.filter((row) => row["in-wwid"]));
-  const now = $derived(current.lun(wwid));
-  const head = $derived(status.rows.get(wwid)?.head);
-  const name = $derived(status.nameOf(wwid, now?.["alias"]));
-  const lack = $derived(current.lack());
-  let force = $state(false);
-  /** The API rejected the removal: a disabled storage, which the matrix does not show, can use the LUN. */
-  let refused = $state(false);
-  let write = $state.raw<Write | null>(null);
 
-  const send = (how: How) =>
-    put("/cluster/multipath/wwid/{wwid}", {
-      path: { wwid },
-      body: { ...draft.body, digest: draft.digest, ...how } as Schema["LunChange"],
-    });
+  /** No event reports a change of users. */
+  const AGAIN_MS = 10_000;
+  /** While a queue counts down. */
+  const SOON_MS = 3000;
+  const t = texts.detail;
+  const row = $derived(status.rows.get(wwid));
+  const properties = $derived(current.lun(wwid));
+  const name = $derived(status.nameOf(wwid, properties?.["alias"]));
+  const places = $derived(row ? placesOf(row) : []);
+  const chosen = $derived(status.columns.get(route.query.get("node") ?? "")?.node);
+  const node = $derived(chosen ?? places[0]?.node);
+  const cell = $derived(places.find((place) => place.node === node)?.cell);
+  const question = new Question(() => get("/cluster/multipath/lun", { query: { name: wwid } }));
+  const found = $derived(question.why ? null : question.found);
+  const pause = $derived(found?.nodes.some(({ hold }) => hold?.seconds) ? SOON_MS : AGAIN_MS);
+  let settings = $state<HTMLElement>();
 
-  /** Nodes whose map has another name, until the rename is confirmed. */
-  const keeping = $derived(
-    [...status.columns.values()].filter(({ head }) => head.apply?.kept?.some((each) => each.wwid === wwid)).map(({ node }) => node),
-  );
-
-  function rename() {
-    let digest = current.index?.digest ?? "";
-    const alias = now?.["alias"] ?? "";
-    write = {
-      title: t.renaming(alias),
-      send: (how) => post("/cluster/multipath/wwid/{wwid}/alias", { path: { wwid }, body: { alias, digest, ...how } }),
-      made: () => digest,
-      now: () => current.index?.digest ?? "",
-      rebase: () => ((digest = current.index?.digest ?? ""), true),
-      refused: () => {},
-      written: () => {},
-    };
+  function showSettings() {
+    settings?.focus();
+    settings?.scrollIntoView();
   }
 
-  function remove() {
-    let digest = current.index?.digest ?? "";
-    write = {
-      title: t.removal(name),
-      send: (how) => del("/cluster/multipath/wwid/{wwid}", { path: { wwid }, query: { digest, force, renames: how.renames, "dry-run": how["dry-run"], "no-canary": how["no-canary"], comment: how.comment ?? undefined } }),
-      made: () => digest,
-      now: () => current.index?.digest ?? "",
-      rebase: () => ((digest = current.index?.digest ?? ""), true),
-      refused: () => (refused = true),
-      written: () => {
-        draft.discard();
-        location.hash = link(["luns"]);
-      },
-    };
-  }
+  $effect(() => {
+    if (!row) return;
+    void [row.head, row.cells, chosen, status.problems, status.warnings, feed.state];
+    untrack(() => void question.renew());
+    const timer = setInterval(() => document.hidden || question.renew(), pause);
+    return () => clearInterval(timer);
+  });
+  onDestroy(question.stop);
 </script>
 
-<Head {wwid} />
-{#if keeping.length}
-  <Notice kind="warning">
-    {t.keeping(keeping.join(", "))} <Button disabled={!!lack} onclick={rename}>{t.rename}</Button>
-  </Notice>
-{/if}
-{#if !current.index?.["by-proxmox"]}<Roll />{/if}
-{#if head}<Effective {wwid} />{/if}
-{#if now}
-  <Section title={texts.configuration.luns.own}>
-    <div><Properties title={t.title(name)} {rows} {draft} {now} {send} more={removal} /></div>
-  </Section>
-{:else}
-  <Notice>{t.notAllowed} {#if !lack && !current.isUnmanaged}<a href={link(["luns", "add"], { text: wwid })}>{t.add}</a>{/if}</Notice>
-  {#each Object.entries(draft.changes) as [name, value] (name)}<p>{t.typed(name, value)}</p>{/each}
-{/if}
-<Review bind:write />
-
-{#snippet removal()}
-  <span class="removal">
-    {#if head?.storages.length || refused}
-      <label><input type="checkbox" bind:checked={force} disabled={!!lack} /> {t.force(head?.storages.join(", ") ?? "")}</label>
+<Page title={name}>
+  {#snippet actions()}
+    {#if row && session.may("admin")}<LunName {row} />{/if}
+    {#if row || properties}<Jobs {wwid} {name} />{/if}
+    {#if row}<button type="button" class="link" onclick={showSettings}>{t.toSettings}</button>{/if}
+    <a href={link(["luns"])}>{texts.luns.all}</a>
+  {/snippet}
+  {#if row}
+    <div class="top">
+      <Summary {row} {found} why={question.why} />
+      {#if node}<Paths {row} {places} {node} {cell} {found} />{/if}
+    </div>
+    <Performance {wwid} node={chosen} />
+    {#if node && cell && cell["paths-total"] !== null}
+      <Section title={t.devicesOn(node)}>
+        {#snippet actions()}<a href={link(["nodes", node], { map: wwid })}>{texts.node.open}</a>{/snippet}
+        <LivePaths {wwid} {node} {cell} />
+      </Section>
     {/if}
-    <Button kind="danger" disabled={!!lack} onclick={remove}>{t.remove}</Button>
-  </span>
-{/snippet}
+    {#if found?.advice.length}<Section title={texts.problems.advice}><LiveList problems={found.advice} label={texts.problems.advice} /></Section>{/if}
+    {#key chosen}<History of={{ lun: wwid, ...(chosen && { node: chosen }) }} level={2} />{/key}
+  {:else if status.known}
+    <Notice kind="warning">{t.noSuch(wwid)}</Notice>
+  {:else}
+    <p class="dim">{texts.loading}</p>
+  {/if}
+  <div bind:this={settings} tabindex="-1"><Settings {wwid} /></div>
+</Page>
 
 <style>
-  .removal {
-    display: flex;
-    flex-wrap: wrap;
-    align-items: center;
-    gap: var(--space-2);
-    margin-left: auto;
+  div {
+    display: grid;
+    grid-template-columns: minmax(0, 1fr);
+    gap: var(--space-3);
+    outline: none;
+  }
+  @media (min-width: 1100px) {
+    .top {
+      grid-template-columns: minmax(0, 5fr) minmax(0, 3fr);
+    }
   }
 </style>

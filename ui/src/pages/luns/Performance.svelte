@@ -1,4 +1,4 @@
-<!-- One LUN: its state and problems, where its time goes, its charts, and the guests and nodes that load it. -->
+<!-- Where the time of a LUN goes, its charts, and the guests and nodes that load it. -->
 <script lang="ts">
   import Choice from "../../components/Choice.svelte";
   import Diagnosis from "../../components/load/Diagnosis.svelte";
@@ -7,26 +7,17 @@
   import GuestFigures from "../../components/load/GuestFigures.svelte";
   import LoadCharts from "../../components/load/LoadCharts.svelte";
   import SilentNodes from "../../components/load/SilentNodes.svelte";
-  import Notice from "../../components/Notice.svelte";
   import Section from "../../components/Section.svelte";
-  import { get } from "../../lib/api";
-  import { polled } from "../../lib/polled.svelte";
   import { link, route } from "../../lib/route.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import { Load } from "../../lib/traffic.svelte";
   import { natural } from "../../lib/typed";
-  import LunProblems from "../cluster/LunProblems.svelte";
-  import Head from "./Head.svelte";
 
-  let { wwid }: { wwid: string } = $props();
+  /** `node` limits the charts to its I/O. */
+  let { wwid, node }: { wwid: string; node: string | undefined } = $props();
   const t = texts.load;
-  const question = polled(
-    () => ({ name: wwid }),
-    (query) => get("/cluster/multipath/lun", { query }),
-  );
   const load = new Load(() => ({ name: wwid }));
-  const node = $derived(route.query.get("node") ?? "");
   const nodes = $derived(Object.keys(status.rows.get(wwid)?.cells ?? {}).sort(natural));
   const options = $derived<[string, string][]>([["", t.allNodes], ...nodes.map((each): [string, string] => [each, each])]);
   const byNode = $derived(
@@ -36,17 +27,10 @@
   );
 </script>
 
-<Head {wwid}>
-  {#if question.why}
-    <Notice kind="error" title={texts.detail.unread}>{question.why}</Notice>
-  {:else if question.found}
-    <LunProblems found={question.found} />
-  {/if}
-</Head>
 <Section title={texts.io.title}>
   <Diagnosis {load} />
-  <LoadCharts kind="lun" name={wwid} node={node || undefined}>
-    <Choice label={t.nodesShown} value={node} {options} onchoose={(value) => route.set({ node: value })} />
+  <LoadCharts kind="lun" name={wwid} {node}>
+    <Choice label={t.nodesShown} value={node ?? ""} {options} onchoose={(value) => route.set({ node: value })} />
   </LoadCharts>
 </Section>
 {#if load.found}

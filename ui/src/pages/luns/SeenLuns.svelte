@@ -8,7 +8,7 @@
   import { get, post, type Schema } from "../../lib/api";
   import { bytes, sharing } from "../../lib/format";
   import { Question } from "../../lib/question.svelte";
-  import { link } from "../../lib/route.svelte";
+  import { lunLink } from "../../lib/route.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import { finder, natural } from "../../lib/typed";
@@ -113,7 +113,7 @@
       {@const reported = status.rows.get(lun.wwid)}
       {@const head = reported?.head}
       {@const place = scanned?.luns.find(({ wwid }) => wwid === lun.wwid)}
-      <th scope="row" class:mono={lun.name === lun.wwid}>{#if head}<a href={link(["cluster"], { lun: lun.wwid })} title={lun.wwid}>{lun.name}</a>{:else}{lun.name}{/if}</th>
+      <th scope="row" class:mono={lun.name === lun.wwid}>{#if head}<a href={lunLink(lun.wwid)} title={lun.wwid}>{lun.name}</a>{:else}{lun.name}{/if}</th>
       <td>{#if reported}<LunState row={reported} />{:else}<span class="dim">{lun.mapped === false ? t.mapless : t.mapUnknown}</span>{/if}</td>
       <td class="end">{bytes(lun.size)}</td>
       <td class="wide">{place?.array ?? head?.["array-label"] ?? head?.array ?? lun.array}</td>

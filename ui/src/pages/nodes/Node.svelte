@@ -11,7 +11,7 @@
   import { clock } from "../../lib/clock.svelte";
   import { age, short } from "../../lib/format";
   import { healthOf, isHarmless, reports } from "../../lib/health.svelte";
-  import { link } from "../../lib/route.svelte";
+  import { link, lunLink } from "../../lib/route.svelte";
   import { status, type Column } from "../../lib/status.svelte";
   import { NAMED, texts } from "../../lib/texts";
   import { Traffic } from "../../lib/traffic.svelte";
@@ -33,13 +33,13 @@
 </script>
 
 <Page title={node}>
-  {#snippet actions()}<a href={link(["problems"], { node })}>{texts.problems.title}</a>{/snippet}
+  {#snippet actions()}<a href={link(["problems"], { node })}>{texts.problems.ofNode}</a>{/snippet}
   {#if column?.head.reason && column.head.state === "optimal"}<Notice kind="warning">{column.head.reason}</Notice>{/if}
   {#if column?.head.apply?.["left-out"]}<Notice kind="warning" title={texts.node.leftOut}>{column.head.apply["left-out"]}</Notice>{/if}
   {#each column?.head.apply?.kept ?? [] as { wwid, name, wanted } (wwid)}<Notice kind="warning">{texts.node.kept(wwid, name, wanted)}</Notice>{/each}
   {#if missing.length}
     <Notice kind={isHarmless(node) ? "warning" : "error"} title={texts.maps.missing(missing.length)}>
-      {#each missing.slice(0, NAMED) as row, at (row.wwid)}{at ? ", " : ""}<a href={link(["cluster"], { lun: row.wwid, node })}>{row.name}</a>{/each}{texts.andMore(missing.length)}
+      {#each missing.slice(0, NAMED) as row, at (row.wwid)}{at ? ", " : ""}<a href={lunLink(row.wwid, node)}>{row.name}</a>{/each}{texts.andMore(missing.length)}
     </Notice>
   {/if}
   {#if column}
@@ -73,7 +73,7 @@
       <Table label={texts.maps.byProxmox} columns={[texts.cluster.lun, texts.maps.state, texts.detail.paths]} rows={[...status.rows.values()].filter((lun) => lun.cells[node])} key={({ wwid }) => wwid}>
         {#snippet row(lun)}
           {@const cell = lun.cells[node]!}
-          <th scope="row"><a href={link(["cluster"], { lun: lun.wwid, node })}>{lun.name}</a></th>
+          <th scope="row"><a href={lunLink(lun.wwid, node)}>{lun.name}</a></th>
           <td><StateWord state={cell.state} /></td>
           <td class="number">{#if cell["paths-total"] !== null}{cell["paths-active"]}/{cell["paths-total"]}{/if}</td>
         {/snippet}

@@ -6,18 +6,17 @@
   import Section from "../../components/Section.svelte";
   import StateWord from "../../components/StateWord.svelte";
   import type { Schema } from "../../lib/api";
-  import { link } from "../../lib/route.svelte";
+  import { guestLink, link, lunLink } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
 
   let { match }: { match: Schema["NameMatch"] } = $props();
   const t = texts.search;
-  const onNode: Record<string, string> = $derived(match.node ? { node: match.node } : {});
 </script>
 
 <Section title={match.title}>
   {#snippet actions()}
     {#if match.kind === "component"}<a href={link(["fabric"], { part: match.name })}>{texts.problems.inFabric}</a>{/if}
-    {#if match.kind === "guest"}<a href={link(["cluster"], { text: match.name })}>{t.showGuest}</a><a href={link(["guests", match.name], onNode)}>{texts.load.show}</a>{/if}
+    {#if match.kind === "guest"}<a href={guestLink(match)}>{t.showGuest}</a>{/if}
     {#if match.node}<a href={link(["nodes", match.node])}>{t.showNode(match.node)}</a>{/if}
   {/snippet}
   {#if match.kind !== "unknown-volume" && (match.kind !== "storage" || match.luns.length)}
@@ -25,7 +24,7 @@
       <dt>{t.luns(match.luns.length)}</dt>
       <dd>
         {#each match.luns as lun (lun.wwid)}
-          <span class="item"><a href={link(["cluster"], { lun: lun.wwid, ...onNode })}>{lun.label}</a> <IoMarks {lun} /> <StateWord state={lun.state} /></span>
+          <span class="item"><a href={lunLink(lun.wwid, match.node)}>{lun.label}</a> <IoMarks {lun} /> <StateWord state={lun.state} /></span>
         {:else}{t.noLun}{/each}
         {#if match["more-luns"]}<span>{t.more(match["more-luns"])}</span>{/if}
       </dd>
@@ -34,7 +33,7 @@
         <dd>
           {#each match.users as user (user)}
             {@const label = match.node ? user.name : t.userOn(user.name, user.node)}
-            {#if user.kind === "guest"}<a href={link(["cluster"], { text: user.name })}>{label}</a>{:else}<span>{label}</span>{/if}
+            {#if user.kind === "guest"}<a href={guestLink(user)}>{label}</a>{:else}<span>{label}</span>{/if}
           {:else}{t.noUser(match.node)}{/each}
           {#if match["more-users"]}<span>{t.more(match["more-users"])}</span>{/if}
         </dd>

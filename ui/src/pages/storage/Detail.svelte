@@ -4,7 +4,7 @@
   import Notice from "../../components/Notice.svelte";
   import Section from "../../components/Section.svelte";
   import { get } from "../../lib/api";
-  import { link } from "../../lib/route.svelte";
+  import { link, lunLink } from "../../lib/route.svelte";
   import { session } from "../../lib/session.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -56,7 +56,7 @@
 
 <Section title={name} about={[storage["type"], storage["vgname"] && t.group(storage["vgname"])].filter(Boolean).join(", ")}>
   {#snippet actions()}
-    {#if wwid}<a href={link(["luns", wwid])}>{texts.cluster.lun} {status.nameOf(wwid)}</a>{:else if storage["base"]}<span class="mono">{storage["base"]}</span>{/if}
+    {#if wwid}<a href={lunLink(wwid)}>{texts.cluster.lun} {status.nameOf(wwid)}</a>{:else if storage["base"]}<span class="mono">{storage["base"]}</span>{/if}
     {#if isKnown(storage)}
       <span class="controls" title={lack}>
         {#if isLvm}<Button disabled={!mayGrow || !isOn(storage, node)} onclick={() => (act = "allocate")}>{t.allocate.open}</Button>{/if}

@@ -5,7 +5,6 @@
   import Dialog from "../../components/Dialog.svelte";
   import Field from "../../components/Field.svelte";
   import Notice from "../../components/Notice.svelte";
-  import { route } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
   import { kept, messageOf } from "./known.svelte";
   import { outlookOf, work, type Course, type Kind, type Outlook } from "./lun";
@@ -66,8 +65,6 @@
   async function submit(event: SubmitEvent) {
     event.preventDefault();
     [busy, began] = [true, true];
-    // The address must not name a LUN that is gone.
-    if (kind === "retire" && route.query.get("lun") === wwid) route.set({ lun: undefined, node: undefined });
     course = await work(kind, wwid, { without, force }, outlook?.place);
     busy = false;
     if (!open) onclose(true);

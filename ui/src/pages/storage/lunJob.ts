@@ -6,7 +6,7 @@ import LunWork from "./LunWork.svelte";
 
 export const ROLES = { grow: "operator", retire: "admin" } as const;
 
-/** The dialog belongs to no panel, because that of a retired LUN closes before the user has read the last step. */
+/** The dialog belongs to no button, because those of a retired LUN vanish before the user has read the last step. */
 export function lunJob(kind: Kind, wwid: string, name: string): void {
   let isOpen = true;
   function onclose(done: boolean) {

@@ -19,12 +19,5 @@
 {:then map}
   <PathGroups {map} causes={status.causesAt(wwid, node)} />
 {:catch error}
-  <div><Notice kind="warning" title={texts.detail.liveFailed}>{error.message}</Notice></div>
+  <Notice kind="warning" title={texts.detail.liveFailed}>{error.message}</Notice>
 {/await}
-
-<style>
-  p,
-  div {
-    margin-top: var(--space-3);
-  }
-</style>

@@ -1,12 +1,12 @@
 <!-- What identifies a LUN, and what uses it. -->
 <script lang="ts">
   import Facts from "../../components/Facts.svelte";
-  import LunState from "../../components/LunState.svelte";
   import type { Schema } from "../../lib/api";
   import { bytes } from "../../lib/format";
-  import { link } from "../../lib/route.svelte";
+  import { guestLink, link } from "../../lib/route.svelte";
   import type { Row } from "../../lib/status.svelte";
-  import { texts } from "../../lib/texts";
+  import { NAMED, texts } from "../../lib/texts";
+  import State from "./State.svelte";
 
   let { row, found }: { row: Row; found: Schema["LunStatus"] | null } = $props();
   const t = texts.detail;
@@ -14,10 +14,11 @@
   let wwid = $state<HTMLElement>();
   let copying = $state<keyof typeof t.copy>("offered");
   const users = $derived((found?.nodes ?? []).flatMap((here) => here.users).filter(({ kind }) => kind === "guest" || kind === "stopped-guest"));
-  const guests = $derived([...new Set(users.map(({ kind, name }) => (t.userKinds[kind] ?? "") + name))]);
+  const guests = $derived([...new Map(users.map((user) => [user.name, user])).values()]);
   const isKnown = $derived(Boolean(found && !found.unknown.length && found.nodes.every((here) => here["users-known"])));
   const called = $derived(found?.["array-name"]);
   const array = $derived([called, !called?.includes(head.array ?? "") && head.array].filter(Boolean).join(", "));
+  const about = $derived(t.about(bytes(head.size), head.transport, array, head.number, head.alias === row.name ? null : head.alias));
 
   async function copy() {
     try {
@@ -32,18 +33,16 @@
 
 <Facts>
   <dt>{texts.maps.state}</dt>
-  <dd><LunState {row} /></dd>
+  <dd><State wwid={row.wwid} /></dd>
   <dt>{t.guests}</dt>
-  <dd>{guests.length || !isKnown ? t.users(guests, isKnown) : texts.none}</dd>
+  <dd>
+    {#each guests.slice(0, NAMED) as { kind, name }, at (name)}{at ? ", " : ""}{t.userKinds[kind]}<a href={guestLink({ name })}>{name}</a>{:else}{isKnown ? texts.none : texts.states.unknown}{/each}{texts.andMore(guests.length)}{guests.length && !isKnown ? t.maybeOthers : ""}
+  </dd>
   {#if head.storages.length}
     <dt>{t.storages}</dt>
     <dd>{#each head.storages as storage, at (storage)}{at ? ", " : ""}<a href={link(["storage", storage])}>{storage}</a>{/each}</dd>
   {/if}
-  {#if array}<dt>{t.array}</dt><dd>{array}</dd>{/if}
-  {#if typeof head.number === "number"}<dt>{t.number}</dt><dd>{head.number}</dd>{/if}
-  {#if head.size !== null}<dt>{t.size}</dt><dd>{bytes(head.size)}</dd>{/if}
-  {#if head.transport}<dt>{t.transport}</dt><dd>{head.transport}</dd>{/if}
-  {#if head.alias && head.alias !== row.name}<dt>{t.alias}</dt><dd>{head.alias}</dd>{/if}
+  {#if about}<dt>{texts.cluster.lun}</dt><dd>{about}</dd>{/if}
   <dt>{t.wwid}</dt>
   <dd><span class="mono" bind:this={wwid}>{row.wwid}</span> <button type="button" class="link" aria-live="polite" onclick={copy}>{t.copy[copying]}</button></dd>
 </Facts>

@@ -1,13 +1,11 @@
-<!-- A LUN on one of all nodes: its state, its users, and the ports of each path. -->
+<!-- A LUN on one node: its users, and the ports of each path. -->
 <script lang="ts">
   import { onDestroy, untrack } from "svelte";
-  import StateWord from "../../components/StateWord.svelte";
   import Table from "../../components/Table.svelte";
   import { get, type Schema } from "../../lib/api";
   import { portName } from "../../lib/names";
   import { Question } from "../../lib/question.svelte";
-  import { link, route } from "../../lib/route.svelte";
-  import { IO_ERRORS, status } from "../../lib/status.svelte";
+  import { link } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
   import { shortened } from "../fabric/model";
 
@@ -16,7 +14,7 @@
   let { wwid, here, names }: { wwid: string; here: Here; names: Record<string, string> } = $props();
   const t = texts.detail;
   const SIGNS: Record<string, string> = { usable: "✓", standby: "◦", down: "✕", unknown: "?" };
-  const { node, state, flags, paths } = $derived(here);
+  const { node, paths } = $derived(here);
   const named = (id: string) => names[id] ?? id.replace(/^controller:.*\/|^\w+:/, "");
 
   /** The priorities that multipathd gives to the states of ALUA, and 80 more for a preferred port (prioritizers/alua.c). */
@@ -40,40 +38,23 @@
   <td><a href={link(["fabric"], { part })} title={portName(id)} class:mono={!name}>{name ?? shortened(id)}</a></td>
 {/snippet}
 
-<div role="group" aria-label={node}>
-  <header>
-    <h3><a href={link(["cluster"], { ...Object.fromEntries(route.query), lun: wwid, node })}>{node}</a></h3>
-    {#if status.ioErrors.get(wwid)?.has(node)}<span class="down">{IO_ERRORS}</span>{/if}
-    <StateWord {state} />
-    {#if state !== "unknown" && here["paths-total"] !== null}<span class="number">{here["paths-active"]}/{here["paths-total"]}</span>{/if}
-  </header>
-  {#if !here["hold-reason"] && (state !== "optimal" || flags.length)}<p>{here.reason}</p>{/if}
-  {#if here.use !== "needed" && here.use !== "unused"}
-    <p><span class="dim">{texts.problems.terms.users}</span> {t.users(here.users.map(({ kind, name }) => (t.userKinds[kind] ?? "") + name), Boolean(here["users-known"]))}</p>
-  {/if}
-  {#if here["use-reason"]}<p class="dim">{here["use-reason"]}</p>{/if}
-  <Table label={t.pathsOn(node)} columns={t.pathHeads} rows={paths} key={(path) => paths.indexOf(path)}>
-    {#snippet row(path)}
-      <td class={path.state}>
-        <span aria-hidden="true">{SIGNS[path.state] ?? "▲"}</span>{"\u00a0"}{access(path) ?? t.pathStates[path.state] ?? path.state}{#if path.maintenance !== null}, {texts.maintenance.held}{/if}
-      </td>
-      {@render port(path["host-port"], path.initiator, path["initiator-name"] ?? path["initiator-device"])}
-      <td>{(path.switches.length ? path.switches : [path.fabric]).map(named).join(", ")}</td>
-      {@render port(path["array-port"], path.target, path["target-name"])}
-      <td>{path.controller ? named(path.controller) : "–"}</td>
-    {/snippet}
-  </Table>
-</div>
+{#if here.use !== "needed" && here.use !== "unused"}
+  <p><span class="dim">{texts.problems.terms.users}</span> {t.users(here.users.map(({ kind, name }) => (t.userKinds[kind] ?? "") + name), Boolean(here["users-known"]))}</p>
+{/if}
+{#if here["use-reason"]}<p class="dim">{here["use-reason"]}</p>{/if}
+<Table label={t.pathsOn(node)} columns={t.pathHeads} rows={paths} key={(path) => paths.indexOf(path)}>
+  {#snippet row(path)}
+    <td class={path.state}>
+      <span aria-hidden="true">{SIGNS[path.state] ?? "▲"}</span>{"\u00a0"}{access(path) ?? t.pathStates[path.state] ?? path.state}{#if path.maintenance !== null}, {texts.maintenance.held}{/if}
+    </td>
+    {@render port(path["host-port"], path.initiator, path["initiator-name"] ?? path["initiator-device"])}
+    <td>{(path.switches.length ? path.switches : [path.fabric]).map(named).join(", ")}</td>
+    {@render port(path["array-port"], path.target, path["target-name"])}
+    <td>{path.controller ? named(path.controller) : "–"}</td>
+  {/snippet}
+</Table>
 
 <style>
-  header {
-    display: flex;
-    align-items: center;
-    gap: var(--space-2);
-  }
-  h3 {
-    margin-right: auto;
-  }
   td {
     font-size: var(--text-s);
   }

@@ -1,0 +1,60 @@
+<!-- The state, users and problems of a LUN: the answer of `pathfleet status LUN`. -->
+<script lang="ts">
+  import Notice from "../../components/Notice.svelte";
+  import Harm from "../../components/problems/Harm.svelte";
+  import LiveList from "../../components/problems/LiveList.svelte";
+  import type { Schema } from "../../lib/api";
+  import { feed } from "../../lib/feed.svelte";
+  import { range, sharing } from "../../lib/format";
+  import { link } from "../../lib/route.svelte";
+  import type { Row } from "../../lib/status.svelte";
+  import { texts } from "../../lib/texts";
+  import LunFacts from "./LunFacts.svelte";
+
+  /** `why`: the reason why `found` is null. */
+  let { row, found, why }: { row: Row; found: Schema["LunStatus"] | null; why: string } = $props();
+  const t = texts.detail;
+  const holds = $derived(feed.state === "lost" ? [] : (found?.nodes ?? []).filter((here) => here["hold-reason"]));
+  const problems = $derived(found?.problems.toSorted((a, b) => Number(Boolean(a.mute)) - Number(Boolean(b.mute))) ?? []);
+  const impacts = $derived(found?.impacts ?? []);
+</script>
+
+<section class="card" aria-label={texts.maps.state}>
+  <LunFacts {row} {found} />
+  {#each sharing(holds.map((here) => [here.node, here["hold-reason"]!])) as [reason, nodes] (reason)}
+    <p class="hold"><strong>{range(nodes)}:</strong> {reason}</p>
+  {/each}
+  {#each row.head.warnings as warning (warning)}<Notice kind="warning">{warning}</Notice>{/each}
+  {#if why}
+    <Notice kind="error" title={t.unread}>{why}</Notice>
+  {:else if found}
+    {#if found.namesakes}<Notice kind="warning">{found.namesakes}</Notice>{/if}
+    <Harm harm={found.harm} {impacts} {problems}>{#snippet list(some)}<LiveList problems={some} {impacts} label={t.problems} />{/snippet}</Harm>
+    {#each found.unknown as text (text)}<Notice kind="warning">{texts.fabric.reason(text.replace(/\.$/, ""))}</Notice>{/each}
+    {#if !problems.length}
+      <p>
+        {found.unknown.length || found.unexamined.length ? t.noneKnown : t.noProblems}
+        {#if found["other-problems"]}<a href={link(["problems"])}>{t.otherProblems}</a>{/if}
+      </p>
+    {/if}
+    {#each found.unexamined as gap, place (place)}<p class="dim">{t.unexamined(gap.what, range(gap.nodes), gap.why)}</p>{/each}
+  {:else}
+    <p class="dim">{texts.loading}</p>
+  {/if}
+</section>
+
+<style>
+  section {
+    display: grid;
+    grid-template-columns: minmax(0, 1fr);
+    align-content: start;
+    gap: var(--space-2);
+    padding: var(--space-3) var(--gutter);
+    overflow-wrap: anywhere;
+  }
+  .hold {
+    padding: 5px var(--space-2);
+    border-radius: var(--radius);
+    background: var(--failed-soft);
+  }
+</style>
