@@ -9,6 +9,7 @@ import pytest
 from pathfleet.cluster._view.recent_changes import Event, Journal
 from pathfleet.core._matrix.change import CellChange, Change, LunChange, NodeChange
 from pathfleet.core._matrix.matrix import Cell, State
+from tests.truth.timelapse import in_simulated_time
 
 LONG = 30.0
 
@@ -34,6 +35,23 @@ def test_an_event_has_an_id_a_kind_and_json() -> None:
     boot, _, number = start.rpartition("-")
     assert [event.id for event in events] == [f"{boot}-{int(number) + i}" for i in (1, 2, 3)]
     assert events[-1].id == journal.latest
+
+
+@in_simulated_time
+async def test_events_are_dropped_after_five_minutes_even_if_no_further_ones_come():
+    journal = Journal()
+    start = journal.latest
+    journal.append([change(1), change(2)])
+    middle = journal.latest
+    await asyncio.sleep(200)
+    journal.append([change(3)])
+    assert told(journal.since(start)) == ["w1", "w2", "w3"]
+    await asyncio.sleep(101)
+    journal.append([])
+    assert (journal.since(start), told(journal.since(middle))) == (None, ["w3"])
+    await asyncio.sleep(200)
+    journal.append([])
+    assert (journal.since(middle), journal.since(journal.latest)) == (None, [])
 
 
 def test_a_client_gets_the_events_after_its_last_one() -> None:

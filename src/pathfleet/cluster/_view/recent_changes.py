@@ -6,6 +6,7 @@ import asyncio
 import itertools
 import re
 import secrets
+import time
 from collections import deque
 from collections.abc import Sequence
 from functools import cached_property
@@ -17,6 +18,8 @@ from pathfleet.core._view.view import Change
 
 #: A client that misses more events reads the whole matrix again.
 LIMIT = 20_000
+#: So does one that is this far behind. Otherwise, a flapping link would keep tens of MiB for good.
+_KEPT_SECONDS = 300
 
 _ID = re.compile(r"([0-9a-f]{8})-([0-9]{1,18})")
 
@@ -43,6 +46,8 @@ class Journal:
         self._boot = secrets.token_hex(4)
         self._number = 0
         self._events: deque[Event] = deque(maxlen=limit)
+        #: The monotonic time of each `append`, with the number of its last event.
+        self._appended: deque[tuple[float, int]] = deque()
         self._limit = limit
         self._stirred = asyncio.Event()
 
@@ -52,14 +57,22 @@ class Journal:
         return f"{self._boot}-{self._number}"
 
     def append(self, changes: Sequence[Change]) -> None:
-        """Add changes. If they exceed the limit, clients read the whole matrix instead."""
+        """Add changes, and drop old ones. If they exceed the limit, clients read the whole matrix instead."""
+        self._drop_old()
         if len(changes) > self._limit:
             self.forget(len(changes))
         elif changes:
             for change in changes:
                 self._number += 1
                 self._events.append(Event(self.latest, change))
+            self._appended.append((time.monotonic(), self._number))
             self._wake()
+
+    def _drop_old(self) -> None:
+        while self._appended and time.monotonic() - self._appended[0][0] > _KEPT_SECONDS:
+            _, last_old = self._appended.popleft()
+            while len(self._events) > self._number - last_old:
+                self._events.popleft()
 
     def forget(self, count: int = 1) -> None:
         """Skip `count` events, so that every client reads the whole matrix again."""
