@@ -211,6 +211,11 @@ class Pmxcfs:
         requests, self.requests = self.requests, []
         return {"values": values, "connections": len(self.may_write), "requests": requests}
 
+    def on_count(self) -> int:
+        """Return the number of requests since the last `count` or `dump`."""
+        requests, self.requests = self.requests, []
+        return len(requests)
+
     def on_load(self, values: list[list[str]]) -> str:
         for node, key, value in values:
             store(self.of_peers.setdefault(node, {}) if node else self.own, key, base64.b64decode(value))

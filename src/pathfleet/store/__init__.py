@@ -40,6 +40,7 @@ if TYPE_CHECKING:  # only the agent on Proxmox VE needs it
 log = logging.getLogger(__name__)
 
 _TRIES = 10
+_UNHURRIED_POLL_SECONDS = 3.0
 
 
 async def change_file(
@@ -87,12 +88,18 @@ async def keep_aside(store: Store, name: str, content: bytes) -> str:
 
 
 def open_store(
-    url: str, *, node: str | None = None, waits: Callable[[str], None] | None = None, do: Do | None = None
+    url: str,
+    *,
+    node: str | None = None,
+    waits: Callable[[str], None] | None = None,
+    do: Do | None = None,
+    is_unhurried: bool = False,
 ) -> Store:
     """Return the store at `url`, not yet opened. Without `node`, it only reads. Raises SettingsError.
 
     `waits` is for interactive commands: calls take longer before they fail, and `waits` receives the reason. `do` is
-    for the agent: without root, it writes to pmxcfs through the executor.
+    for the agent: without root, it writes to pmxcfs through the executor. If the caller `is_unhurried`, it learns of
+    changes in pmxcfs some seconds later, which saves requests.
     """
     scheme = url.partition(":")[0]
     match scheme:
@@ -101,13 +108,14 @@ def open_store(
 
             return SQLiteStore.from_url(url, node=node)
         case "pmxcfs":
-            from pathfleet.store._pmxcfs.engine import PmxcfsStore, mount_of  # noqa: PLC0415
+            from pathfleet.store._pmxcfs.engine import POLL_SECONDS, PmxcfsStore, mount_of  # noqa: PLC0415
 
+            poll_seconds = _UNHURRIED_POLL_SECONDS if is_unhurried else POLL_SECONDS
             if do is None or os.geteuid() == 0:
-                return PmxcfsStore(mount_of(url), node=node)
+                return PmxcfsStore(mount_of(url), node=node, poll_seconds=poll_seconds)
             from pathfleet.store._pmxcfs.agent_engine import PmxcfsAgentStore  # noqa: PLC0415
 
-            return PmxcfsAgentStore(mount_of(url), node=node, do=do)
+            return PmxcfsAgentStore(mount_of(url), node=node, do=do, poll_seconds=poll_seconds)
         case "etcd":
             from pathfleet.store._etcd.engine import EtcdStore  # noqa: PLC0415
 

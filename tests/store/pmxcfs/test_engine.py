@@ -740,6 +740,23 @@ class TestChanges:
         await asyncio.gather(a.clear("multipath"), a.put("multipath", b"new"))
         assert await changed(changes) == Change(nodes=frozenset({"a"}))
 
+    async def test_report_at_once_what_this_store_cleared_and_set(self, a: PmxcfsStore) -> None:
+        a._poll_seconds = 60
+        await a.put("multipath", b"old")
+        changes = a.changes()
+        await changed(changes)
+        await a.clear("multipath")
+        await a.put("multipath", b"new")
+        assert await changed(changes, 5) == Change(nodes=frozenset({"a"}))
+
+    async def test_need_no_request_for_a_known_value_or_a_missing_file(self, pve: Pmxcfs, a: PmxcfsStore) -> None:
+        await a.put("multipath", b"set once")
+        await a.read("storage.cfg")
+        before = await a._look()
+        pve.servers["a"].tell("count")
+        assert await a._look(before.traces) == before
+        assert pve.servers["a"].tell("dump")["requests"] == ["1 "]
+
     async def test_are_empty_after_a_restart_of_pmxcfs(self, pve: Pmxcfs, opened: Opener, a: PmxcfsStore) -> None:
         reader = await opened("b", reads=True)
         await a.put("multipath", b"x")

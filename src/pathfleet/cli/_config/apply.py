@@ -89,7 +89,8 @@ def follower_of(current: Settings, directory: Path) -> Follower:
         return executor.follower_of(current, Sysfs(Path(current.sysfs)))
     state = current.root_directory
     Files(directory, state).adopt(Path(current.state_directory))
-    multipathd, store = Multipathd(current.multipathd_socket), open_store(current.store_url, node=current.node)
+    multipathd = Multipathd(current.multipathd_socket)
+    store = open_store(current.store_url, node=current.node, is_unhurried=True)
     applier = Applier(
         multipathd,
         MultipathdUnit(),

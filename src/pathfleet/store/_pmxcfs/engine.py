@@ -7,6 +7,7 @@ part has its own thread, because both can block.
 from __future__ import annotations
 
 import asyncio
+import itertools
 import re
 import secrets
 import time
@@ -41,8 +42,10 @@ from pathfleet.store._pmxcfs.status import ClusterStatus, Traces
 
 T = TypeVar("T")
 
-#: `changes` queries pmxcfs this often, because pmxcfs sends no notifications. A query takes 0.1 ms.
+#: `changes` queries pmxcfs this often, because pmxcfs sends no notifications.
 POLL_SECONDS: Final = 1.0
+#: Only one poll of this many reads all values that were set once. It finds those that were cleared and set again.
+_THOROUGH_POLLS: Final = 10
 #: The beginnings of pathfleet's keys and file names. Other programs use other names.
 PREFIXES: Final = ("multipath", "pathfleet")
 
@@ -216,10 +219,12 @@ class PmxcfsStore:
     async def changes(self) -> AsyncIterator[Change]:
         before: _State | None = None
         first: Change | None = Change()
-        while True:
+        wrote = self._wrote
+        for poll in itertools.count():
+            is_thorough = poll % _THOROUGH_POLLS == 0 or wrote.is_set()
             wrote = self._wrote
             try:
-                now = await self._look()
+                now = await self._look(None if is_thorough or before is None else before.traces)
                 change = Change() if before is None else self._changed(before, now)
                 before = now
             except StoreError:
@@ -233,8 +238,8 @@ class PmxcfsStore:
             if not self._files_worker.is_open:
                 return
 
-    async def _look(self) -> _State:
-        traces = await self._ask(self._status.traces)
+    async def _look(self, before: Traces | None = None) -> _State:
+        traces = await self._ask(lambda deadline: self._status.traces(deadline, before))
         watched = list(self._watched)
         return _State(traces, await self._in_files(lambda: self._files.digests(watched, self._prefixes)))
 

@@ -137,8 +137,11 @@ class ClusterFiles:
         """Return the digests of the named files and of all with these prefixes; '' for files without permission."""
         with self._explained("*"):
             self.check()
-            found = {path.name for path in self._mount.iterdir() if path.name.startswith(prefixes)}
-            return {name: self._digest(name) for name in {*names, *found} if not _TEMPORARY.search(name)}
+            listed = {path.name for path in self._mount.iterdir()}
+            found = {name for name in listed if name.startswith(prefixes)}
+            wanted = {name for name in (*names, *found) if not _TEMPORARY.search(name)}
+            may_exist = {name for name in wanted if name.partition("/")[0] in listed}
+            return dict.fromkeys(wanted) | {name: self._digest(name) for name in may_exist}
 
     def _digest(self, name: str) -> str | None:
         try:

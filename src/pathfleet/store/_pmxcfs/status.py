@@ -98,19 +98,26 @@ class ClusterStatus:
         found = {node: self._values(node, self._counters(version, node), deadline) for node in version.kvstore}
         return {node: values for node, values in found.items() if values}
 
-    def traces(self, deadline: float) -> Traces:
+    def traces(self, deadline: float, before: Traces | None = None) -> Traces:
         """Return the traces of now: a counter for each value, or the value itself while its counter is 0.
 
-        The counter restarts at 0 when a value is cleared and set again.
+        The counter restarts at 0 when a value is cleared and set again. So a node that has the same counters as
+        `before` keeps its traces without a request for each such value, at the risk of missing that change.
         """
         version = self._version(deadline)
-        traces: dict[str, dict[str, int | bytes]] = {}
+        epoch = self._connection.openings, version.starttime, version.clinfo
+        known = before.values if before and before.epoch == epoch else {}
+        traces: dict[str, Mapping[str, int | bytes]] = {}
         for node in version.kvstore:
             counters = self._counters(version, node)
-            values = self._values(node, [key for key, count in counters.items() if count == 0], deadline)
-            if counters:
-                traces[node] = {**counters, **values}
-        return Traces((self._connection.openings, version.starttime, version.clinfo), traces)
+            if not counters:
+                continue
+            if _counters_of(known.get(node, {})) == counters:
+                traces[node] = known[node]
+            else:
+                set_once = [key for key, count in counters.items() if count == 0]
+                traces[node] = {**counters, **self._values(node, set_once, deadline)}
+        return Traces(epoch, traces)
 
     def _version(self, deadline: float) -> _Version:
         return _decoded(_version, self._ask(_GET_FS_VERSION, b"", deadline), ".version")
@@ -136,6 +143,10 @@ class ClusterStatus:
 
 class _Absent(StoreError):
     """The value does not exist."""
+
+
+def _counters_of(traces: Mapping[str, int | bytes]) -> dict[str, int]:
+    return {key: 0 if isinstance(trace, bytes) else trace for key, trace in traces.items()}
 
 
 def _refusal(error: OSError) -> StoreError:
