@@ -346,6 +346,21 @@ async def test_an_existing_etcd_configuration_is_not_changed(nodes: list[Node]) 
     assert nodes[0].asked == []
 
 
+async def test_the_defaults_of_the_package_for_rhel_are_replaced_unless_etcd_has_data_for_them(nodes):
+    node, defaults = nodes[0], '# [member]\nETCD_NAME=default\nETCD_DATA_DIR="/var/lib/etcd/default.etcd"\n'
+    node.environment.parent.mkdir()
+    node.environment.write_text(defaults)
+    data = node.machine.service.data_root / "default.etcd"
+    data.mkdir(parents=True)
+    with pytest.raises(StoreError, match="configures another etcd"):
+        await _init(node)
+    data.rmdir()
+    await _init(node)
+    assert 'ETCD_NAME="a"' in node.environment.read_text()
+    node.machine.service.unconfigure()
+    assert node.environment.read_text() == defaults
+
+
 @pytest.mark.parametrize("address", ["", "host", "0.0.0.0", "::", "192.0.2.1", "224.0.0.1", "127.0.0.1\n"])
 async def test_an_address_must_be_this_nodes(nodes: list[Node], address: str) -> None:
     with pytest.raises(SettingsError, match="address"):

@@ -45,6 +45,14 @@ StartLimitIntervalSec=0
 Restart=always
 RestartSec=5
 """
+#: The active lines in the file of the RPM for RHEL. Debian's file has only comments.
+_PACKAGE_DEFAULTS: Final = {
+    "ETCD_NAME=default",
+    'ETCD_DATA_DIR="/var/lib/etcd/default.etcd"',
+    'ETCD_LISTEN_CLIENT_URLS="http://localhost:2379"',
+    'ETCD_ADVERTISE_CLIENT_URLS="http://localhost:2379"',
+    'ETCD_ENABLE_V2="true"',
+}
 _FORMER_RETENTION: Final = 'ETCD_AUTO_COMPACTION_RETENTION="1h"'
 
 
@@ -187,11 +195,14 @@ class EtcdService(Struct, frozen=True):
         return self.environment.exists() and self.environment.read_text(errors="replace").startswith(_OURS)
 
     def _is_foreign(self) -> bool:
-        """Whether the file has settings of another origin. Debian's own file has only comments."""
+        """Whether the file has settings of another origin. Those of the package count once etcd has run with them."""
         if not self.environment.exists() or self._is_ours():
             return False
         lines = self.environment.read_text(errors="replace").splitlines()
-        return any(line.strip() and not line.lstrip().startswith("#") for line in lines)
+        settings = {line.strip() for line in lines if line.strip() and not line.lstrip().startswith("#")}
+        if settings - _PACKAGE_DEFAULTS:
+            return True
+        return bool(settings) and (self.data_root / "default.etcd").exists()
 
 
 def set_aside(path: Path) -> Path | None:
