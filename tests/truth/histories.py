@@ -15,11 +15,13 @@ import argparse
 import asyncio
 import gc
 import logging
+import math
 import sys
 import tempfile
 import time
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
+from dataclasses import replace
 from functools import partial
 from multiprocessing import get_context
 from pathlib import Path
@@ -481,7 +483,10 @@ def outcome(seed, *, has_quirks=True, is_watched=True, chapters=CHAPTERS, releas
                     "disks": partial(Disks, directory=directory),
                     "upgrades": partial(Upgrades, directory=directory, version=version),
                 }[chapter](cluster, draws, has_quirks=has_quirks)
-                history.watcher.outcome = found
+                # the copy shares all its collections but the excuses
+                history.watcher.outcome = (
+                    replace(found, excuses=found.excuses_of_disks) if chapter == "disks" else found
+                )
                 await history.run()
 
     for chapter in (name for name in chapters if seed % CHAPTERS[name] == 0):
@@ -522,7 +527,8 @@ def main():
     run = partial(outcome, chapters=[options.only] if options.only else CHAPTERS, release=options.release)
     if options.seed is not None:
         found = run(options.seed)
-        print(*found.log, *sorted(f"excused: {excuse}" for excuse in found.excuses), sep="\n")
+        excuses = found.excuses | found.excuses_of_disks
+        print(*found.log, *sorted(f"excused: {excuse}" for excuse in excuses), sep="\n")
         return bool(found.violations)
     seeds = range(options.first, options.first + options.count)
     with ProcessPoolExecutor(options.jobs, get_context("fork")) as pool:
@@ -531,23 +537,25 @@ def main():
 
 def summarize(seeds, outcomes):
     """Print the violations and the totals. Return whether there is one. An excuse above its ceiling is one too."""
-    rules, excuses, total = Counter(), Counter(), Outcome()
+    rules, excuses, of_disks, total = Counter(), Counter(), Counter(), Outcome()
     for seed, found in zip(seeds, outcomes, strict=True):
         total.answers += found.answers
         total.procedures += found.procedures
         total.removals += found.removals
         total.deadlines += found.deadlines
         excuses.update(found.excuses)
+        of_disks.update(found.excuses_of_disks)
         rules.update(found.violations.keys())
         for rule, text in found.violations.items():
             print(f"{seed} ({[*SHAPES][seed % len(SHAPES)]}): {rule}: {text}", flush=True)
         if (done := seeds.index(seed) + 1) % 100 == 0:
             print(f"{time.strftime('%X')}: {done} of {len(seeds)}", file=sys.stderr)
-    for excuse, count in excuses.most_common():
-        ceiling = excuse.allowed_in(len(seeds))
-        print(f"{count} histories (at most {ceiling}) have the excuse {excuse.name}: {excuse}")
-        if count > ceiling:
-            rules[f"{excuse.name} above its ceiling"] += 1
+    for what, counts, one_in in ("histories", excuses, 1), ("chapters `disks`", of_disks, CHAPTERS["disks"]):
+        for excuse, count in counts.most_common():
+            ceiling = math.ceil(excuse.allowed_in(len(seeds)) / one_in)
+            print(f"{count} {what} (at most {ceiling}) have the excuse {excuse.name}: {excuse}")
+            if count > ceiling:
+                rules[f"{excuse.name} above its ceiling"] += 1
     print(
         f"{len(seeds)} histories, {rules.total()} violations", *(f"{n} {rule}" for rule, n in rules.items()), sep="; "
     )

@@ -28,6 +28,7 @@ class Outcome:
     """`violations`: the first of each rule. `answers`: those of `impact` while all nodes reported.
 
     `procedures`: how those of the admins went. `excuses`: each `Excuse` that a judge needed.
+    `excuses_of_disks`: the same for the chapter with moving disks, which is a history of its own.
     `removals`: how the commands that destroy something went. `deadlines`: the results of that chapter.
     """
 
@@ -38,6 +39,7 @@ class Outcome:
     removals: Counter = field(default_factory=Counter)
     log: list = field(default_factory=list)
     deadlines: list = field(default_factory=list)
+    excuses_of_disks: set = field(default_factory=set)
 
 
 def _present(status):

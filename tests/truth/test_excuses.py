@@ -361,6 +361,13 @@ def test_the_alert_of_a_flapping_part_must_stay_just_as_long_as_the_part_stays_d
     assert violation in outcome.violations if violation else not outcome.violations
 
 
+@pytest.mark.parametrize("beyond", [0, 1])
+def test_the_chapter_of_every_third_history_has_a_third_of_each_ceiling(beyond):
+    needed = Excuse.UNSEEN_HARM.ceiling // 3 + beyond
+    outcomes = (Outcome(excuses_of_disks={Excuse.UNSEEN_HARM} if seed < needed else set()) for seed in range(2000))
+    assert histories.summarize(range(2000), outcomes) == bool(beyond)
+
+
 @pytest.mark.parametrize(("count", "beyond"), [(2000, 0), (2000, 1), (4000, 0), (4000, 1)])
 def test_a_run_fails_if_too_many_histories_need_an_excuse(count, beyond, capsys):
     needed = Excuse.LATER_FAULT.ceiling * count // 2000 + beyond
