@@ -21,6 +21,12 @@ def mib(pid: int, field: str) -> float:
     return next(int(line.split()[1]) for line in lines if line.startswith(f"{field}:")) / 1024
 
 
+def written_bytes(pid: int) -> int:
+    """Return how much it has made the kernel write to disks."""
+    lines = Path(f"/proc/{pid}/io").read_text("utf-8").splitlines()
+    return next(int(line.split()[1]) for line in lines if line.startswith("write_bytes:"))
+
+
 def children_cpu_seconds(pid: int) -> float:
     """Return the CPU time of its children that have ended."""
     fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()

@@ -19,9 +19,11 @@ from bench.row import Row
 
 _SECONDS = 300
 _LONGER = {
+    "cluster_node": 1800,
     "cluster_scale": 2400,
     "fault_to_alert": 900,
     "guests_idle": 1800,
+    "memory_kept": 900,
     "reply_to_values": 900,
     "services_idle": 1800,
     "silent_node": 900,

@@ -44,6 +44,11 @@ class Etcd:
             self.largest_mib = max(self.largest_mib, file.stat().st_size / (1 << 20))
             await asyncio.sleep(0.1)
 
+    @property
+    def pid(self) -> int:
+        assert self._process
+        return self._process.pid
+
     def close(self) -> None:
         if self._process:
             self._process.kill()
