@@ -366,6 +366,7 @@ def test_a_suspended_pool_is_an_error_until_it_is_resumed():
     problem, _ = judged(node.after(1), node.now)
     assert "Still suspended: ZFS pool tank on n1" in problem.seen
     assert "`zpool clear tank` on n1" in problem.remedy
+    assert "With `multihost=on`, that command can fail or hang, so reboot n1 instead." in problem.remedy
     assert "unmount" not in problem.remedy + problem.action
     assert "GFS2" not in problem.remedy
     node.users = replace(node.users, file_systems=())

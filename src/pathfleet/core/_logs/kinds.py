@@ -601,8 +601,9 @@ KINDS: Final = (
         "symptom",
         "ZFS, GFS2 or OCFS2 has stopped using its storage",
         "Look for failed I/O just before it, and restore the storage first. Then ZFS needs `zpool clear POOL`, but "
-        "only if no other node has imported the pool. GFS2 and OCFS2 need a new mount or a reboot, and a check only "
-        "while no node has them mounted.",
+        "only if no other node has imported the pool. With `multihost=on`, that command can fail or hang, so reboot "
+        "the node instead. GFS2 and OCFS2 need a new mount or a reboot, and a check only while no node has them "
+        "mounted.",
         kernel=(
             r"WARNING: MMP writes to pool '[^']+' have not succeeded",
             r"WARNING: Pool '[^']+' has encountered an uncorrectable I/O failure",

@@ -158,7 +158,12 @@ def _repairs(reasons: Sequence[_Reason], examined: Examined, *, lost_paths: bool
 
 def _checks(failed: _Failures, stopped: str, pools: Sequence[tuple[str, str]]) -> Iterator[str]:
     for node, pool in pools[:1]:
-        resume = step("Then run `zpool clear POOL` on NODE, unless another host has imported the pool.")
+        # zpool-clear(8): older releases never resume a pool with multihost. Newer ones check for another host first,
+        # but can refuse wrongly or hang (openzfs/zfs issues 19033 and 19036).
+        resume = step(
+            "Then run `zpool clear POOL` on NODE, unless another host has imported the pool. With `multihost=on`, "
+            "that command can fail or hang, so reboot NODE instead."
+        )
         yield worded([resume], {"NODE": node, "POOL": pool})
     if pools[1:]:
         yield "Do the same for the other pools."
