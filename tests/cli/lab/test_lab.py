@@ -74,7 +74,15 @@ async def test_show_prints_the_same_data_as_json_and_yaml(tmp_path: Path, lab: D
         "components": lab.san.components(),
         "faults": [{"fault": "resize", "component": "vm1", "value": "20G"}],
         "error": None,
+        "devices": {f"pve{node}-hba{port}": f"pve{node}/host{port + 1}" for node in (1, 2) for port in (0, 1)},
     }
+
+
+@pytest.mark.usefixtures("lab")
+async def test_a_terminal_shows_both_names_of_an_hba(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert "host2" not in (await ask(tmp_path, "show")).out
+    monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 80)
+    assert "\npve2-hba1 (pve2/host2)  " in (await ask(tmp_path, "show")).out
 
 
 async def test_run_starts_the_steps_of_a_file(tmp_path: Path, lab: Demo) -> None:

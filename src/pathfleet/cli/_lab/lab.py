@@ -208,7 +208,9 @@ def show(output: str, control: Path) -> None:
     faulty: dict[str, list[str]] = {}
     for fault in answer.faults:
         faulty.setdefault(fault.component, []).append(f"{fault.fault} {fault.value}".strip())
-    rows = [(name, kind, ", ".join(faulty.pop(name, ()))) for name, kind in answer.components.items()]
+    # in a pipe, scripts read the first column
+    shown = {name: f"{name} ({device})" for name, device in answer.devices.items() if render.terminal_width()}
+    rows = [(shown.get(name, name), kind, ", ".join(faulty.pop(name, ()))) for name, kind in answer.components.items()]
     rows += [(name, "", ", ".join(those)) for name, those in faulty.items()]
     render.show(answer, output, lambda: render.print_table(None, (render.component_head(), "KIND", "FAULT"), rows))
 

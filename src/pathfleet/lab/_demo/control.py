@@ -52,11 +52,15 @@ class Question(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tr
 
 
 class Answer(Struct, frozen=True):
-    """The components (kind by name) and the current faults, or an `error`."""
+    """The components (kind by name) and the current faults, or an `error`.
+
+    `devices`: the names such as `pve3/host2` that other commands have for FC ports of hosts.
+    """
 
     components: dict[str, str] = {}
     faults: tuple[Applied, ...] = ()
     error: str | None = None
+    devices: dict[str, str] = {}
 
 
 class Control:
@@ -108,7 +112,13 @@ class Control:
         if question.do != "show":
             self._change(question)
             self._changed()
-        return Answer(self._san.components(), tuple(self._san.applied))
+        devices = {
+            nexus.initiator.name: f"{host}/host{nexus.instance}"
+            for host, nexuses in self._san.fabric.nexuses.items()
+            for nexus in nexuses
+            if nexus.transport == "fc"
+        }
+        return Answer(self._san.components(), tuple(self._san.applied), devices=devices)
 
     def _change(self, question: Question) -> None:
         component = self._meant(question.component)
