@@ -84,5 +84,8 @@ async def test_on_a_terminal_a_fault_degrades_only_its_own_hardware(tmp_path, mo
     monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 400)
     assert re.search(r"fabric:B +up", (await cluster.ask("fabric", "list")).out)
     table = (await cluster.ask("impact")).out
-    starts = {kind: f"{kind}:" for kind in expected} | {"host-port": r"pve\d host", "array-port": "target port "}
+    starts = {kind: f"{kind}:" for kind in expected} | {
+        "host-port": r"pve\d host",
+        "array-port": r"(?=.*  target port of )",
+    }
     assert {kind: set(re.findall(rf"(?m)^{starts[kind]}\S+ +(.+?)  ", table)) for kind in expected} == expected

@@ -154,6 +154,13 @@ class TestRows:
         assert table == [["bad", "failed", "!2/4", "✗0/4", "1"], ["400", "LUNs", "degraded", "!2/4", "4/4"]]
         assert not any("more LUNs" in line for line in lines)
 
+    def test_that_are_together_have_the_given_name_of_their_array(self) -> None:
+        found = document(*(lun(f"w{place:03}", a=cell("degraded", 2)) for place in range(400)))
+        names = ("flash-01", None) * 200
+        luns = [replace(each, array="ACME X", array_label=name) for each, name in zip(found.luns, names, strict=True)]
+        rows = matrix(replace(found, luns=luns))[1:3]
+        assert {line.partition("  ")[0] for line in rows} == {"200 LUNs of flash-01", "200 LUNs of ACME X"}
+
     def test_with_the_same_alias_have_their_wwids(self) -> None:
         lines = page(document(lun("111", "same", a=cell()), lun("222", "same", a=cell())))
         assert {line.split()[1] for line in lines if line.startswith("same ")} == {"(111)", "(222)"}

@@ -67,7 +67,7 @@ def lun_groups(
     groups = defaultdict[tuple[object, ...], list[Lun]](list)
     for lun in luns:
         cells = [(len(found), text(lun, found[0])) if (found := column.having(lun)) else None for column in columns]
-        groups[lun.array, lun.cluster_state, *cells].append(lun)
+        groups[lun.array, lun.array_label, lun.cluster_state, *cells].append(lun)
     return [tuple(alike) for alike in groups.values()]
 
 

@@ -159,7 +159,7 @@ def _cut(name: str) -> str:
 def _name(row: tuple[Lun, ...], name: str, *, is_unique: bool) -> str:
     lun = row[0]
     if len(row) > 1:
-        return number(len(row), "LUN") + (f" of {lun.array}" if lun.array else "")
+        return number(len(row), "LUN") + (f" of {array}" if (array := lun.array_label or lun.array) else "")
     return name if is_unique else f"{name} ({lun.wwid})"
 
 

@@ -69,11 +69,9 @@ def _brief(impact: Impact, san: Fabric, *, caller_warns: bool) -> Iterator[Sente
         unnamed = [part for part in controllers if part.id not in san.own_names]
         yield from _ports(unnamed, san)
     if impact.in_use:
-        yield Sentence("In use now:")
-        for line in impact.in_use[:_USES_IN_BRIEF]:
-            yield Sentence(line, indent=2)
-        if more := len(impact.in_use[_USES_IN_BRIEF:]):
-            yield Sentence(f"and {more} more; --details shows all", "dim", indent=2)
+        more = len(impact.in_use[_USES_IN_BRIEF:])
+        rest = f"; and {more} more (--details shows all)" if more else ""
+        yield Sentence(f"In use now: {'; '.join(impact.in_use[:_USES_IN_BRIEF])}{rest}")
 
 
 def _parts(impact: Impact, san: Fabric) -> list[Part]:

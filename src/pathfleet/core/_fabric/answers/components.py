@@ -373,12 +373,14 @@ def listing(
 
 def _labeled(part: Part, graph: Graph, names: Names) -> tuple[str, str]:
     """Return the most readable name that commands accept for a part, and the facts that it leaves out."""
+    if part.kind == "array-port" and part.id not in names.own:
+        return port_name(part.name), f"target port of {names.array(graph.array_of[part.name])}"
     if part.kind in ("host-port", "array-port"):
         return port_label(part, graph, names), _port_details(part, graph, names)
     name = id_with_array_name(part, names.own) if part.kind in ("array", "controller") else part.id
     if part.kind == "array" and name != part.id:
         return name, ", ".join(filter(None, (names.arrays.get(part.name), port_name(part.name))))
-    return name, _description(part, graph, names)
+    return name, _description(part, graph, names, with_addresses=False)  # each port has its own row
 
 
 def _port_details(port: Part, graph: Graph, names: Names) -> str:
@@ -388,14 +390,14 @@ def _port_details(port: Part, graph: Graph, names: Names) -> str:
     return ", ".join(filter(None, (omitted_address(port, graph, names), place)))
 
 
-def _description(part: Part, graph: Graph, names: Names) -> str:
+def _description(part: Part, graph: Graph, names: Names, *, with_addresses: bool = True) -> str:
     """Return the facts by which an admin recognizes a part: its given name, model, address or slot, and ports."""
     given_name = names.own.get(part.id)
     model = names.arrays.get(part.name) if part.kind == "array" else None
     locations = known_as(part, graph) if part.kind == "fabric" else [place_of(part, graph)]
     facts = [given_name, model, *map(port_name, locations)]
     text = ", ".join(fact for fact in facts if fact)
-    ports = ports_of(part, graph, names)
+    ports = ports_of(part, graph, names, with_addresses=with_addresses)
     if not ports:
         return text
     ports_text = f"ports: {listed(ports, PORTS_NAMED)}"

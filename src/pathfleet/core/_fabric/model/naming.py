@@ -262,8 +262,11 @@ def place_of(part: Part, graph: Graph) -> str:
     return ", ".join(hints)
 
 
-def ports_of(part: Part, graph: Graph, names: Names) -> list[str]:
-    """Return the ports of a controller or at a switch with their names, those of arrays first. Others have none."""
+def ports_of(part: Part, graph: Graph, names: Names, *, with_addresses: bool = True) -> list[str]:
+    """Return the ports of a controller or at a switch with their names, those of arrays first. Others have none.
+
+    `with_addresses`: an initiator port also has its address.
+    """
     if part.kind not in ("controller", "switch"):
         return []
     connections = [graph.connections[number] for number in members(part.through)]
@@ -273,7 +276,8 @@ def ports_of(part: Part, graph: Graph, names: Names) -> list[str]:
     initiators = {(connection.node, connection.initiator) for connection in connections}
     targets_at_switch = [port for port in targets if str(graph.targets[port].switch) == part.name]
     initiators_at_switch = [port for port in initiators if str(graph.initiators[port].switch) == part.name]
-    return _target_labels(targets_at_switch, names) + _initiator_labels(initiators_at_switch, graph, names)
+    of_nodes = _initiator_labels(initiators_at_switch, graph, names, with_addresses=with_addresses)
+    return _target_labels(targets_at_switch, names) + of_nodes
 
 
 def _target_labels(ports: Iterable[str], names: Names) -> list[str]:
@@ -281,12 +285,13 @@ def _target_labels(ports: Iterable[str], names: Names) -> list[str]:
     return [labeled(port_name(portal_of(port)), names.own.get(f"array-port:{port}")) for port in in_order(ports)]
 
 
-def _initiator_labels(ports: Iterable[OfNode], graph: Graph, names: Names) -> list[str]:
-    """Return the names of initiator ports by node, each with its address."""
+def _initiator_labels(ports: Iterable[OfNode], graph: Graph, names: Names, *, with_addresses: bool) -> list[str]:
+    """Return the names of initiator ports by node."""
     labels = []
     for _, address, node in sorted((natural(node), address, node) for node, address in ports):
         port = graph.parts[f"host-port:{node}/{address}"]
-        labels.append(_with_remarks(port_label(port, graph, names), omitted_address(port, graph, names)))
+        remark = omitted_address(port, graph, names) if with_addresses else ""
+        labels.append(_with_remarks(port_label(port, graph, names), remark))
     return labels
 
 
