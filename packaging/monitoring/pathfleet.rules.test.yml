@@ -27,7 +27,7 @@ tests:
               title: Switch 1 of fabric A is down
             exp_annotations:
               summary: Switch 1 of fabric A is down
-              description: "`pathfleet alerts list` shows the effect and the fix."
+              description: "`pathfleet status` shows the effect and the fix."
       - eval_time: 2m
         alertname: PathfleetError
       - eval_time: 18m
@@ -50,7 +50,7 @@ tests:
               title: LUN db is missing on a
             exp_annotations:
               summary: LUN db is missing on a
-              description: "`pathfleet alerts list` shows the effect and the fix."
+              description: "`pathfleet status` shows the effect and the fix."
 
   - name: a port that is flapping has an alert of its own
     interval: 30s
@@ -205,7 +205,7 @@ tests:
           - exp_labels: {severity: critical, job: east, title: Down}
             exp_annotations:
               summary: Down
-              description: "`pathfleet alerts list` shows the effect and the fix."
+              description: "`pathfleet status` shows the effect and the fix."
       - eval_time: 22m
         alertname: PathfleetClusterUnread
       - eval_time: 22m

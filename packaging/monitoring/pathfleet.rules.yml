@@ -31,14 +31,14 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.title }}"
-          description: "`pathfleet alerts list` shows the effect and the fix."
+          description: "`pathfleet status` shows the effect and the fix."
       - alert: PathfleetWarning
         expr: cluster:pathfleet_alert_reported:max{severity="warning", id!~"unsteady:.+", kind!="alert-route-failing"} == 1
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.title }}"
-          description: "`pathfleet alerts list` shows the effect and the fix."
+          description: "`pathfleet status` shows the effect and the fix."
       - alert: PathfleetUnsteady
         expr: cluster:pathfleet_alert_reported:max{severity="warning", id=~"unsteady:.+"} == 1
         labels:

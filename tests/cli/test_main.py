@@ -18,6 +18,8 @@ from tests.cli.commands import offered, run, spawn
 from tests.fakes import FakeDaemon
 from tests.replies import group, map_, path, reply
 
+HIDDEN = {"causes", "node", "events", "inspect", "baseline"}
+
 
 @pytest.mark.parametrize("command", ["", "agent", "baseline show", "completion", "status"])
 @pytest.mark.parametrize("option", ["-h", "--help"])
@@ -54,7 +56,7 @@ async def test_listing_the_commands_imports_none_of_them(
         "pathfleet.cli._terminal.crash",
         "pathfleet.errors",
     }
-    assert all(name in out.decode() for group in COMMANDS.values() for name in group)
+    assert all(name in out.decode() for group in COMMANDS.values() for name in {*group} - HIDDEN)
 
 
 @pytest.mark.parametrize(
@@ -72,11 +74,14 @@ async def test_a_service_starts_without_large_modules_that_it_may_never_need(ser
     assert loaded & {f"cli._services.{service}", *unused} == {f"cli._services.{service}"}
 
 
-def test_the_help_describes_eight_daily_commands_first_and_names_all_others() -> None:
-    _, _, daily, others, options = run("--help").out.split("\n\n")
+def test_the_help_describes_eight_daily_commands_first_and_names_the_others() -> None:
+    _, _, daily, others, _, options = run("--help").out.split("\n\n")
     first = [line.split()[0] for line in daily.splitlines()[1:]]
     assert first == ["status", "doctor", "impact", "maintenance", "accept", "alerts", "config", "storage"]
-    assert {*pathfleet.list_commands(click.Context(pathfleet))} - {*others.replace(",", "").split()} == {*first}
+    assert {*pathfleet.list_commands(click.Context(pathfleet))} - {*others.replace(",", "").split()} == {
+        *first,
+        *HIDDEN,
+    }
     assert len(others.splitlines()) <= 8
     assert options.startswith("Options:")
 

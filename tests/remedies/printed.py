@@ -68,14 +68,19 @@ def name_of(line):
     return " ".join(names)
 
 
+def commands_by_file():
+    """Yield each command in the texts of the source, after its file."""
+    for file in SOURCE.rglob("*.py"):
+        for text in _texts(ast.parse(file.read_text())):
+            yield from ((file, line) for line in ([text] if _BARE.fullmatch(text) else commands_in(text)))
+
+
 @cache
 def forms():
     """Return the form of each command in the source."""
     lines = [command for _, _, command in outlook._KINDS.values() if command]
     lines += [command.removeprefix("sudo ") for _, command in LACKS.values() if not command.startswith("--")]
-    for file in SOURCE.rglob("*.py"):
-        for text in _texts(ast.parse(file.read_text())):
-            lines += [text] if _BARE.fullmatch(text) else commands_in(text)
+    lines += [line for _, line in commands_by_file()]
     pieces = {_without_values(line) for line in lines} - _NOT_PRINTED
     return {form for piece in pieces for form in _ASSEMBLED.get(piece, [piece])}
 

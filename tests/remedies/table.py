@@ -174,8 +174,8 @@ TABLE = {
         "systemctl status pathfleet-executor", "systemctl status pathfleet-agent pathfleet-executor multipathd",
         "timedatectl", "udevadm settle", "date -R", "dmsetup status", "grep . /sys/block/*/queue/max_sectors_kb",
         "ip -d address", "journalctl --since today", "journalctl -b", "nvme list", "pvs -a",
-        "ss -xlp", "systemctl status systemd-journald", "pathfleet causes",
-        *_own("alerts list", "alerts routes", "config diff", "config history", "config lint", "config lun list"),
+        "ss -xlp", "systemctl status systemd-journald",
+        *_own("alerts routes", "config diff", "config history", "config lint", "config lun list"),
         *_own("config properties", "config show", "config status", "doctor", "doctor mutes", "fabric list", "history"),
         *_own("maintenance list", "maps", "status", "storage list", "storage status", "store check", "token list"),
     ],
@@ -186,7 +186,7 @@ TABLE = {
     Reads(("/dev/mapper/data",)): ["wipefs --no-act …"],
     Reads(("data",)): ["mpathpersist --in -k /dev/mapper/…", "mpathpersist --in -r /dev/mapper/…"],
     Reads(("8972", "10.77.0.1")): ["ping -M do -s … …"],
-    Reads(("guest",)): _own("impact", "node"),
+    Reads(("guest",)): _own("impact"),
     Reads(("luns-failed",)): _own("doctor explain"),
     Reads(("/run/backup",)): _own("store backup"),
     Reads(lacks="the program"): [
@@ -198,6 +198,7 @@ TABLE = {
     Reads(lacks="a lab"): _own("lab faults", "lab show"),
     Reads(lacks="an NVMe target with reservations"): ["nvme resv-report --eds /dev/disk/by-id/nvme-…"],
     Reads(lacks="a terminal"): _own("events", "top"),
+    Reads(lacks="a reader of man pages"): ["man pathfleet"],
     Reads(lacks="another host"): _own("audit"),
     Reads(lacks="a cluster with etcd"): [
         "etcdctl alarm list", "etcdctl endpoint status -w fields", "etcdctl member list", "pathfleet cluster members",
@@ -210,9 +211,9 @@ TABLE = {
 
     Own("truth/test_remedies.py::test_a_printed_command_ends_its_problem"): _own(
         "alerts test", "baseline accept", "config alias", "config apply", "config lun add", "config lun set",
-        "config migrate", "fabric on-demand", "fabric replaced", "maintenance end", "maintenance extend",
+        "config migrate", "fabric on-demand", "maintenance end", "maintenance extend",
         "maintenance start", "storage add lvm", "storage retire", "store forget", "store repair", "store restore",
-        "config lun remove",
+        "config lun remove", "storage add lun",
     ),
     Own("cli/etcd/test_cluster.py::test_two_nodes_form_a_cluster_with_a_token"): _own(
         "cluster init", "cluster join", "cluster leave", "cluster settings", "cluster token",
@@ -231,7 +232,7 @@ TABLE = {
     Own("cli/fabric/test_fabric.py::test_joined_controllers_are_taken_out_together"): _own("fabric join"),
     Own("cli/fabric/test_fabric.py::test_a_letter_is_used_by_all_commands"): _own("fabric letter"),
     Own("truth/test_accept.py::test_a_node_in_repair_and_its_advice_stay_accepted"): _own(
-        "doctor mute", "doctor unmute",
+        "doctor unmute",
     ),
     Own("lab/storage/test_lvm.py::test_a_volume_lives_from_allocate_to_free"): _own(
         "storage allocate", "storage deactivate", "storage free", "storage resize", "storage set",

@@ -65,7 +65,7 @@ async def test_the_baseline_stays_where_lowering_it_is_wrong_or_does_not_help(ad
     assert "a maintenance window waits" in await reason("part-down")
     await admin.types("maintenance end --force")
     await admin.breaks("pve2-hba1>array1-ct0-p1", "logout", wait=12)
-    assert "for another cause" in await reason("part-down")
+    assert "another problem also takes paths" in await reason("part-down")
     for part in ("switch-a", "pve2-hba1>array1-ct0-p1"):
         await admin.repairs(part, "logout", wait=3)
     await admin.breaks("vm1", "unused", wait=0)

@@ -135,3 +135,16 @@ def test_failed_io_is_acknowledged_without_a_date():
         assert await admin.verdict() == "OK"
 
     rehearse(site(hosts=2) + '[defaults]\nno_path_retry = "fail"', work)
+
+
+@in_lab()
+async def test_the_name_acknowledge_does_not_decommission_without_the_option(admin):
+    await loses_a_controller(admin)
+    name = (await admin.problem("part-down"))["short-id"]
+    assert (await admin.reads(f"accept {name} --dry-run"))["how"] == "baseline"
+    assert (await admin.reads(f"acknowledge {name} --decommission --dry-run"))["how"] == "baseline"
+    ran = await admin.types(f"acknowledge {name} --yes")
+    assert (ran.err, await lun_states(admin)) == ("", {"degraded"})
+    assert (await admin.problems("part-down"))[0]["mute"]
+    await admin.types(f"acknowledge {name} --undo --yes")
+    await admin.problem("part-down")

@@ -186,7 +186,7 @@ def test_a_log_line_leads_to_the_latency_before_a_failure(monkeypatch):
         next_command = re.search("latency +run `pathfleet (.+)`", await command("status pve2/sda"))[1]
         assert await command(next_command) == page
         short_id = json.loads(await command("status -o json"))["problems"][0]["short-id"]
-        assert re.search(f"(?s)VM 102.*pve2 host1.*explain {short_id}", await command(f"status {short_id}"))
+        assert re.search(f"(?s)VM 102.*pve2 host1.*  {short_id}  .*remedy", await command(f"status {short_id}"))
         assert "down" not in await command("top pve2/host1 --once")
         monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 200)
         assert re.search("pve2 host1 .* down", await command("top pve2/host1 --once"))

@@ -27,14 +27,14 @@ from tests.truth.upgrading import rehearse_before_9_3
 
 #: The commands that change nothing.
 SHOWING = {
-    *("node", "top", "impact", "history", "doctor"),
+    *("status", "top", "impact", "history", "doctor"),
     *("store check", "config show", "config history", "config status", "cluster members"),
 }
 #: The commands that no case runs, and why.
 UNTESTED = {
     ("io-failed", "accept"): "it ends only after the time for an undo; tests/lab has it",
     ("luns-failed", "storage retire"): "in the lab, `lun-not-served` explains it, and prints the same command",
-    ("version-defects", "doctor mute"): "a mute is no remedy",
+    ("version-defects", "accept"): "an acknowledgment is no remedy; a test below runs it",
     ("path-of-another-lun", "storage rescan"): "no disk of the lab answers an INQUIRY",
     ("too-many-voters", "cluster demote"): "it needs eight members of etcd, each on a machine with systemd",
     ("too-many-voters", "cluster settings"): "it needs eight members of etcd, each on a machine with systemd",
@@ -60,6 +60,7 @@ class Case:
     san: str = SAN
     on: str = "pve1"
     on_proxmox: bool = False
+    answers: str = "y"
 
 
 CASES: list[Case] = []
@@ -172,7 +173,7 @@ async def _overdue_repair(admin):
     return lambda: admin.repairs("switch-a")
 
 
-@case("part-unsteady", "fabric replaced")
+@case("part-unsteady", "accept")
 async def _flapping_port(admin):
     await admin.flaps("pve2-hba0")
 
@@ -214,6 +215,11 @@ async def _removed_lun(admin):
 async def _lun_of_a_storage_removed_in_order(admin):
     await write(admin, "storage.cfg", SHARED_LVM)
     await removes_in_order(admin, "vm1", "pve2")
+
+
+@case("disks-without-map", "storage add lun", san=site() + "listed = false", answers="")
+async def _lun_outside_of_the_allowlist(admin):
+    await configures(admin, *(f"lun add {admin.wwid(lun)}" for lun in LUNS if lun != "spare"))
 
 
 @case("disks-without-map", "storage retire", san=site() + "listed = false")
@@ -503,7 +509,7 @@ async def follow(admin, one):
                 await show(admin, other, one.on)
         admin.choices["NAME"] = f"lun{len(ran)}"
         with admin.hurrying() if one.on_proxmox else nullcontext():
-            await admin.types(typed(admin, line), on=one.on, answers="y")
+            await admin.types(typed(admin, line), on=one.on, answers=one.answers)
         ran.append(line)
         found = await admin.until(lambda found: not is_open(line, left(found)))  # noqa: B023
         problems = left(found)
@@ -558,3 +564,54 @@ def test_each_command_that_only_shows_something_runs():
             await show(admin, line)
 
     rehearse(SAN, work)
+
+
+def test_status_explains_a_problem_or_advice_and_shows_all_paths_of_a_node():
+    async def work(admin):
+        await admin.breaks("pve2-hba0")
+        await admin.problem("part-down")
+        problems = await admin.problems()
+        assert {each["advice"] for each in problems} == {True, False}
+        for each in problems:
+            explained = (await admin.types(f"doctor explain {each['short-id']}")).out
+            shown = (await admin.types(f"status {each['short-id']}")).out
+            assert each["remedy"] in shown
+            assert len(shown.splitlines()) >= len(explained.splitlines())
+        await admin.repairs("pve2-hba0")
+        of_status, of_node = [(await admin.types(line)).out for line in ("status pve2 --all", "node pve2 --paths")]
+        assert of_status.count("path group 1") == of_node.count("path group 1") > 0
+
+    rehearse(SAN, work)
+
+
+def test_a_hint_names_a_port_by_its_node_and_device():
+    async def work(admin):
+        assert "`pathfleet impact pve2/host1`" in (await admin.types("status pve2/host1")).out
+        (part,) = (await admin.reads("impact pve2/host1"))["components"]
+        assert [match["name"] for match in (await admin.reads("status pve2/host1"))["matches"]] == [part]
+
+    rehearse(SAN, work)
+
+
+def test_the_printed_command_acknowledges_a_known_defect_of_one_node():
+    async def work(admin):
+        problem = await admin.problem("version-defects")
+        (line,) = commands_in(problem["remedy"])
+        admin.choices["NODE"] = problem["nodes"][0]
+        await admin.types(f"{typed(admin, line)} --yes")
+        left = await admin.problems("version-defects")
+        assert [each["nodes"] for each in left if not each["mute"]] == [["pve2"]]
+
+    rehearse(site(hosts=2).replace('name = "pve"', 'name = "pve"\nversion = "0.8.5"'), work)
+
+
+def test_a_new_lun_has_a_way_to_the_allowlist_if_a_node_cannot_scan():
+    async def work(admin):
+        await _lun_outside_of_the_allowlist(admin)
+        await admin.breaks("pve3", "agent", wait=1)
+        refusal = await admin.types(f"storage add lun {admin.wwid('spare')}", code=69)
+        (line,) = (each for each in commands_in(refusal.err) if name_of(each) == "config lun add")
+        await admin.types(line)
+        assert admin.wwid("spare") in (await admin.types("config show")).out
+
+    rehearse(site() + "listed = false", work)

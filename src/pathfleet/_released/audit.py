@@ -26,6 +26,7 @@ _RESULTS: Final[Mapping[str, Plugin]] = {
     **dict.fromkeys(("single-path", "no-optimized-path", "settings-differ"), "WARNING"),
     **dict.fromkeys(("luns-on-some-nodes", "captures-apart"), "OK"),
 }
+_SHOW_PATHS: Final = r"`pathfleet (?:node|status) (\S+) --(?:paths|all)`"
 #: Each code with its result, meaning and remedy.
 CODES: Final = {
     code: (result, BY_CODE[code].meaning, BY_CODE[code].without_agent or BY_CODE[code].remedy)
@@ -35,7 +36,7 @@ CODES: Final = {
 
 def without_agents(remedy: str) -> str:
     """Return a remedy without the commands that need pathfleet on the nodes."""
-    remedy = re.sub(r"`pathfleet node (\S+) --paths`", r"`multipath -ll` or `nvme list-subsys` on \1", remedy)
+    remedy = re.sub(_SHOW_PATHS, r"`multipath -ll` or `nvme list-subsys` on \1", remedy)
     remedy = remedy.replace("pathfleet storage rescan", "rescan-scsi-bus.sh")
     return " ".join(each for each in re.split(r"(?<=\.) ", remedy) if "`pathfleet " not in each)
 

@@ -31,7 +31,7 @@ EXIT_UNAVAILABLE = 69
 _EXIT_INTERRUPTED = 130
 _EXIT_CLOSED = 141
 
-#: All commands by purpose, as `pathfleet --help` lists them.
+#: All commands by purpose, as the manual lists them.
 COMMANDS = {
     "Daily work": {
         "status": "Show the health of every LUN on every node.",
@@ -74,6 +74,14 @@ COMMANDS = {
         "lab": "Break and repair the simulated SAN of a running demo.",
     },
 }
+
+#: Help and completion leave these out, because another command does their job. A subcommand has `hidden` for that.
+_HIDDEN = frozenset(("causes", "node", "events", "inspect", "baseline"))
+_SHOWN = {
+    purpose: {name: text for name, text in group.items() if name not in _HIDDEN} for purpose, group in COMMANDS.items()
+}
+_OTHER_NAMES = {"acknowledge": "accept"}
+_FULL_LIST = "`man pathfleet` and the manual's reference/cli.md list all commands, including those for scripts."
 
 #: `pathfleet NAME` is the function NAME in the module NAME of this folder. Only the command that runs is imported,
 #: because imports take most of its time.
@@ -161,14 +169,17 @@ class _Commands(click.Group):
             ctx.call_on_close(lambda: click.secho(hint, dim=True, err=True))
         ctx.ensure_object(_Called).words = tuple(args)
         try:
-            return super().resolve_command(ctx, args)
+            name, command, rest = super().resolve_command(ctx, args)
         except click.NoSuchCommand as error:  # click suggests only commands that are loaded
-            raise click.NoSuchCommand(error.command_name, possibilities=self.list_commands(ctx), ctx=ctx) from None
+            names = [*self.list_commands(ctx), *_OTHER_NAMES]
+            raise click.NoSuchCommand(error.command_name, possibilities=names, ctx=ctx) from None
+        return args[0] if args[0] in _OTHER_NAMES else name, command, rest
 
     def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002 - click's signature
         return [name for group in COMMANDS.values() for name in group]
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        cmd_name = _OTHER_NAMES.get(cmd_name, cmd_name)
         if cmd_name not in self.list_commands(ctx):
             return None
         command = getattr(import_module(f"pathfleet.cli.{_FOLDERS[cmd_name]}.{cmd_name}"), cmd_name)
@@ -182,14 +193,16 @@ class _Commands(click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002 - click's
         """Describe the commands of the first group, and only name the others."""
-        (title, daily), *others = COMMANDS.items()
+        (title, daily), *others = _SHOWN.items()
         with formatter.section(title):
             formatter.write_dl([*daily.items()])
         with formatter.section("Other commands (`pathfleet COMMAND --help` explains each)"):
             formatter.write_dl([(purpose, ", ".join(group)) for purpose, group in others])
+        formatter.write_paragraph()
+        formatter.write_text(_FULL_LIST)
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
-        commands = [item for group in COMMANDS.values() for item in group.items() if item[0].startswith(incomplete)]
+        commands = [item for group in _SHOWN.values() for item in group.items() if item[0].startswith(incomplete)]
         options = click.Command.shell_complete(self, ctx, incomplete)
         return [*(CompletionItem(name, help=text) for name, text in commands), *options]
 

@@ -258,7 +258,7 @@ def test_two_cables_of_one_card_are_not_called_one_port():
     [
         ("sdx", ["is usable", "db has 1 of 2 paths usable"]),
         ("sdy", ["is down: the device does not respond", "check cable"]),
-        ("sdc", [f"`pathfleet config lun add {wwid(2)}`"]),
+        ("sdc", [f"`pathfleet storage add lun {wwid(2)}`"]),
     ],
 )
 async def test_a_disk_has_the_state_of_its_path_or_the_step_for_the_cluster(host, disk, answers):

@@ -85,7 +85,7 @@ async def test_a_warning_exits_with_1_and_has_its_meaning_and_remedy(node: Node)
     assert ran.out.endswith("\n1 suggestion; 1 node examined\n")
     assert f"LUN {LUN}: one path on a" in ran.out
     assert "meaning" in ran.out
-    assert "`pathfleet node a --paths`" in ran.out
+    assert "`pathfleet status a --all`" in ran.out
 
 
 async def test_the_id_of_a_finding_explains_it(node: Node) -> None:
@@ -93,7 +93,7 @@ async def test_the_id_of_a_finding_explains_it(node: Node) -> None:
         name = next(line.split()[0] for line in (await node.run("--node")).out.splitlines() if "one path on a" in line)
         ran = await node.run("explain", name)
         unknown = await node.run("explain", "z9z9z9")
-    assert (ran.code, f"  {name}  " in ran.out, "`pathfleet node a --paths`" in ran.out) == (0, True, True)
+    assert (ran.code, f"  {name}  " in ran.out, "`pathfleet status a --all`" in ran.out) == (0, True, True)
     assert "no problem has the id" in unknown.err
 
 

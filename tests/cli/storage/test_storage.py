@@ -177,7 +177,7 @@ async def test_a_rescan_lists_new_luns(cluster: Cluster) -> None:
         "  a: scan host3 (fc)",
         "a: found LUN 3600b with 2 paths",
         "LUN 3600b of 1 GiB is on a",
-        "  to use it, run `pathfleet config lun add 3600b`",
+        "  to use it, run `pathfleet storage add lun 3600b`",
         "a scan reads no new sizes; if you enlarged a LUN on the array, run `pathfleet storage grow LUN`",
     ]
     again = json.loads((await cluster.run("rescan", "-o", "json")).out)

@@ -140,7 +140,7 @@ async def test_of_many_maps_with_problems_the_paths_of_the_first_are_shown(clust
     async with answering(cluster / "api", msgspec.json.encode({"data": rows})):
         first, every = await ask(cluster, "there"), await ask(cluster, "there", "--paths")
     assert [ran.out.count("what to do on there:") for ran in (first, every)] == [3, 5]
-    assert "2 more maps with problems; to show the paths: `pathfleet node there --paths`" in first.out
+    assert "2 more maps with problems; to show the paths: `pathfleet status there --all`" in first.out
 
 
 async def test_a_lun_that_the_node_lost_is_shown_beside_its_maps(cluster: Path) -> None:

@@ -81,7 +81,7 @@ async def test_without_its_group_no_storage_is_added() -> None:
 @pytest.mark.parametrize(
     ("plan", "configuration", "kind", "why"),
     [
-        (PLAN, "", Refused, "pathfleet config lun add"),
+        (PLAN, "", Refused, "pathfleet storage add lun"),
         (Plan("vms", f"san:{WWID}", "vms", "c"), CONFIGURATION, BadRequest, "not available on node c"),
         (Plan("vms", f"san:{WWID}", "vms", "a", nodes="b"), CONFIGURATION, BadRequest, "not available on node a"),
         (Plan("san", f"san:{WWID}", "vms", "a"), CONFIGURATION, Unfit, "storage san of type multipath exists"),

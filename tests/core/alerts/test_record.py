@@ -130,7 +130,7 @@ def test_a_message_that_a_working_route_keeps_refusing_becomes_brief() -> None:
     for now in range(2000, 10_000, 2000):
         assert outbox.due(known, now)["a"] == long
         known = outbox.refused(known, "a", "no", now)
-    assert outbox.due(known, 12_000)["a"].text == "error: VM 1\nShortened; see `pathfleet alerts list`."
+    assert outbox.due(known, 12_000)["a"].text == "error: VM 1\nShortened; see `pathfleet status`."
 
 
 def test_a_thousand_silent_nodes_fit_and_keep_their_keys() -> None:
@@ -262,7 +262,7 @@ def test_a_message_that_is_too_long_is_sent_again_in_brief(error, tries, length,
 
 
 def test_a_brief_message_uses_all_500_characters():
-    message = replace(FIRST, text=f"{'x' * 460}\n\nDetails:\n\n{'y' * 99}")
+    message = replace(FIRST, text=f"{'x' * 465}\n\nDetails:\n\n{'y' * 99}")
     assert len(outbox.due(after_refusals(message, 1000, error="413"), 1000)["a"].text) == 500
 
 

@@ -406,7 +406,7 @@ def test_reservation_keys_are_hidden() -> None:
 
 def test_a_remedy_contains_the_names_of_its_finding() -> None:
     (finding,) = found(on_a(maps=(map_(WWID, "data", paths_active=0, paths_total=0),)), "luns-failed")
-    assert "`pathfleet node a --paths`" in finding.remedy
+    assert "`pathfleet status a --all`" in finding.remedy
     assert f"`pathfleet storage retire {WWID} --node a`" in finding.remedy
     assert finding.alias is None  # the nodes name it differently
 

@@ -172,7 +172,7 @@ def test_a_new_lun_from_its_first_scan_to_its_deletion():
         await asyncio.sleep(3)
         told = (await admin.types(f"status {lun[-8:]}", code=69)).err
         assert "has disks on pve1 and pve2" in told
-        assert f"`pathfleet config lun add {lun}`" in told
+        assert f"`pathfleet storage add lun {lun}`" in told
         await configures(admin, f"lun add {lun}")
         for line in (
             f"add lvm new --base {lun} --vgname new",
@@ -214,7 +214,7 @@ def test_a_node_that_is_left_out_is_not_called_safe():
         assert "all nodes" not in done.out
         for _ in range(2):
             scanned = (await admin.types("storage rescan")).out
-            assert f"`pathfleet config lun add {admin.wwid('spare')}`" in scanned
+            assert f"`pathfleet storage add lun {admin.wwid('spare')}`" in scanned
             assert "scan again when it is back" in scanned
 
         free = "storage free vm2:vm-102-disk-0 --without pve2"

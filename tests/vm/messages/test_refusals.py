@@ -207,7 +207,7 @@ def test_a_switch_without_jumbo_frames(host):
     assert host.succeeds(f"{ping} -c 1")
     until_written(host)
     host.until("status", lambda status: [problem["code"] for problem in status["problems"]] == ["part-unsteady"])
-    follow(host, host.problem("ping-timeout"), "pathfleet fabric replaced")
+    follow(host, host.problem("ping-timeout"), "pathfleet accept")
     host.until_ok()
     block_until(lambda: audited_codes(host) == [], seconds=SECONDS, every=20)
 

@@ -44,11 +44,12 @@ _EXIT_UNKNOWN: Final = 3
 def alerts() -> None:
     """Show alerts, and choose where they are sent.
 
-    The cluster sends one message when something breaks, and one when it works again.
+    The cluster sends one message when something breaks, and one when it works again. On a terminal,
+    `pathfleet alerts` shows the current alerts, and whether they were sent.
     """
 
 
-@alerts.command("list")
+@alerts.command("list", hidden=True)
 @render.output_option()
 @click.pass_context
 def list_(ctx: click.Context, output: str) -> None:
@@ -130,7 +131,7 @@ def _name_waiting(ctx: click.Context, name: str) -> None:
         if waiting := next((each.waiting for each in _overview(ctx).routes if each.name == name), 0):
             render.say(
                 f"{name}: earlier messages that still wait: {waiting}. They are tried again now; to see whether they"
-                " arrive, run `pathfleet alerts list`",
+                " arrive, run `pathfleet alerts routes`",
                 err=True,
             )
 

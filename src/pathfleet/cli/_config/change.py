@@ -350,10 +350,13 @@ def _set(
 
 @click.group()
 def lun() -> None:
-    """Manage the allowlist, the LUNs that get maps."""
+    """Manage the allowlist, the LUNs that get maps.
+
+    `pathfleet storage add lun` adds a LUN to it.
+    """
 
 
-@lun.command("add")
+@lun.command("add", hidden=True)
 @click.argument("wwid")
 @click.option("--alias", "name", help="Name the map on all nodes.")
 @click.option("--force", is_flag=True, help="Add a LUN that no node sees.")

@@ -58,12 +58,14 @@ def accept(
     flapping component counts as replaced. Unfinished work is given up.
 
     On a terminal, the default is to acknowledge. Without a terminal, with --yes or with JSON output, a call with
-    neither option prints a warning, and may decommission unless it has a date.
+    neither option prints a warning, and may decommission unless it has a date. `pathfleet acknowledge` is another
+    name of this command, with which the default is always to acknowledge.
 
     Exit code: 0 done; 69 something remains.
     """
     if sum((acknowledge, decommission, undo)) > 1:
         raise click.UsageError("enter only one of --acknowledge, --decommission and --undo")
+    acknowledge = acknowledge or (ctx.info_name == "acknowledge" and not decommission)
     if undo and (until or days or reason):
         raise click.UsageError("--undo takes no date and no reason")
     end = _end(until, days)

@@ -87,7 +87,7 @@ def doctor(ctx: click.Context, output: str, *, node: str | None, fresh: bool = F
         ctx.exit(exit_code(found))
 
 
-@doctor.command("explain")
+@doctor.command("explain", hidden=True)
 @click.argument("code", metavar="[ID|CODE]", required=False)
 @render.output_option()
 def explain_(code: str | None, output: str) -> None:
@@ -110,7 +110,7 @@ def explain_(code: str | None, output: str) -> None:
         render.show(explained, output, lambda: render.print_table(None, ("SEVERITY", "CODE", "MEANING"), rows))
 
 
-@doctor.command("mute")
+@doctor.command("mute", hidden=True)
 @click.argument("code")
 @click.option("--subject", help="Mute only problems of this node, LUN, storage or cause.")
 @click.option("--days", type=click.IntRange(1, 3650), help="Mute for this number of days.")
@@ -137,7 +137,7 @@ def _warn(text: str) -> None:
     render.say(f"warning: {text}", err=True)
 
 
-@doctor.command("unmute")
+@doctor.command("unmute", hidden=True)
 @click.argument("code")
 @click.option("--subject", help="The subject that was named in the mute.")
 @click.pass_context
@@ -150,7 +150,7 @@ def unmute_(ctx: click.Context, code: str, subject: str | None) -> None:
 @render.output_option()
 @click.pass_context
 def mutes_(ctx: click.Context, output: str) -> None:
-    """Show mutes and acknowledged problems with their end and reason."""
+    """Show acknowledged and muted problems with their end and reason."""
     found = this_node.in_store(ctx, cluster_doctor.muted, writing=False)
     rows = [
         (each.code, each.subject or "-", last_day(each.until), _kind(each), each.author or "unknown", each.reason)

@@ -88,7 +88,7 @@ def split(ctx: click.Context, array: str) -> None:
     _print(change(ctx, lambda graph: edits.split(graph, array)))
 
 
-@fabric.command()
+@fabric.command(hidden=True)
 @click.argument("component", metavar="COMPONENT", shell_complete=complete_component)
 @click.pass_context
 def replaced(ctx: click.Context, component: str) -> None:

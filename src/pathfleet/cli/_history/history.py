@@ -80,13 +80,17 @@ def _start(text: str, now: int) -> int:
 @click.option("--lun", shell_complete=complete_wwid, help="Show changes of this LUN (WWID, name or device).")
 @click.option("--node", help="Show changes on this node.")
 @click.option("--guest", help="Show the incidents that touched this guest (name or ID). Implies --outages.")
-@click.option("--cause", help="Show this cause, the causes that concern this port, or the incident of an ID.")
+@click.option("--cause", help="Show the problems of this component, or the incident of an ID.")
 @click.option(
     "--limit", type=click.IntRange(1, 10_000), default=2000, show_default=True, help="Read this number of changes."
 )
 @click.option("--each", is_flag=True, help="Show all changes one by one.")
-@click.option("--incidents", is_flag=True, help="Fold the changes of each cause in JSON and CSV, as the table does.")
-@click.option("--outages", is_flag=True, help="Show one row for each incident, and no single changes.")
+@click.option("--incidents", is_flag=True, help="Fold the changes of each problem in JSON and CSV, as the table does.")
+@click.option(
+    "--outages",
+    is_flag=True,
+    help="Show one row for each incident, maintenance window, reboot and configuration change.",
+)
 @click.option("-v", "--details", is_flag=True, help="Show each fault and guest of the incidents. Implies --outages.")
 @render.output_option("csv")
 @click.pass_context
@@ -110,7 +114,8 @@ def history(
 
     The agent on this node records changes for 90 days. The latest change is the last line. A problem is one
     entry with its duration, its worst impact, the guests of that time, and who was notified or why not.
-    With --outages, the faults that belong together are one row. -v shows each of them.
+    With --outages, the faults that belong together are one row, and changes of single LUNs and paths are left out.
+    -v shows each fault.
     A time of day, such as 22:00, means its latest occurrence.
 
     Exit code: 0; 69 if the agent does not respond, or if a name is unknown.

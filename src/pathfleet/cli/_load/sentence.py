@@ -22,7 +22,7 @@ def sentence_lines(diagnosis: LoadDiagnosis, *, with_subject: bool = False) -> I
     elif with_subject and diagnosis.direction:
         subject = f"On {diagnosis.node}: "
     is_problem = diagnosis.doubt == "failed-io" or (diagnosis.verdict == "stalled" and not diagnosis.disk)
-    hint = " `pathfleet status` has the cause." if is_problem else ""
+    hint = " `pathfleet status` shows the problem." if is_problem else ""
     return render.hanging([(subject, "bold"), (diagnosis.text + hint, style)], render.terminal_width(), 0)
 
 

@@ -9,6 +9,7 @@ import click
 
 from pathfleet.api._client.ask import Asker
 from pathfleet.cli._lookup import describe
+from pathfleet.cli._terminal import render
 from pathfleet.core._lookup.answer import NameMatches
 from pathfleet.core._lookup.names import kernel_name
 from pathfleet.core._text import typed_names
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 
 
 def show_other(
-    current: Settings, asker: Asker, name: str, node: str | None, output: str
+    current: Settings, asker: Asker, name: str, node: str | None, output: str, *, everything: bool = False
 ) -> LunStatus | FoundGuests | None:
     """Print any object, except a LUN or guests from the store, which are returned. Raises PathfleetError."""
     lookup = describe.Lookup(current, name, node, asker)
@@ -49,7 +50,8 @@ def show_other(
         is_answered = of_agent and (len(of_agent.matches) == 1 or of_agent.incidents)
         answer = of_agent if of_agent and is_answered else asker.of_store(of_store)
     except (NotFound, StoreError) as error:
-        if _shows_disk(current, lookup.own_name(), output):
+        can_be_id = isinstance(error, NotFound) and not node
+        if _shows_disk(current, lookup.own_name(), output) or (can_be_id and _explains(asker, name, output)):
             return None
         if isinstance(error, StoreError) and output == "table" and kernel_name(name):
             _show_own_map(lookup.own_lun())
@@ -57,20 +59,39 @@ def show_other(
     if not isinstance(answer, NameMatches):
         return answer
     if node or answer.logged or not _shows_disk(current, name, output, answer):
-        _show_with_incidents(current, asker, name, answer, output)
+        _show_with_incidents(current, asker, name, answer, output, paths=everything)
     return None
 
 
-def _show_with_incidents(current: Settings, asker: Asker, name: str, answer: NameMatches, output: str) -> None:
+def _explains(asker: Asker, name: str, output: str) -> bool:
+    """Print the meaning, evidence and remedy of the current problem or advice with an ID. Return whether it exists."""
+    if output != "table":
+        return False
+    from pathfleet.cli._doctor.problem_lines import problem_lines
+    from pathfleet.core._doctor.problems import named
+    from pathfleet.core._view.status import Status
+
+    try:
+        status = asker.ask("status", Status, asker.status)
+        problem = named(name, (*status.problems, *status.advice))
+    except (NotFound, BadRequest, StoreError):
+        return False
+    render.print_lines(problem_lines([problem], (), render.terminal_width(), details=True))
+    return True
+
+
+def _show_with_incidents(
+    current: Settings, asker: Asker, name: str, answer: NameMatches, output: str, *, paths: bool
+) -> None:
     if output != "table" or not (answer.logged or answer.incidents):
-        _show_matches(current, answer, output)
+        _show_matches(current, asker, answer, output, paths=paths)
         return
     from pathfleet.cli._incidents import lookup
 
     if answer.logged:
         lookup.print_of_line(answer, answer.logged)
     if answer.matches:
-        _show_matches(current, answer, output)
+        _show_matches(current, asker, answer, output, paths=paths)
     if not answer.logged:
         lookup.print_of_name(asker, name, answer)
 
@@ -95,17 +116,19 @@ def _shows_disk(current: Settings, name: str | None, output: str, answer: NameMa
     return disk_status.show(current, name, output, answer.matches if answer else ())
 
 
-def _show_matches(current: Settings, answer: NameMatches, output: str) -> None:
+def _show_matches(current: Settings, asker: Asker, answer: NameMatches, output: str, *, paths: bool) -> None:
     if [match.kind for match in answer.matches] != ["node"]:
         describe.show(answer, output)
         if output == "table" and answer.matches and answer.matches[0].kind == "component":
             from pathfleet.cli._traffic.latency import print_latency
 
             print_latency(current, answer.matches[0].ports)
+        elif answer.matches and answer.matches[0].kind == "problem":
+            _explains(asker, answer.matches[0].name, output)
         return
     from pathfleet.cli._view.node import node
 
-    click.get_current_context().invoke(node, name=answer.matches[0].name, output=output)
+    click.get_current_context().invoke(node, name=answer.matches[0].name, output=output, paths=paths)
 
 
 def _show_own_map(wwid: str | None) -> None:

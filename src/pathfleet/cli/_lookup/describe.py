@@ -165,13 +165,12 @@ def _facts(match: NameMatch) -> Iterator[tuple[str, str]]:
         yield port.role, f"{', '.join(filter(None, (port.label, port.address)))} ({port.state_text})"
     yield from (("problem", title) for title in match.problems)
     yield from (("note", note) for note in match.notes)
+    short_ids = {port.id: port.short_id or port.id for port in match.ports}
     if match.kind in ("path", "disk", "connection", "problem") and match.ports:
-        yield "latency", f"run `pathfleet status {shlex.quote(match.ports[0].id)}`"
-    if match.kind == "problem":
-        yield "see also", f"`pathfleet doctor explain {shlex.quote(match.name)}`"
-    elif match.kind == "component":
-        yield "see also", f"`pathfleet impact {shlex.quote(match.name)}`"
-    elif len(match.luns) == 1:
+        yield "latency", f"run `pathfleet status {shlex.quote(short_ids[match.ports[0].id])}`"
+    if match.kind == "component":
+        yield "see also", f"`pathfleet impact {shlex.quote(short_ids.get(match.name, match.name))}`"
+    elif len(match.luns) == 1 and match.kind != "problem":
         yield "see also", f"`pathfleet status {shlex.quote(match.luns[0].wwid)}`"
 
 

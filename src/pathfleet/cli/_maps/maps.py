@@ -88,7 +88,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
     Reads multipathd and the kernel now, and needs no root. Only an agent knows whether a path leads to another LUN.
 
     `below-expected` compares with the paths that this node had. `paths-expected` in the cluster configuration
-    counts only in `pathfleet status` and `pathfleet node`. Names, labels, stalls and I/O errors need the agent.
+    counts only in `pathfleet status`. Names, labels, stalls and I/O errors need the agent.
 
     Exit code: 0; 3 if multipathd is not responding; 4 if it is not running; 69 if there is no such map.
     """
@@ -324,9 +324,9 @@ def _advice_on_marks(row: MapRow) -> Iterable[str]:
     if row.other_lun:
         yield f"{_other_lun()}: {glossary.OTHER_LUN}"
     if row.io_errors:
-        yield f"{IO_ERRORS}: requests to this LUN failed recently; run `pathfleet doctor explain io-failed:cluster`"
+        yield f"{IO_ERRORS}: requests to this LUN failed recently; run `pathfleet status --details`"
     if row.stalled:
-        yield "stalled: requests to this LUN do not complete; run `pathfleet causes`"
+        yield "stalled: requests to this LUN do not complete; run `pathfleet status`"
     if row.size_zero:
         yield "size-zero: paths of size 0 count as usable, but carry no I/O; run `pathfleet doctor`"
 

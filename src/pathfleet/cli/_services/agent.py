@@ -35,7 +35,8 @@ def agent(ctx: click.Context, *, once: bool) -> None:
     It reads multipathd and the kernel on each uevent and every 10 seconds, and serves the API until SIGTERM. It needs
     no root, but write access to its state directory.
 
-    Exit code with --once: as `inspect`; 4 if multipathd is not running; 69 if the cluster store rejected the report.
+    Exit code with --once: 0 optimal or no maps, 1 degraded, 2 failed, 3 unknown; 4 if multipathd is not running;
+    69 if the cluster store rejected the report.
     """
     current = this_node.settings(ctx)
     logs.to_stderr(current.log_level)

@@ -17,7 +17,7 @@ from pathfleet.cli._config import rollout as _rollout
 from pathfleet.cli._config.change import How, carry_out_step, warn, with_members
 from pathfleet.cli._storage.luns import Follower
 from pathfleet.cli._terminal import confirm, render
-from pathfleet.cluster._client.node_tasks import Step
+from pathfleet.cluster._client.node_tasks import Step, Stopped
 from pathfleet.cluster._config import config_files, namespaces
 from pathfleet.cluster._config.allowlist import Unseen, plan_addition
 from pathfleet.cluster._config.drift import ClusterDrift, Standing
@@ -100,7 +100,12 @@ def scan_and_choose(ctx: click.Context, name: str | None) -> str:
     """Scan all nodes, and return the WWID of the named LUN, or ask for one. Raises PathfleetError."""
     render.say("scanning all nodes")
     nodes = Peers(this_node.settings(ctx))
-    scanned = this_node.in_store(ctx, lambda store: discover.discover(store, nodes, lambda _: None))
+    try:
+        scanned = this_node.in_store(ctx, lambda store: discover.discover(store, nodes, lambda _: None))
+    except Stopped:
+        if name:
+            warn(f"if the nodes already see the LUN, `pathfleet config lun add {quote(name)}` adds it without a scan")
+        raise
     if scanned.offline:
         warn(f"not scanned: {listed(scanned.offline, 8)}; run `pathfleet storage rescan` when all nodes are online")
     for node, warnings in scanned.warnings.items():

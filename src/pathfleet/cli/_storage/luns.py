@@ -140,7 +140,7 @@ def _found(done: Scanned) -> Iterator[str]:
         if lun.retired and lun.allowed:
             yield f"  to use it there, add these nodes with `pathfleet config lun set {quote(lun.wwid)} nodes=NAMES`"
         elif not lun.allowed:
-            yield f"  to use it, run `pathfleet config lun add {quote(lun.wwid)}`"
+            yield f"  to use it, run `pathfleet storage add lun {quote(lun.wwid)}`"
     yield from _after_scan(done)
 
 

@@ -80,7 +80,7 @@ def _row(each: Storage) -> StorageRow:
 
 def _print(shown: Storages) -> None:
     if not shown.storages:
-        render.say("no storages; add the LUNs as a storage with `pathfleet storage add multipath ID`")
+        render.say("no storages; add one on a LUN with `pathfleet storage add lun WWID --storage ID`")
     else:
         rows = [
             (
@@ -105,7 +105,7 @@ _content = click.option("--content", help="Kinds of content: images, rootdir, no
 _digest = click.option("--digest", help="Change nothing if storage.cfg has another digest.")
 
 
-@add.command("multipath")
+@add.command("multipath", hidden=True)
 @click.argument("name", metavar="ID")
 @_nodes
 @_content
@@ -203,8 +203,7 @@ def _lun(
     Scans all nodes, shows the effects, adds the LUN to the allowlist, and waits for the rollout. On a terminal, it
     asks for what you leave out, and for confirmation. To continue after a problem, run it again with the WWID.
 
-    Its steps are `storage rescan`, `config lun add` and `storage add lvm`. A dry run needs the WWID. It does not scan,
-    so it shows the effects only for a LUN that a node already sees.
+    A dry run needs the WWID. It does not scan, so it shows the effects only for a LUN that a node already sees.
     """
     how = How(None, no_canary=False, dry_run=dry_run, output=output, yes=yes)
     if wwid is None and not add_lun.asks(how):

@@ -111,7 +111,7 @@ def _cells(row: Volume) -> tuple[str, ...]:
     return row.volid, row.name, render.size(row.size), state, " ".join(row.storages) or "-", row.path, form
 
 
-@click.command()
+@click.command(hidden=True)
 @click.argument("volume")
 @click.pass_context
 def path(ctx: click.Context, volume: str) -> None:

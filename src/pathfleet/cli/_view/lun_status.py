@@ -24,6 +24,7 @@ from pathfleet.core._view.lun_status import LunOnNode, LunStatus
 from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
+    from pathfleet.core._fabric.answers.lun_paths import LunPath
     from pathfleet.core._view.guest_status import FoundGuests
 
 #: Without `--all`, the page lists this number of nodes, the paths of fewer, and this number of users for each.
@@ -56,7 +57,7 @@ def show(
     if found is None:
         from pathfleet.cli._lookup.any_status import show_other  # noqa: PLC0415
 
-        found = show_other(current, asker, name, node, output)
+        found = show_other(current, asker, name, node, output, everything=everything)
     if found is None:
         return
     if isinstance(found, LunStatus):
@@ -104,7 +105,7 @@ def _print_guests(found: FoundGuests, asker: Asker, *, details: bool) -> None:
             )
             render.print_lines(_text(f"LUN {lun.label}: {state}", width))
             if here and here.paths:
-                _print_paths(lun.nodes, lun.names)
+                _print_paths(lun.nodes, lun.names, details=details)
     if found.more:
         render.print_lines(_text(f"and {number(found.more, 'more guest')} of that name", width, "dim"))
 
@@ -126,7 +127,7 @@ def _print(found: LunStatus, *, everything: bool, details: bool) -> None:
         (
             [each for each in found.nodes if each.paths],
             _NODES_WITH_PATHS,
-            partial(_print_paths, names=found.names),
+            partial(_print_paths, names=found.names, details=details),
             "the paths of {}",
         ),
     ):
@@ -225,15 +226,21 @@ def _users(node: LunOnNode, most: int) -> str:
     return f"{names}; maybe others" if names else "?"
 
 
-def _print_paths(nodes: Sequence[LunOnNode], names: Mapping[str, str]) -> None:
+def _print_paths(nodes: Sequence[LunOnNode], names: Mapping[str, str], *, details: bool) -> None:
     def short(part: str | None) -> str:
         return names.get(part or "") or (part or "").partition(":")[2].rpartition("/")[2]
+
+    def initiator(path: LunPath) -> str:
+        name = path.initiator_name or path.initiator_device
+        if name and path.initiator.startswith("0x") and render.terminal_width() and not details:
+            return name  # two WWPNs do not fit into 80 columns
+        return port_cell(path.initiator, path.initiator_name, path.initiator_device)
 
     rows = [
         {
             "NODE": node.node,
             "STATE": each.state,
-            "INITIATOR": port_cell(each.initiator, each.initiator_name, each.initiator_device),
+            "INITIATOR": initiator(each),
             "TARGET": port_cell(portal_of(each.target), each.target_name),
             "FABRIC": short(each.fabric),
             "SWITCH": ">".join(map(short, each.switches)),

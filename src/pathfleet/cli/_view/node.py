@@ -199,7 +199,7 @@ def _print_paths(name: str, maps: list[MapRow], causes: list[CauseEntry], *, of_
             render.put("")
         render.say(
             f"{number(more, 'more map' if shown else 'map')} with problems; to show the paths:"
-            f" `pathfleet node {shlex.quote(name)} --paths`"
+            f" `pathfleet status {shlex.quote(name)} --all`"
         )
 
 

@@ -26,7 +26,7 @@ _ROWS = 30
 #: With this many rows of LUNs, the brief page of one fault fits on 24 lines.
 _BRIEF_ROWS = 7
 _HINTS = (
-    "details: `pathfleet status --details` or `pathfleet doctor explain ID`",
+    "details: `pathfleet status ID` or `pathfleet status --details`",
     "to acknowledge one: `pathfleet accept ID`",
 )
 

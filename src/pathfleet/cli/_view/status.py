@@ -42,9 +42,13 @@ def _complete_lun(ctx: click.Context, _: click.Parameter, incomplete: str) -> li
 @click.command()
 @click.argument("lun", metavar="[NAME]", required=False, shell_complete=_complete_lun)
 @click.option("--node", help="Look up NAME on this node.")
-@click.option("--all", "everything", is_flag=True, help="Show all LUNs and nodes.")
+@click.option(
+    "--all", "everything", is_flag=True, help="Show all LUNs and nodes. For a node, show the paths of all maps."
+)
 @click.option("--problems", is_flag=True, help="Show only LUNs and nodes with problems.")
-@click.option("--details", is_flag=True, help="Show the meaning, evidence and remedy of each problem.")
+@click.option(
+    "--details", is_flag=True, help="Show the meaning, evidence and remedy of each problem, and all WWPNs of paths."
+)
 @click.option(
     "--watch", "watching", is_flag=True, help="Update the page within a second of each change, until Ctrl-C."
 )
@@ -72,7 +76,8 @@ def status(
     a line of the kernel log in quotes. Kernel names mean this node, unless you write `NODE/NAME`. For a
     storage, one line tells whether it is usable on all its nodes. --one-line prints only that.
 
-    The ID of a past problem or alert shows its incident. So does a line of the log that has its date.
+    The ID of a current problem or advice shows its meaning, evidence and remedy. That of a past problem or alert
+    shows its incident. So does a line of the log that has its date.
 
     Asks the agent on this node, or else reads the cluster store. With many LUNs or nodes, healthy ones are only
     counted. Without the cluster store, it still shows the LUNs that this node has lost.

@@ -152,7 +152,7 @@ async def without_map(store: Store, ask: Ask, name: str) -> str | None:
     if wwid is None:
         return None
     lun = having[wwid]
-    step = f"to give it one, run `pathfleet config lun add {quote(wwid)}`"
+    step = f"to give it one, run `pathfleet storage add lun {quote(wwid)}`"
     if lun.allowed:
         step = "it is on the allowlist, so see `pathfleet config status`"
     elif any(there.holds for there in lun.nodes.values()):  # such as a boot disk

@@ -325,7 +325,7 @@ async def _fitting(store: Store, plan: Plan, digest: str | None) -> str:
     elif wwid not in (await config_files.read(store)).configuration.wwids:
         hint = await lun_list.hint(store, wwid)
         raise Refused(
-            f"LUN {wwid} is not on the allowlist{hint}; if that is its WWID, add it with `pathfleet config lun add"
+            f"LUN {wwid} is not on the allowlist{hint}; if that is its WWID, add it with `pathfleet storage add lun"
             f" {quote(wwid)}`"
         )
     return wwid

@@ -263,7 +263,7 @@ def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) 
     for other in examined.causes if rule_of(problem.code).accepted != "controller" else ():
         is_replaced = other.id in san.parts and san.is_replaced(san.parts[other.id])
         if other.id != problem.cause and not is_replaced and _overlap(luns, _removed(other, examined, san)):
-            yield f"these LUNs also lack paths for another cause: {other.title}"
+            yield f"another problem also takes paths of these LUNs: {other.title}"
 
 
 def _without_link(luns: Places, examined: Examined, san: Fabric) -> list[str]:

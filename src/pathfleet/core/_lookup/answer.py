@@ -54,7 +54,10 @@ class MatchUser(Struct, frozen=True):
 
 
 class MatchPort(Struct, frozen=True, rename="kebab"):
-    """A port that a match uses. `role` is `HBA port`, `NIC` or `target port`. `address` is a WWPN or an IP address."""
+    """A port that a match uses. `role` is `HBA port`, `NIC` or `target port`. `address` is a WWPN or an IP address.
+
+    `short-id`: a name such as `pve1/host1`, which commands accept for the id. A reboot can change it.
+    """
 
     id: str
     role: str
@@ -62,6 +65,7 @@ class MatchPort(Struct, frozen=True, rename="kebab"):
     address: str
     state: PartState
     state_text: str
+    short_id: str | None = None
 
 
 class NameMatch(Struct, frozen=True, rename="kebab"):

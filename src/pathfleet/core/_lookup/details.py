@@ -135,7 +135,9 @@ def _ports(subject: Subject, view: View) -> Iterator[MatchPort]:
         device = fabric.port_device(part_id) or ""
         role = "HBA port" if device.startswith("host") or part.name.startswith("0x") else "NIC"
         label = " ".join(filter(None, (part.node, device, given_name)))
-        yield MatchPort(part_id, role, label, port_name(part.name), *fabric.state(part))
+        is_unique = [other for other in fabric.with_device(device) if other.node == part.node] == [part]
+        short_id = f"{part.node}/{device}" if is_unique else None
+        yield MatchPort(part_id, role, label, port_name(part.name), *fabric.state(part), short_id)
 
 
 def _initiator_ports(subject: Subject, view: View) -> Iterator[str]:

@@ -125,7 +125,7 @@ _GUARDS: Final = (
     ),
     # the overrides have a file of their own, which sets nothing else
     _Guard(
-        r"pathfleet\sconfig\s(set(?!\s--overrides)|lun\sadd|alias)",
+        r"pathfleet\s(config\s(set(?!\s--overrides)|lun\sadd|alias)|storage\sadd\slun)",
         None,
         "First run `pathfleet config import`, because a new cluster configuration can otherwise hide or rename maps.",
         action="import the configuration",

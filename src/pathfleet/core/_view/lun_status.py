@@ -210,7 +210,7 @@ def _not_found(view: View, name: str) -> str:
     if not columns:
         return "no node has reported yet; start the service pathfleet-agent on each node"
     if (node := typed_names.node(text, columns)) in columns:
-        return f"{text} is a node, not a LUN: `pathfleet node {argument(node, 'NODE')}` shows it"
+        return f"{text} is a node, not a LUN: `pathfleet status {argument(node, 'NODE')}` shows it"
     with suppress(NotFound):
         view.fabric.named(text)
         return f"{text} is a SAN component, not a LUN: `pathfleet impact {shlex.quote(text)}` shows what needs it"

@@ -4,7 +4,7 @@ import pytest
 
 from pathfleet.core._alerts.text.length import Outline, cut, shortened_to
 
-NOTE = "Shortened; see `pathfleet alerts list`."
+NOTE = "Shortened; see `pathfleet status`."
 LINK = "https://pathfleet.example.com"
 SUMMARY = "error: no path\nwarning: half the paths\n  y5c  Switch 1 is down\n  m6p  Port 2 is down"
 SWITCH = "y5c  Switch 1 is down.\nCheck its power, its log, and the cables of its uplinks."

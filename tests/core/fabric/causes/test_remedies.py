@@ -68,7 +68,7 @@ STEPS = {
         with_size_0(san("XX--/xxuu"), 0b0100),
     ),
     "port group is not active for it": (san("auau"), san("dudu"), san("auau/auau")),
-    "`pathfleet node n1 --paths`": (san("duuu"), san("dudu")),
+    "`pathfleet status n1 --all`": (san("duuu"), san("dudu")),
     "Map it there again on the array, or check its ALUA": (san("dudu"), san("dddd")),
     "Map them to the nodes again on the array, or check their ALUA": (san("dddd/dddd"), san("dddd")),
     "Take no path out": (san("uuuu", stalled=(0,)), san("uuuu", stalled=(0,), silent=(0,))),

@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from pathfleet.core._alerts import older
 
-_SHORTENED: Final = "Shortened; see `pathfleet alerts list`."
+_SHORTENED: Final = "Shortened; see `pathfleet status`."
 #: Lines are cut to these lengths before any is left out.
 _WIDTHS: Final = (400, 200, 140, 100)
 

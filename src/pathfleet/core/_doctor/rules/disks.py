@@ -57,7 +57,7 @@ REMEDIES: Final = {
     "allowlist": (
         "allow it if it needs a map, or finish retiring it",
         (
-            "If the LUN needs a map, run `pathfleet config lun add WWID`. If it was retired while NODE was down, run "
+            "If the LUN needs a map, run `pathfleet storage add lun WWID`. If it was retired while NODE was down, run "
             f"`pathfleet storage retire WWID --node NODE`. {_UNLESS}"
         ),
     ),

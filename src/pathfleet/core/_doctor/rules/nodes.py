@@ -75,8 +75,8 @@ def _versions(examined: Examined) -> Iterator[tuple[str, str]]:
     "warning",
     "This release of multipath-tools has a known defect. Your distribution may have fixed it under the same number.",
     f"{_BEFORE_UPGRADE} "
-    "Upgrade multipath-tools on NODE. If your distribution has the fix, run `pathfleet doctor mute version-defects "
-    "--subject NODE --days 365 --reason fixed`.",
+    "Upgrade multipath-tools on NODE. If your distribution has the fix, run "
+    "`pathfleet accept version-defects:NODE --days 365 --reason fixed`.",
     title="multipath-tools on {nodes} has a known defect",
     action="upgrade multipath-tools",
     is_advice=True,
@@ -136,7 +136,7 @@ def state_unreadable(examined: Examined) -> Iterator[Match]:
     "The node has a problem of its own, so what it reports may be incomplete.",
     "Repair what the problem names. On NODE, `journalctl -u pathfleet-agent` has the details.",
     title="{nodes} needs attention",
-    action="run `pathfleet node NODE`",
+    action="run `pathfleet status NODE`",
     without_agent="Repair what the problem names.",
 )
 def node_warning(examined: Examined) -> Iterator[Match]:

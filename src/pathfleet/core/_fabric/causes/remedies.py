@@ -278,7 +278,7 @@ def _lun_check(cause: Cause, map_name: str, *, has_agents: bool) -> str:
         if not has_agents:
             return "Check the mapping of the LUN at this target port, and `dmesg` on the node."
         node = cause.part.of or ""
-        return f"Run `pathfleet node {argument(node, 'NODE')} --paths`."
+        return f"Run `pathfleet status {argument(node, 'NODE')} --all`."
     return _map_again(cause, map_name, has_agents=has_agents)
 
 
@@ -335,7 +335,7 @@ def _follow_up(cause: Cause, part: Part) -> Iterator[str]:
     """Yield the commands that show the losses of an unsteady part, and that reset their count."""
     yield f"`pathfleet history --since 7d --cause {argument(part.id, 'COMPONENT')}` shows when."
     if cause.flapping:
-        yield f"After the repair, run `pathfleet fabric replaced {argument(part.id, 'COMPONENT')}`."
+        yield f"After the repair, {_decommission(cause)} to reset the count."
 
 
 def _down_remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None, names: Names | None) -> str:
