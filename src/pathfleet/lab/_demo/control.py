@@ -54,7 +54,7 @@ class Question(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tr
 class Answer(Struct, frozen=True):
     """The components (kind by name) and the current faults, or an `error`.
 
-    `devices`: the names such as `pve3/host2` that other commands have for FC ports of hosts.
+    `devices`, only for `show`: the names such as `pve3/host2` that other commands have for FC ports of hosts.
     """
 
     components: dict[str, str] = {}
@@ -112,6 +112,7 @@ class Control:
         if question.do != "show":
             self._change(question)
             self._changed()
+            return Answer(self._san.components(), tuple(self._san.applied))
         devices = {
             nexus.initiator.name: f"{host}/host{nexus.instance}"
             for host, nexuses in self._san.fabric.nexuses.items()
