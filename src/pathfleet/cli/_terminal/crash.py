@@ -62,6 +62,6 @@ def drop_unwritten() -> None:
     """Discard output that cannot be written. Python would try again at its end, and then exit with 120."""
     for output in filter(None, (sys.stdout, sys.stderr)):
         try:
-            output.flush()
+            getattr(output, "wrapped", output).flush()  # after EPIPE, click wraps it to hide this error
         except OSError:
             os.dup2(os.open(os.devnull, os.O_WRONLY), output.fileno())

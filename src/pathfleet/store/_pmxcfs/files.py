@@ -12,6 +12,7 @@ import hashlib
 import os
 import re
 import secrets
+import stat
 import time
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -69,7 +70,7 @@ class ClusterFiles:
     def check(self) -> None:
         """Raise StoreUnavailable unless pmxcfs is mounted."""
         try:
-            is_mounted = (self._mount / "local").is_symlink()
+            is_mounted = stat.S_ISLNK(_mode(self._mount / "local"))
         except OSError as error:  # pmxcfs crashed and left its mount
             raise _explained(error, self._mount) from error
         if not is_mounted:
@@ -87,7 +88,7 @@ class ClusterFiles:
     def exists(self, name: str) -> bool:
         """Return whether a file exists, which needs no right to read it."""
         with self._explained(name):
-            return (self._mount / name).exists()
+            return bool(_mode(self._mount / name))
 
     def swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         """Write or remove a file that still has `revision`, while its lock is held. Raises Conflict, LockBusy."""
@@ -195,6 +196,14 @@ class ClusterFiles:
             if error.errno == errno.EFBIG:
                 raise ValueTooBig(f"store pmxcfs: {name} is too large, nothing was changed") from error
             raise _explained(error, self._mount / name) from error
+
+
+def _mode(path: Path) -> int:
+    """Return the mode of a file, 0 if it is missing. From Python 3.14, `Path.exists` also hides all other errors."""
+    try:
+        return path.lstat().st_mode
+    except (FileNotFoundError, NotADirectoryError):
+        return 0
 
 
 def _explained(error: OSError, path: Path) -> StoreUnavailable:

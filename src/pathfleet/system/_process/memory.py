@@ -24,7 +24,9 @@ def return_when_freed() -> None:
 
 def release() -> None:
     """Return to the kernel what a large piece of work left behind."""
-    sys._clear_type_cache()  # noqa: SLF001 - it keeps the names that were looked up
+    # the cache of types keeps the names that were looked up; Python 3.13 renamed the function
+    clear_cache = getattr(sys, "_clear_internal_caches", None) or sys._clear_type_cache  # noqa: SLF001
+    clear_cache()
     gc.collect()  # also empties Python's lists of free objects, each of which can keep a block of 1 MiB
     if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
         trim(0)
