@@ -97,7 +97,10 @@ def test_no_replacement_is_advised_if_no_other_node_watched():
 def test_the_commands_of_a_remedy_can_be_pasted():
     (cause,) = told(cluster(first=lost((0,), *THRICE))).values()
     commands = [[*shlex.shlex(each, posix=True, punctuation_chars=True)] for each in cause.remedy.split("`")[1::2]]
-    assert [words[-1] for words in commands] == ["connection:n1/a>array-a1"] * 2
+    assert commands == [
+        ["pathfleet", "history", "--since", "7d", "--cause", "connection:n1/a>array-a1"],
+        ["pathfleet", "accept", cause.id, "--decommission"],
+    ]
 
 
 def test_a_node_of_an_earlier_release_counts_its_losses_itself():
