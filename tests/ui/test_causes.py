@@ -120,7 +120,7 @@ async def test_nodes_and_luns_that_fare_alike_are_shown_once(page: Page) -> None
             "optimal 4/4, 10 nodes"
         )
         await page.locator('[data-line="1"] > [data-column="1"]').click()
-        await expect(names.nth(2)).to_have_text("lun0")
+        await expect(page.get_by_role("grid")).to_have_attribute("aria-rowcount", "62")
         await page.get_by_role("checkbox", name="Problems only").check()
         await expect(heads(page)).to_have_text(["node3", "node7"])
 

@@ -429,6 +429,6 @@ async def test_a_missing_lun_can_be_accepted_as_removed(page: Page) -> None:
         await question.get_by_role("button", name="Decommission LUN").click()
         await expect(question).to_have_count(0)
         assert had.luns == []
-        await panel.get_by_role("button", name=re.compile("^pve2")).click()
+        await panel.get_by_role("button", name="pve2 optimal").click()
         await expect(panel.get_by_role("group", name="pve2")).to_be_visible()
         await expect(panel.get_by_role("button", name="Decommission LUN")).to_have_count(0)

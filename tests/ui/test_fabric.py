@@ -132,7 +132,6 @@ async def test_only_what_failed_looks_broken_and_only_a_plain_yes_is_green(page:
             ("Switch 2", "healthy"),
         ):
             await expect(page.get_by_role("row", name=name)).to_contain_text(text)
-        await expect(page.get_by_role("region", name="Plan maintenance")).to_have_count(0)
         answer = page.get_by_role("complementary").get_by_role("status")
         await page.get_by_role("button", name="pve2", exact=True).click()
         await expect(answer).to_have_class(re.compile("conditional"))

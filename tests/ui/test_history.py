@@ -103,7 +103,7 @@ async def test_a_week_has_a_bar_of_seconds_and_shows_what_was_not_recorded(morni
     )
     await expect(row(page, "Switch san-b").get_by_role("cell").nth(1)).to_have_text("Not recorded")
     await expect(page.get_by_text("Not recorded for 5 h of this time.")).to_be_visible()
-    await expect(page.get_by_text("an older release recorded only causes")).to_be_visible()
+    await expect(page.get_by_text("an older release recorded only problems of components")).to_be_visible()
     await picture(page, "history-week")
     bars = row(page, "Controller 1").locator(".bar")
     await expect(bars).to_have_count(4)

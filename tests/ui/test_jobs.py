@@ -146,21 +146,22 @@ async def test_a_lun_grows_and_retires_from_its_page(page: Page, demo: Running, 
     await expect(dialog).to_contain_text(f"another LUN or its storage: {other.wwid}")
     await page.keyboard.press("Escape")
 
+    name = await page.get_by_role("heading", level=1).inner_text()
     await run(tmp_path, "lab break backup1 20T --fault resize")
-    await press(panel, "Grow…")
+    await press(panel, f"Grow the LUN {name}…")
     await press(dialog, "Grow on all nodes")
     await expect(dialog).to_contain_text("The LUN has 20 TiB")
     await page.keyboard.press("Escape")
-    await expect(panel.get_by_role("button", name="Grow…")).to_be_focused()
+    await expect(panel.get_by_role("button", name="Grow the LUN")).to_be_focused()
 
-    await press(panel, "Retire…")
+    await press(panel, f"Retire the LUN {name}…")
     await expect(dialog).to_contain_text("Not possible now")
     await dialog.get_by_role("textbox").fill(wwid)
     await expect(dialog.get_by_role("button", name="Retire on all nodes")).to_be_disabled()
     await accessible(page)
     await page.keyboard.press("Escape")
     await run(tmp_path, "lab break backup1 --fault unused")
-    await press(panel, "Retire…")
+    await press(panel, f"Retire the LUN {name}…")
     await dialog.get_by_role("textbox").fill(wwid)
     await press(dialog, "Retire on all nodes")
     await expect(page.get_by_text(f"No node reports the LUN {wwid}")).to_be_visible(timeout=SOON_MS)
@@ -190,6 +191,8 @@ async def test_the_page_of_a_failed_lun_has_its_array_its_guests_and_the_time_le
         await expect(first).to_be_in_viewport()
     await picture(page, "job-failed")
     await accessible_in_both_themes(page)
+    await panel.get_by_role("region", name="State").get_by_role("link", name="VM 101").click()
+    await expect(panel.get_by_role("list", name="Paths")).to_contain_text(re.compile(r"failed\s+0/4 paths"))
 
 
 async def test_a_closed_panel_does_not_repeat_its_request(page: Page, demo: Running) -> None:

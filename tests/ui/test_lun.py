@@ -64,13 +64,13 @@ async def test_a_link_shows_the_answer_of_the_api_and_follows_it(here: Site, pag
     await expect(problems).to_contain_text(["Switch 1 of fabric A is down"])
     assert len(answer["nodes"]) == 4
     for node in answer["nodes"]:
-        await panel.get_by_role("button", name=re.compile(f"^{node['node']} degraded 2/4")).click()
+        await panel.get_by_role("button", name=f"{node['node']} degraded 2/4").click()
         await expect(panel.get_by_role("group", name=node["node"])).to_contain_text("In use by")
         rows = panel.get_by_role("table", name=f"Paths on {node['node']}").locator("tbody tr")
         await expect(rows).to_contain_text([path["state"] for path in node["paths"]])
         await expect(rows).to_contain_text([port_name(path["target"])[-8:] for path in node["paths"]])
         await expect(rows.filter(has_text="down").filter(has_text="A/1")).to_have_count(2)
-    await panel.get_by_role("button", name=re.compile("^pve1")).click()
+    await panel.get_by_role("button", name="pve1 degraded").click()
     await expect(panel.get_by_role("group", name="pve1")).to_contain_text("In use by no guest")
     await expect(panel.get_by_role("button", name=re.compile("Set name|Grow|Retire"), disabled=False)).to_have_count(0)
     await picture(page, "lun")
@@ -87,7 +87,7 @@ async def test_a_link_shows_the_answer_of_the_api_and_follows_it(here: Site, pag
         await route.fulfill(status=503, json={"message": "no view"})
 
     await page.route("**/multipath/lun?*", refuse)
-    await panel.get_by_role("button", name=re.compile("^pve2")).press("Enter")
+    await panel.get_by_role("button", name="pve2 degraded").press("Enter")
     await expect(panel.get_by_role("region", name="State").get_by_role("alert")).to_contain_text("no view")
     await expect(problems).to_have_count(0)
     await expect(panel.get_by_text("No problems")).to_have_count(0)

@@ -183,7 +183,7 @@ async def test_an_operator_accepts_an_error_until_a_date_and_undoes_that(page: P
     await signed_in(page, here, "#/problems", token=here.tokens[Role.OPERATOR])
     begin, dialog = line(page, FAILED).get_by_role("button", name="Acknowledge…"), page.get_by_role("dialog")
     await begin.press("Enter")
-    before = await page.locator("header .count").inner_text()
+    before = await lines(page).count()
     await expect(dialog.get_by_role("listitem").first).to_be_visible()
     await page.keyboard.press("Escape")
     await expect(begin).to_be_focused()
@@ -202,11 +202,11 @@ async def test_an_operator_accepts_an_error_until_a_date_and_undoes_that(page: P
     await expect(muted(page)).to_contain_text(REASON)
     await expect(page.get_by_role("main")).to_be_focused()
     assert await muted(page).locator("code, img").count() == 0
-    await counts(page, int(before) - 1)
+    await counts(page, before - 1)
     (kept,) = await diagnosis.muted(here.store)
     assert (kept.accepted, datetime.fromtimestamp(kept.until).astimezone().date()) == ("error", day)
     await muted(page).get_by_role("button", name="Undo").click()
-    await counts(page, int(before))
+    await counts(page, before)
     assert await diagnosis.muted(here.store) == ()
 
 
@@ -218,7 +218,7 @@ async def test_a_warning_is_accepted_without_a_date_from_the_header(page: Page, 
     await page.get_by_label("Reason").fill("a new cable is ordered")
     await page.get_by_role("button", name="Acknowledge problem").click()
     await expect(warning).to_have_count(0)
-    await page.get_by_role("link", name="Open the page Problems").click()
+    await page.get_by_role("link", name="All problems").click()
     await expect(page.get_by_role("dialog")).to_have_count(0)
     await expect(muted(page)).to_contain_text(re.compile(r"Acknowledged by \S+: a new cable is ordered"))
     assert [each.until for each in await diagnosis.muted(here.store)] == [FOREVER]
