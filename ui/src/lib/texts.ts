@@ -746,7 +746,7 @@ export const texts = {
     noneKnown: "No problems, as far as is known.",
     absent: (nodes: string) => `No map on ${nodes}, and none expected.`,
     otherProblems: "The cluster has other problems",
-    unexamined: (what: string, nodes: string, why: string) => `Not examined: ${what}${nodes && ` on ${nodes}`}: ${why}`,
+    unexamined: (what: string, nodes: string, why: string) => `${what}${nodes && ` on ${nodes}`}: ${why}`,
     moreNodes: (count: number) => counted(count, "more node"),
     users: (names: readonly string[], isKnown: boolean) => (names.length ? some(names) + (isKnown ? "" : "; maybe others") : isKnown ? "no guest, mount or volume group" : "unknown"),
     userKinds: { "volume-group": "volume group ", "zfs-pool": "ZFS pool ", "stopped-guest": "stopped ", program: "program " } as Record<string, string>,

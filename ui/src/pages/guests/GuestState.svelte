@@ -41,6 +41,15 @@
     padding: var(--space-2) var(--gutter);
     overflow-wrap: anywhere;
   }
+  /* The charts begin on the first screen. */
+  @media (min-width: 1100px) {
+    section {
+      position: relative;
+      flex: none;
+      max-height: max(54vh, 400px);
+      overflow: auto;
+    }
+  }
   ul,
   li {
     display: flex;

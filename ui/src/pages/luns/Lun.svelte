@@ -62,7 +62,6 @@
     {#if row && session.may("admin")}<LunName {row} />{/if}
     {#if row || properties}<Jobs {wwid} {name} />{/if}
     {#if row}<button type="button" class="link" onclick={showSettings}>{t.toSettings}</button>{/if}
-    <a href={link(["luns"])}>{texts.luns.all}</a>
   {/snippet}
   {#if row}
     <div class="top">
@@ -96,6 +95,12 @@
   @media (min-width: 1100px) {
     .top {
       grid-template-columns: minmax(0, 5fr) minmax(0, 3fr);
+    }
+    /* The charts begin on the first screen. */
+    .top > :global(*) {
+      position: relative;
+      max-height: max(54vh, 400px);
+      overflow: auto;
     }
   }
 </style>

@@ -1,5 +1,6 @@
 <!-- The state, users and problems of a LUN: the answer of `pathfleet status LUN`. -->
 <script lang="ts">
+  import Commands from "../../components/Commands.svelte";
   import Notice from "../../components/Notice.svelte";
   import Harm from "../../components/problems/Harm.svelte";
   import LiveList from "../../components/problems/LiveList.svelte";
@@ -37,7 +38,12 @@
         {#if found["other-problems"]}<a href={link(["problems"])}>{t.otherProblems}</a>{/if}
       </p>
     {/if}
-    {#each found.unexamined as gap, place (place)}<p class="dim">{t.unexamined(gap.what, range(gap.nodes), gap.why)}</p>{/each}
+    {#if found.unexamined.length}
+      <details>
+        <summary>{texts.overview.gaps(found.unexamined.length)}</summary>
+        {#each found.unexamined as gap, place (place)}<p class="dim"><Commands text={t.unexamined(gap.what, range(gap.nodes), gap.why)} /></p>{/each}
+      </details>
+    {/if}
   {:else}
     <p class="dim">{texts.loading}</p>
   {/if}
@@ -51,6 +57,9 @@
     gap: var(--space-2);
     padding: var(--space-3) var(--gutter);
     overflow-wrap: anywhere;
+  }
+  summary {
+    cursor: pointer;
   }
   .hold {
     padding: 5px var(--space-2);
