@@ -346,8 +346,9 @@ async def test_an_existing_etcd_configuration_is_not_changed(nodes: list[Node]) 
     assert nodes[0].asked == []
 
 
-async def test_the_defaults_of_the_package_for_rhel_are_replaced_unless_etcd_has_data_for_them(nodes):
-    node, defaults = nodes[0], '# [member]\nETCD_NAME=default\nETCD_DATA_DIR="/var/lib/etcd/default.etcd"\n'
+@pytest.mark.parametrize("name", ["default", '"default"'], ids=["RHEL", "SLES"])
+async def test_the_defaults_of_the_package_are_replaced_unless_etcd_has_data_for_them(nodes, name):
+    node, defaults = nodes[0], f'# [member]\nETCD_NAME={name}\nETCD_DATA_DIR="/var/lib/etcd/default.etcd"\n'
     node.environment.parent.mkdir()
     node.environment.write_text(defaults)
     data = node.machine.service.data_root / "default.etcd"

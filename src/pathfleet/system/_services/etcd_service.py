@@ -45,13 +45,13 @@ StartLimitIntervalSec=0
 Restart=always
 RestartSec=5
 """
-#: The active lines in the file of the RPM for RHEL. Debian's file has only comments.
+#: The active lines in the file of the RPMs for RHEL and SLES, without quotes. Debian's file has only comments.
 _PACKAGE_DEFAULTS: Final = {
     "ETCD_NAME=default",
-    'ETCD_DATA_DIR="/var/lib/etcd/default.etcd"',
-    'ETCD_LISTEN_CLIENT_URLS="http://localhost:2379"',
-    'ETCD_ADVERTISE_CLIENT_URLS="http://localhost:2379"',
-    'ETCD_ENABLE_V2="true"',
+    "ETCD_DATA_DIR=/var/lib/etcd/default.etcd",
+    "ETCD_LISTEN_CLIENT_URLS=http://localhost:2379",
+    "ETCD_ADVERTISE_CLIENT_URLS=http://localhost:2379",
+    "ETCD_ENABLE_V2=true",
 }
 _FORMER_RETENTION: Final = 'ETCD_AUTO_COMPACTION_RETENTION="1h"'
 
@@ -198,7 +198,7 @@ class EtcdService(Struct, frozen=True):
         """Whether the file has settings of another origin. Those of the package count once etcd has run with them."""
         if not self.environment.exists() or self._is_ours():
             return False
-        lines = self.environment.read_text(errors="replace").splitlines()
+        lines = self.environment.read_text(errors="replace").replace('"', "").splitlines()
         settings = {line.strip() for line in lines if line.strip() and not line.lstrip().startswith("#")}
         if settings - _PACKAGE_DEFAULTS:
             return True
