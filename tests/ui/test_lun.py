@@ -95,6 +95,16 @@ async def test_a_link_shows_the_answer_of_the_api_and_follows_it(here: Site, pag
     await expect(page.get_by_text("No node reports the LUN 36gone.")).to_be_visible()
 
 
+async def test_the_nodes_are_queried_for_the_settings_when_these_scroll_into_view(here: Site, page: Page) -> None:
+    await signed_in(page, here, f"#/luns/{await shared_lun(here)}")
+    await expect(page.get_by_role("table", name="Paths on pve1")).to_be_visible()
+    settings = page.get_by_role("region", name="Effective settings")
+    await expect(settings).to_contain_text("Reading…")
+    async with page.expect_request("**/lun/settings?*"):
+        await settings.scroll_into_view_if_needed()
+    await expect(settings).not_to_contain_text("Reading…")
+
+
 async def test_a_name_appears_in_the_matrix_and_changes_no_configuration(here: Site, page: Page) -> None:
     wwid, before = await shared_lun(here), await here.data("/cluster/multipath")
     await page.set_viewport_size({"width": 390, "height": 800})

@@ -79,7 +79,12 @@ async def _visit_forms(page: Page, scene: str) -> None:
 async def _save(page: Page, name: str) -> None:
     await page.mouse.move(0, 0)
     await page.get_by_role("main").focus()
-    await expect(page.get_by_text("Reading…").filter(visible=True)).to_have_count(0, timeout=SOON_MS)
+    reading = page.get_by_text("Reading…").filter(visible=True)
+    # These are read when they scroll into view.
+    later = page.get_by_role("region", name="Effective settings").get_by_text("Reading…")
+    await expect(reading.and_(page.locator(":not(.settings *)"))).to_have_count(0, timeout=SOON_MS)
+    if name.endswith("settings"):
+        await expect(later).to_have_count(0, timeout=SOON_MS)
     for screen, (width, height) in _SCREENS.items():
         await page.set_viewport_size({"width": width, "height": height})
         for scheme in ("dark", "light"):

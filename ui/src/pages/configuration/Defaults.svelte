@@ -24,7 +24,7 @@
     <Choice label={texts.luns.effective.title} value={wwid} options={[["", texts.storage.create.choose], ...luns]} onchoose={(chosen) => (wwid = chosen)} />
   </div>
 {/if}
-{#if wwid}{#key wwid}<Effective {wwid} />{/key}{/if}
+{#if wwid}{#key wwid}<Effective {wwid} isSeen />{/key}{/if}
 <div class="card">
   <p class="dim">{texts.configuration.defaults.about}</p>
   <Properties title={texts.configuration.defaults.title} {rows} {draft} now={current.index?.defaults ?? {}} {send} />

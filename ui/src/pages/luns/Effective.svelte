@@ -12,7 +12,8 @@
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
 
-  let { wwid }: { wwid: string } = $props();
+  /** No node is queried before `isSeen`. */
+  let { wwid, isSeen }: { wwid: string; isSeen: boolean } = $props();
   const t = texts.luns.effective;
   /** The times are those of a node's last sample, which has a change after this time, or later on a busy node. */
   const SAMPLED_MS = 12_000;
@@ -26,6 +27,7 @@
   });
 
   $effect(() => {
+    if (!isSeen) return;
     void basis;
     void untrack(question.renew);
     const timers = [SAMPLED_MS, 2 * SAMPLED_MS].map((delay) => setTimeout(question.renew, delay));

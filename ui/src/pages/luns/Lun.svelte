@@ -41,8 +41,19 @@
   const found = $derived(question.why ? null : question.found);
   const pause = $derived(found?.nodes.some(({ hold }) => hold?.seconds) ? SOON_MS : AGAIN_MS);
   let settings = $state<HTMLElement>();
+  let isSeen = $state(false);
+  const isAnswered = $derived(Boolean(question.found || question.why));
+
+  /** The effective settings query every node, so they wait until the page has its height and they scroll into view. */
+  $effect(() => {
+    if (!settings || isSeen || !isAnswered) return;
+    const observer = new IntersectionObserver((entries) => (isSeen ||= entries.some(({ isIntersecting }) => isIntersecting)));
+    observer.observe(settings);
+    return () => observer.disconnect();
+  });
 
   function showSettings() {
+    isSeen = true;
     settings?.focus();
     settings?.scrollIntoView();
   }
@@ -82,7 +93,7 @@
   {:else}
     <p class="dim">{texts.loading}</p>
   {/if}
-  <div bind:this={settings} tabindex="-1"><Settings {wwid} /></div>
+  <div class="settings" bind:this={settings} tabindex="-1"><Settings {wwid} {isSeen} /></div>
 </Page>
 
 <style>

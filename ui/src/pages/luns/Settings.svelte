@@ -16,7 +16,7 @@
   import type { How, Write } from "../configuration/write";
   import Effective from "./Effective.svelte";
 
-  let { wwid }: { wwid: string } = $props();
+  let { wwid, isSeen }: { wwid: string; isSeen: boolean } = $props();
   const t = texts.configuration.lun;
   const draft = $derived(draftOf(wwid));
   const rows = $derived(current.properties.filter((row) => row["in-wwid"]));
@@ -78,7 +78,7 @@
   </Notice>
 {/if}
 {#if current.index && !current.index["by-proxmox"]}<Roll />{/if}
-{#if head}<Effective {wwid} />{/if}
+{#if head}<Effective {wwid} {isSeen} />{/if}
 {#if now}
   <Section title={texts.configuration.luns.own}>
     <div><Properties title={t.title(name)} {rows} {draft} {now} {send} more={removal} /></div>
