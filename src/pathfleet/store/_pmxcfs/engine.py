@@ -221,10 +221,12 @@ class PmxcfsStore:
         first: Change | None = Change()
         wrote = self._wrote
         for poll in itertools.count():
-            is_thorough = poll % _THOROUGH_POLLS == 0 or wrote.is_set()
+            known = before.traces if before and poll % _THOROUGH_POLLS else None
+            if known and self.node and wrote.is_set():
+                known = known.without(self.node)
             wrote = self._wrote
             try:
-                now = await self._look(None if is_thorough or before is None else before.traces)
+                now = await self._look(known)
                 change = Change() if before is None else self._changed(before, now)
                 before = now
             except StoreError:

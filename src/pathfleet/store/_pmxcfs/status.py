@@ -56,6 +56,10 @@ class Traces(Struct, frozen=True):
     epoch: tuple[int, int, int]
     values: Mapping[str, Mapping[str, int | bytes]]
 
+    def without(self, node: str) -> Traces:
+        """Return the traces of the other nodes."""
+        return Traces(self.epoch, {name: traces for name, traces in self.values.items() if name != node})
+
 
 class _Version(Struct, frozen=True):
     """The file `.version`: how often each value was set since this node's pmxcfs started."""
@@ -101,22 +105,19 @@ class ClusterStatus:
     def traces(self, deadline: float, before: Traces | None = None) -> Traces:
         """Return the traces of now: a counter for each value, or the value itself while its counter is 0.
 
-        The counter restarts at 0 when a value is cleared and set again. So a node that has the same counters as
-        `before` keeps its traces without a request for each such value, at the risk of missing that change.
+        The counter restarts at 0 when a value is cleared and set again. Values that `before` has are not read again,
+        which saves a request for each, and misses that change.
         """
         version = self._version(deadline)
         epoch = self._connection.openings, version.starttime, version.clinfo
         known = before.values if before and before.epoch == epoch else {}
-        traces: dict[str, Mapping[str, int | bytes]] = {}
+        traces: dict[str, dict[str, int | bytes]] = {}
         for node in version.kvstore:
             counters = self._counters(version, node)
-            if not counters:
-                continue
-            if _counters_of(known.get(node, {})) == counters:
-                traces[node] = known[node]
-            else:
-                set_once = [key for key, count in counters.items() if count == 0]
-                traces[node] = {**counters, **self._values(node, set_once, deadline)}
+            set_once = {key for key, count in counters.items() if count == 0}
+            kept = {key: old for key, old in known.get(node, {}).items() if key in set_once and isinstance(old, bytes)}
+            if counters:
+                traces[node] = {**counters, **kept, **self._values(node, sorted(set_once - kept.keys()), deadline)}
         return Traces(epoch, traces)
 
     def _version(self, deadline: float) -> _Version:
@@ -143,10 +144,6 @@ class ClusterStatus:
 
 class _Absent(StoreError):
     """The value does not exist."""
-
-
-def _counters_of(traces: Mapping[str, int | bytes]) -> dict[str, int]:
-    return {key: 0 if isinstance(trace, bytes) else trace for key, trace in traces.items()}
 
 
 def _refusal(error: OSError) -> StoreError:
