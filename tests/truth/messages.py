@@ -258,7 +258,9 @@ class Reader:
             # while a further disk of the guest has an error, the problem lists that one
             wwids = {other.wwid for other in self._guests.failures if other.user == outage.user}
             if any(outage.host in cell.nodes and wwids.intersection(cell.luns) for cell in cells):
-                self._shown.add(outage)
+                # after a crash during the outage, the last report has only an earlier failure
+                if self._san.nodes[outage.host].powered:
+                    self._shown.add(outage)
             elif outage in self._shown and outage.is_lasting:
                 yield f"no problem has the failed I/O of {outage.user}", "harm forgotten", _OVER_SECONDS, None
 
