@@ -32,6 +32,12 @@ UNKNOWN = "It is unknown whether I/O failed on a. Check the guests and mounts th
     [
         (QUEUED, "", Aftermath(), ["I/O of VM 102 was queued for about 61 s. None failed on the host."]),
         (QUEUED, "", Aftermath({"a": FAILED}), [INTERRUPTED, "Some of it failed. Check VM 102 on a."]),
+        (
+            QUEUED,
+            "",
+            Aftermath({"a": replace(FAILED, users=(User(GUEST, "VM 103", frozenset("y")),))}),
+            ["I/O on a was interrupted for about 61 s.", "Some of it failed. Check VM 103 on a."],
+        ),
         (QUEUED, "", Aftermath(unwatched=("a",)), [INTERRUPTED, UNKNOWN]),
         (QUEUED, "a", Aftermath(), [INTERRUPTED, UNKNOWN]),
         (ProblemImpact("", ()), "", Aftermath(), [INTERRUPTED, UNKNOWN]),

@@ -135,9 +135,12 @@ def of(rows: Iterable[Alert], now: Now) -> Outcome:
 
 def _of_recovered(interruption: Interruption, now: Now) -> Outcome:
     """Return the outcome for nodes whose outage is over."""
+    aftermath = now.aftermath(interruption)
+    harmed = {user.name for failure in aftermath.failed.values() for user in failure.users}
+    if aftermath.failed and harmed.isdisjoint(interruption.guests):  # "some of it failed" is not true of these
+        interruption = replace(interruption, guests=())
     users = _users(interruption)
     duration = _duration((interruption.end or now.time) - interruption.start)
-    aftermath = now.aftermath(interruption)
     interrupted = f"I/O {users} was interrupted for about {duration}."
     if aftermath.failed:
         sentences = interrupted, f"Some of it failed. {to_check(aftermath.failed)}", *_doubt(aftermath.unwatched)
