@@ -179,7 +179,7 @@ def _add_lvm(
         word = "found" if made.adopted else "created"
         render.say(
             f"{word} group {made.group.name} of {render.size(made.group.size)}, added storage {plan.name}; create a"
-            f" volume with `pathfleet storage allocate {quote(plan.name)} SIZE`"
+            f" volume with `pathfleet storage allocate {quote(plan.name)} SIZE --vmid ID`"
         )
     return made
 
