@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import math
 from enum import Enum, unique
 
 #: The ceilings are for this many histories.
@@ -49,3 +50,11 @@ class Excuse(Enum):
     def allowed_in(self, histories):
         """Return the ceiling for a run. A short one has the whole ceiling, since it can have all the rare cases."""
         return self.ceiling * max(histories, _HISTORIES) // _HISTORIES
+
+    def allowed_with_disks(self, histories):
+        """Return the ceiling for the chapter `disks`, which every third history has.
+
+        It keeps unmapping LUNs, so its faults overlap more often. The rules of 0.6 need that excuse equally often.
+        """
+        ceiling = 462 if self is Excuse.STILL_FAILS else math.ceil(self.ceiling / 3)
+        return ceiling * max(histories, _HISTORIES) // _HISTORIES

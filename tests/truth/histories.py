@@ -15,7 +15,6 @@ import argparse
 import asyncio
 import gc
 import logging
-import math
 import sys
 import tempfile
 import time
@@ -34,6 +33,7 @@ from pathfleet.lab._fabric.faults import PARTS, inflict
 from tests.truth import hardware, procedures, removals, timelapse
 from tests.truth.deadlines import cases, report
 from tests.truth.disks import MovingGuests, ReaderOfGuests
+from tests.truth.excuses import Excuse
 from tests.truth.guests import Guests
 from tests.truth.invariants import Outcome, Watcher
 from tests.truth.messages import Reader
@@ -550,9 +550,10 @@ def summarize(seeds, outcomes):
             print(f"{seed} ({[*SHAPES][seed % len(SHAPES)]}): {rule}: {text}", flush=True)
         if (done := seeds.index(seed) + 1) % 100 == 0:
             print(f"{time.strftime('%X')}: {done} of {len(seeds)}", file=sys.stderr)
-    for what, counts, one_in in ("histories", excuses, 1), ("chapters `disks`", of_disks, CHAPTERS["disks"]):
+    kinds = ("histories", excuses, Excuse.allowed_in), ("chapters `disks`", of_disks, Excuse.allowed_with_disks)
+    for what, counts, allowed in kinds:
         for excuse, count in counts.most_common():
-            ceiling = math.ceil(excuse.allowed_in(len(seeds)) / one_in)
+            ceiling = allowed(excuse, len(seeds))
             print(f"{count} {what} (at most {ceiling}) have the excuse {excuse.name}: {excuse}")
             if count > ceiling:
                 rules[f"{excuse.name} above its ceiling"] += 1

@@ -362,7 +362,7 @@ def test_the_alert_of_a_flapping_part_must_stay_just_as_long_as_the_part_stays_d
 
 
 @pytest.mark.parametrize("beyond", [0, 1])
-def test_the_chapter_of_every_third_history_has_a_third_of_each_ceiling(beyond):
+def test_the_chapter_of_every_third_history_has_its_own_ceilings(beyond):
     needed = Excuse.UNSEEN_HARM.ceiling // 3 + beyond
     outcomes = (Outcome(excuses_of_disks={Excuse.UNSEEN_HARM} if seed < needed else set()) for seed in range(2000))
     assert histories.summarize(range(2000), outcomes) == bool(beyond)
