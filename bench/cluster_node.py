@@ -147,7 +147,7 @@ class _Services(Services):
 
 
 def _run(engine: str, source: Path, directory: Path, exporter: Path) -> tuple[_Figures, _Figures]:
-    """Return what the real node and its store used, and what node_exporter used beside them."""
+    """Return the costs of the real node and its store, and those of node_exporter beside them."""
     directory.mkdir()
     return asyncio.run(_measured(Network(), engine, source, directory, exporter))
 
@@ -186,7 +186,7 @@ async def _measured(
 
 
 async def _copy_values(copies: Sequence[Store], setup: Setup) -> None:
-    """Let each copy repeat the writes of the real node."""
+    """Repeat each write of the real node on all copies."""
     reader, before = copies[0], {}
     async for change in reader.changes():
         if change.nodes and _REAL not in change.nodes:

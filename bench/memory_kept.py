@@ -42,7 +42,7 @@ async def _growth(directory: Path) -> tuple[float, float]:
 
 
 async def _flap(cluster: Stepped) -> None:
-    """Let a switch fail and return, while a client follows the events as an open web UI does."""
+    """Break and repair a switch, while a client follows the events as an open web UI does."""
     journal = cluster.live.journal
     for change in (faults.inflict, faults.relieve):
         last = journal.latest

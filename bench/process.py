@@ -22,7 +22,7 @@ def mib(pid: int, field: str) -> float:
 
 
 def written_bytes(pid: int) -> int:
-    """Return how much it has made the kernel write to disks."""
+    """Return the bytes that it has written to disks."""
     lines = Path(f"/proc/{pid}/io").read_text("utf-8").splitlines()
     return next(int(line.split()[1]) for line in lines if line.startswith("write_bytes:"))
 
