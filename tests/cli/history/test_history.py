@@ -172,3 +172,12 @@ async def test_the_faults_of_an_agent_of_release_0_6_are_grouped_too(tmp_path):
         ran = await run_beside("history", "--outages", api_socket=str(tmp_path / "api"))
     (row,) = ran.out.splitlines()
     assert "Port a is down, for 61 s; also: Port b is down; no path for 61 s on 4 nodes" in row
+
+
+async def test_a_main_fault_that_began_later_than_its_incident_has_its_own_time(tmp_path):
+    episodes = ("a", "Port a is down", 100), ("b", "Port b is down", 3700)
+    faults = [of_episode(outages.episode(*each, 3761, harm="no-path")) for each in episodes]
+    body = msgspec.json.encode({"data": {"since": 1, "until": 9000, "outages": faults}})
+    async with answering(tmp_path / "api", body):
+        ran = await run_beside("history", "--outages", api_socket=str(tmp_path / "api"))
+    assert f"Port b is down at {time.strftime('%T', time.localtime(3700))}, in an incident of 61 min" in ran.out

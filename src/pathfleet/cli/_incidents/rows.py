@@ -77,9 +77,12 @@ def print_details(past: Outages) -> None:
 
 
 def _title(incident: Incident, faults: Iterable[Outage]) -> str:
+    title, length = incident.title, "for"
+    if incident.at - incident.start > TOGETHER_SECONDS:  # the time of the row is that of an earlier fault
+        title, length = f"{title} at {history_outages.clock(incident.at, incident.start)}", "in an incident of"
     if incident.end is None:
-        return f"{incident.title}, {'ended' if incident.remaining_title else 'ongoing'}"
-    text = f"{incident.title}, for {duration(incident.end - incident.start)}"
+        return f"{title}, {'ended' if incident.remaining_title else 'ongoing'}"
+    text = f"{title}, {length} {duration(incident.end - incident.start)}"
     last = next((fault for fault in faults if fault.end == incident.end), None)
     return text + history_outages.ending(last) if last else text
 
