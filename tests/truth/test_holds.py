@@ -5,7 +5,9 @@ import json
 
 import pytest
 
+from pathfleet.cli._load import sentence
 from pathfleet.cli._terminal import render
+from pathfleet.core._load.document import LoadDiagnosis
 from pathfleet.core._maps.health import Facts, judge
 from pathfleet.core._maps.maps import Map
 from pathfleet.core._maps.nvme import Namespace
@@ -38,6 +40,19 @@ async def all_show(typist, text):
 @pytest.fixture
 def _terminal(monkeypatch):
     monkeypatch.setattr(render, "terminal_width", lambda **_: 400)
+
+
+@pytest.mark.usefixtures("_terminal")
+def test_a_guest_with_stalled_samples_is_not_told_that_its_io_continues(monkeypatch):
+    stalled = LoadDiagnosis("stalled", "pve1", text="Its I/O is stalled.")
+    monkeypatch.setattr(sentence, "diagnoses_of", lambda *_: [stalled])
+
+    async def work(typist):
+        await typist.breaks("switch-a")
+        page = (await typist.types("status web")).out
+        assert (stalled.text in page, "I/O continues on the remaining paths." in page) == (True, False)
+
+    admin.rehearse(site(24), work)
 
 
 @pytest.mark.system

@@ -191,6 +191,17 @@ def test_a_script_can_still_retire_a_forgotten_namespace():
     rehearse(site("nvme"), work)
 
 
+def test_the_name_of_a_retired_map_leads_to_no_command_that_fails():
+    async def work(admin):
+        device = (await admin.reads(f"maps {admin.wwid('spare')}"))["device"]
+        await admin.types(f"storage retire {admin.wwid('spare')} --yes")
+        await asyncio.sleep(40)
+        page = (await admin.types(f"status {device}")).out
+        assert ("was removed" in page, "`pathfleet status" in page) == (True, False), page
+
+    rehearse(site("fc"), work)
+
+
 def test_decommissioning_a_controller_keeps_the_lost_namespace_of_another_subsystem():
     async def work(admin):
         await performs(admin, "open@pve1 40 unmap")

@@ -26,9 +26,7 @@ def sentence_lines(diagnosis: LoadDiagnosis, *, with_subject: bool = False) -> I
     return render.hanging([(subject, "bold"), (diagnosis.text + hint, style)], render.terminal_width(), 0)
 
 
-def print_diagnosis(asker: Asker, guest: str, node: str) -> None:
-    """Print where the time of a guest goes. Only an agent has the samples for that."""
+def diagnoses_of(asker: Asker, guest: str, node: str) -> list[LoadDiagnosis]:
+    """Return where the time of a guest goes. Only an agent has the samples for that."""
     diagnoses = asker.of_agent("load/diagnosis", list[LoadDiagnosis], {"name": guest}, more_seconds=_MORE_SECONDS)
-    for diagnosis in diagnoses or ():
-        if diagnosis.node == node:
-            render.print_lines(sentence_lines(diagnosis))
+    return [diagnosis for diagnosis in diagnoses or () if diagnosis.node == node]

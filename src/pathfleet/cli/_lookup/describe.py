@@ -18,6 +18,7 @@ from pathfleet.cli._terminal import render
 from pathfleet.cli._terminal.cells import io_marks
 from pathfleet.core._lookup.answer import UNKNOWN_VOLUME, NameMatch, NameMatches, NodeDevice
 from pathfleet.core._lookup.names import kernel_name, read_name
+from pathfleet.core._matrix.matrix import State
 from pathfleet.core._storage.luns.answer import StorageHealth
 from pathfleet.core._text.words import listed
 from pathfleet.errors import NotFound, Unreachable
@@ -170,8 +171,12 @@ def _facts(match: NameMatch) -> Iterator[tuple[str, str]]:
         yield "latency", f"run `pathfleet status {shlex.quote(short_ids[match.ports[0].id])}`"
     if match.kind == "component":
         yield "see also", f"`pathfleet impact {shlex.quote(short_ids.get(match.name, match.name))}`"
-    elif len(match.luns) == 1 and match.kind != "problem":
+    elif len(match.luns) == 1 and match.kind != "problem" and not _may_be_retired(match):
         yield "see also", f"`pathfleet status {shlex.quote(match.luns[0].wwid)}`"
+
+
+def _may_be_retired(match: NameMatch) -> bool:
+    return match.removed and match.luns[0].state is State.UNKNOWN
 
 
 def _joined(names: list[str], more: int) -> str:

@@ -76,6 +76,8 @@ def _guests(asker: Asker, name: str) -> FoundGuests | None:
 
 
 def _print_guests(found: FoundGuests, asker: Asker, *, details: bool) -> None:
+    from pathfleet.cli._load.sentence import diagnoses_of, sentence_lines  # noqa: PLC0415
+
     width = render.terminal_width()
     for guest in found.guests:
         if guest is not found.guests[0]:
@@ -84,17 +86,19 @@ def _print_guests(found: FoundGuests, asker: Asker, *, details: bool) -> None:
         if guest.io_failed and guest.health is State.OPTIMAL:
             style = STYLES["degraded"].removeprefix("bold ")
         lines = [*_text(guest.title, width, f"bold {style}".strip())]
+        has_io = guest.state == "running" and guest.health in (State.OPTIMAL, State.DEGRADED) and not guest.io_failed
+        diagnoses = diagnoses_of(asker, guest.name, guest.node) if has_io else []
         if guest.state == "running":
             cells = [(f"LUN {lun.label}", cell) for lun in guest.luns for cell in lun.nodes]
-            lines += _fate_of_io(cells, None if guest.unknown or guest.io_failed else guest.health, width)
+            # the samples can be newer than the states of the LUNs
+            is_stalled = any(diagnosis.verdict == "stalled" for diagnosis in diagnoses)
+            may_not_continue = guest.unknown or guest.io_failed or is_stalled
+            lines += _fate_of_io(cells, None if may_not_continue else guest.health, width)
         lines += problem_lines((*guest.problems, *guest.advice), (), width, details=details, rest=None)
         lines += unexamined_lines(guest.luns[0].unexamined if guest.luns else (), width, details=details)
         lines += (line for text in guest.unknown for line in labeled("unknown", STYLES["unknown"], text, width))
         render.print_lines([*lines, *_text(" ".join(guest.elsewhere), width)] if guest.elsewhere else lines)
-        if guest.state == "running" and guest.health in (State.OPTIMAL, State.DEGRADED) and not guest.io_failed:
-            from pathfleet.cli._load.sentence import print_diagnosis  # noqa: PLC0415
-
-            print_diagnosis(asker, guest.name, guest.node)
+        render.print_lines(line for diagnosis in diagnoses for line in sentence_lines(diagnosis))
         for lun in guest.luns:
             render.put("")
             here = lun.nodes[0] if lun.nodes else None
