@@ -1,6 +1,13 @@
 """The subjects with which alerts end."""
 
+import asyncio
+
+import pytest
+
 from pathfleet.lab._fabric.faults import inflict, relieve
+from tests.truth import admin as admins
+from tests.truth.accepting import accepts
+from tests.truth.receivers import CHAT
 from tests.truth.sender import Reader
 from tests.truth.site import NVME, in_lab
 
@@ -35,3 +42,19 @@ async def test_a_decommissioned_nvme_controller_is_no_repair(site):
     for node, column in site.live.columns.items():
         await site.cluster.accept(node, list(column.maps))
     assert set(await endings(reader)) == {"No longer expected"}
+
+
+@pytest.mark.system
+def test_a_flapping_part_that_is_decommissioned_ends_as_replaced(receivers):
+    async def work(admin):
+        await admin.types(f"alerts routes add chat {CHAT}")
+        await admin.flaps("pve2-hba0")
+        await accepts(admin, "part-unsteady", "--decommission")
+        await asyncio.sleep(90)
+        begin, end = (sent for sent in receivers.accepted[CHAT] if sent.alerts[0].id.startswith("unsteady:"))
+        assert (begin.event, end.event) == ("begin", "end")
+        assert "] Closed: " in end.title
+        assert "marked as replaced" in end.text
+        assert "stable" not in end.text
+
+    admins.rehearse(admins.site(hosts=2), work)

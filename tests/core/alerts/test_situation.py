@@ -76,6 +76,15 @@ FAILED = Condition("luns-failed:W", "luns-failed", "error", "", "", "", nodes=("
         pytest.param(alert("io-failed"), NOW, Ending.NOT_REPEATED, id="failed I/O"),
         pytest.param(alert("switch", "unsteady:"), NOW, Ending.QUIET, id="a part that came and went"),
         pytest.param(
+            alert("switch", "unsteady:"), replace(NOW, replaced={"switch:1": 900}), Ending.REPLACED, id="replaced"
+        ),
+        pytest.param(
+            alert("switch", "unsteady:"),
+            replace(NOW, replaced={"switch:1": 99, "switch:2": 900}),
+            Ending.QUIET,
+            id="replaced before it began, or another part",
+        ),
+        pytest.param(
             alert("switch", "slow:", is_slow=True), NOW, Ending.REPAIRED, id="a slow part that is fast again"
         ),
         pytest.param(

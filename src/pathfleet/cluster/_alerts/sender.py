@@ -358,6 +358,7 @@ class ClusterSender:
             history_page=self._page("history"),
             queue=self.conditions.queue,
             aftermath=self.conditions.aftermath,
+            replaced=self._live.fabric.stored_notes.replaced,
         )
 
     def _page(self, name: str) -> str | None:

@@ -18,7 +18,7 @@ from pathfleet.core._doctor.findings import SILENCE
 from pathfleet.core._doctor.harm import Harm, ProblemImpact
 from pathfleet.core._doctor.rules import BY_CODE, RULES
 from pathfleet.core._doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
-from pathfleet.core._fabric.model.ids import LOGIN, Mode, mode_of
+from pathfleet.core._fabric.model.ids import LOGIN, CauseId, Mode, mode_of
 
 #: The kinds of problems that each node finds by itself.
 LOCAL: Final = frozenset(rule.code for rule in RULES if rule.is_local)
@@ -50,7 +50,8 @@ class Now(Struct, frozen=True):
     `subjects` returns those of some conditions by id, the worst first.
     `has_older_member`: a node has release 0.6 or older. With `is_mixed`, it has 0.4 or older.
     `history_page`: the address of the incidents in the web UI. `queue` returns what happens to the I/O of some
-    conditions, and `aftermath` what is known of the I/O of an interruption.
+    conditions, and `aftermath` what is known of the I/O of an interruption. `replaced`: by id, when an admin marked
+    a part as replaced.
     """
 
     time: int
@@ -73,6 +74,7 @@ class Now(Struct, frozen=True):
     history_page: str | None = None
     queue: Callable[[Collection[Condition]], ProblemImpact] = lambda _: ProblemImpact("", ())
     aftermath: Callable[[Interruption], Aftermath] = lambda interruption: Aftermath(unwatched=interruption.nodes)
+    replaced: Mapping[str, int] = {}
 
 
 class Ending(Enum):
@@ -88,6 +90,7 @@ class Ending(Enum):
     QUIET = auto()
     NO_NOTICE = auto()
     NARROWED = auto()
+    REPLACED = auto()
 
 
 def items_of(name: str, alert: Alert, now: Now) -> tuple[Item, ...]:
@@ -125,6 +128,13 @@ def _may_end_by_removal(alert: Alert, now: Now) -> bool:
     return all(map(now.is_removed, alert.nodes))  # any other node has seen the repair
 
 
+def _ending_of_flapping(alert: Alert, now: Now) -> Ending:
+    replaced_at = now.replaced.get(CauseId.parse(alert.items[0].id).part_id)
+    if replaced_at is not None and replaced_at >= alert.since:
+        return Ending.REPLACED
+    return Ending.NARROWED if alert.is_narrowed else Ending.QUIET
+
+
 def ending_of(alert: Alert, now: Now) -> Ending:
     """Return how an alert that is over has ended."""
     if alert.kind == IO_FAILED:
@@ -142,7 +152,7 @@ def ending_of(alert: Alert, now: Now) -> Ending:
     if fell and all(fell):
         return Ending.GIVEN_UP
     if any(mode_of(item.id) is Mode.UNSTEADY for item in alert.items[:1]):
-        return Ending.NARROWED if alert.is_narrowed else Ending.QUIET
+        return _ending_of_flapping(alert, now)
     if any(mode_of(item.id) is Mode.STALLED for item in alert.items[:1]):
         return Ending.REPAIRED
     if alert.kind == NVME_GONE and fell:  # a reboot or a maintenance window also ends it

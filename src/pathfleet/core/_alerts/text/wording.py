@@ -48,6 +48,7 @@ _ENDINGS: Final = {
         failed_io_timing.PREFIX,
         "{title}.\nIt has been stable for a while. Unless you repaired it, it may fail again",
     ),
+    Ending.REPLACED: ("Closed: ", "{title}.\nIt was marked as replaced, so its earlier failures no longer count"),
     Ending.NARROWED: (
         "Closed: ",
         "{title}.\nThe nodes that report again do not show this so far. The fault on the others has its own alert",
