@@ -30,10 +30,10 @@ def announced(waiting=(), failing=()):
     return replace(known, messages=(replace(message, to=waiting),) if waiting else (), routes=states)
 
 
-def at(own, second, *lost, has_store=True, files=None, failures=0):
+def at(own, second, *lost, has_store=True, files=None, failures=0, **more):
     """Let the node judge itself, and return its impact on paths."""
     own.judge(values(NOW + second, lost, failures), files or {}, NOW + second)
-    own.follow(NOW + second, 1000 + second, has_store=has_store)
+    own.follow(NOW + second, 1000 + second, has_store=has_store, **more)
     return own.impacts.get("own-paths:a")
 
 
@@ -65,6 +65,8 @@ def test_only_failed_io_waits_for_further_luns(kind, age, waits):
         pytest.param(sighting(), 44, False, id="too new"),
         pytest.param(sighting(UNUSED), 45, False, id="no users"),
         pytest.param(sighting(is_present=False), 45, False, id="repaired"),
+        pytest.param(sighting(lasted=20, is_present=False, may_lack_standby=True), 45, True, id="no standby"),
+        pytest.param(sighting(lasted=19, is_present=False, may_lack_standby=True), 45, False, id="brief, no standby"),
         pytest.param(sighting(is_handed_over=True), 45, False, id="handed over"),
     ],
 )
@@ -139,6 +141,13 @@ def test_an_impact_is_kept_for_30_seconds_after_its_end(own):
     assert at(own, 0, ERP).is_present
     assert not at(own, 30).is_present
     assert at(own, 31) is None
+
+
+@pytest.mark.parametrize("may_lack_standby", [True, False])
+def test_an_outage_that_is_over_keeps_its_deadline_only_without_a_standby(own, may_lack_standby):
+    for second in (0, 10, 20, 30):
+        at(own, second, ERP)
+    assert at(own, 40, may_lack_standby=may_lack_standby).is_overdue(1045) is may_lack_standby
 
 
 def test_an_impact_remembers_that_the_store_has_worked(own):

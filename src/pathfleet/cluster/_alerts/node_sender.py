@@ -245,8 +245,7 @@ class OwnAlerts:
         ready = (impact for impact in unsent if impact.is_due(clock) and not impact.is_gathering(clock))
         due = [impact for impact in ready if impact.uninformed(self._state.routes)]
         if due and not self.store_trouble:
-            even_if_over = self._alerts.may_lack_standby()
-            overdue = (impact for impact in due if impact.is_overdue(clock, even_if_over=even_if_over))
+            overdue = (impact for impact in due if impact.is_overdue(clock))
             due = [impact for impact in overdue if not impact.informed(self._state.routes)]
         return [impact.condition for impact in due if not self._is_muted_in_cluster(impact.condition)]
 

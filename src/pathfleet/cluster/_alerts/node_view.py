@@ -51,6 +51,8 @@ class Sighting:
     has_had_store: bool = False
     #: The cluster's record of alerts, as last read during this impact.
     shared: Record = field(default_factory=Record)
+    #: Whether it is possible that no node steps in for a sender that hangs. Its end then does not stop its deadline.
+    may_lack_standby: bool = False
 
     def is_due(self, clock: float) -> bool:
         """Return whether it has lasted long enough for a message."""
@@ -60,10 +62,10 @@ class Sighting:
         """Return whether further failed I/O is so new that it may lack LUNs, which return one after the other."""
         return self.condition.kind == IO_FAILED and clock - self.grown_at < _HEAD_START_SECONDS
 
-    def is_overdue(self, clock: float, *, even_if_over: bool = False) -> bool:
+    def is_overdue(self, clock: float) -> bool:
         """Return whether users are affected, and the cluster should have announced that by now."""
         has_lasted = self.last_seen - self.first_seen >= _HEAD_START_SECONDS
-        counts = self.is_present or (even_if_over and has_lasted)
+        counts = self.is_present or (self.may_lack_standby and has_lasted)
         is_old = counts and clock - self.grown_at >= _OVERDUE_SECONDS
         return is_old and bool(node_impact.users_of(self.condition)) and not self.is_handed_over
 
@@ -170,6 +172,7 @@ class OwnView:
         for name, impact in tuple(self.impacts.items()):
             impact.is_present = name in present
             impact.has_had_store |= has_store
+            impact.may_lack_standby = may_lack_standby
             if not has_store:
                 impact.shared_since = clock
             if clock - impact.shared_since >= _DECIDED_SECONDS:
