@@ -14,7 +14,7 @@ from pathfleet.cli._doctor.problem_lines import problem_lines
 from pathfleet.cluster._doctor import diagnosis
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.core._alerts import routes
-from pathfleet.core._doctor.mutes import FOREVER, Mute
+from pathfleet.core._doctor.mutes import FOREVER, Affected, Mute
 from pathfleet.core._facts.node_facts import Disk, NodeFacts, Unexamined
 from pathfleet.core._maps.maps import Daemon
 from tests.api.site import Site, site
@@ -250,6 +250,18 @@ async def test_a_muted_problem_has_its_end_scope_and_reason(page: Page, here: Si
     await expect(page.get_by_role("table", name="Silenced problems")).to_contain_text(REASON)
     await expect(page.get_by_role("button", name=re.compile("Undo|Mute a problem"))).to_have_count(0)
     assert await page.locator("main :is(code, img)").count() == 0
+
+
+async def test_the_settings_name_silenced_problems_and_their_luns(page: Page, here: Site) -> None:
+    now, affected = int(time.time()), Affected(frozenset(["pve1", "pve2"]), frozenset([scene.wwid(1)]))
+    past = Mute("single-domain", now + DAY, "one adapter", "luns-g6d2e", (affected,))
+    await diagnosis.change_mutes(here.store, now, lambda _: [past])
+    await mute(here, "luns-failed", None, "the array is moving")
+    await signed_in(page, here, "#/settings")
+    table = page.get_by_role("table", name="Silenced problems")
+    await expect(table.get_by_role("rowheader")).to_contain_text([FAILED, "All usable paths share one initiator port"])
+    await expect(table.get_by_role("row", name="one adapter")).to_contain_text("db-logs on pve1\N{EN DASH}2")
+    await expect(table).not_to_contain_text(re.compile("luns-|single-domain"))
 
 
 async def test_an_operator_mutes_a_code_on_a_node_and_undoes_that(page: Page, here: Site) -> None:

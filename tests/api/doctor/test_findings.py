@@ -134,15 +134,12 @@ async def test_an_operator_mutes_and_unmutes_a_finding() -> None:
         given = new_mute(subject=EVIL)
         answer = await operator.post(MUTES, json=given)
         assert answer.status_code == 200, answer.text
-        assert await a.data(MUTES) == [
-            {**given, "affected": [], "author": "operator-a", "accepted": None, "evidence": [], "origins": []}
-        ]
+        kept = {**given, "affected": [], "author": "operator-a", "accepted": None, "evidence": [], "origins": []}
+        assert await a.data(MUTES) == [{**kept, "title": "The LUN has only one path"}]
         said = await a.data("/nodes/a/doctor")
         assert isinstance(said, dict)
         assert said["findings"] == []
-        assert [each["mute"] for each in said["muted"]] == [
-            {**given, "affected": [], "author": "operator-a", "accepted": None, "evidence": [], "origins": []}
-        ]
+        assert [each["mute"] for each in said["muted"]] == [kept]
         answer = await operator.delete(f"{MUTES}/single-path", params={"subject": EVIL})
         assert answer.status_code == 200, answer.text
         assert await a.data(MUTES) == []

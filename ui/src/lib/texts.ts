@@ -565,6 +565,7 @@ export const texts = {
       scope: (subject: string | null) => (subject === null ? "everywhere" : `on ${subject}`),
       state: (accepted: boolean, scope: string, until: string | null, author: string | null) =>
         `${[accepted ? "Acknowledged" : "Muted", scope, until && `until ${until}`, author && `by ${author}`].filter(Boolean).join(" ")}:`,
+      places: (luns: readonly string[], nodes: string) => [some(luns), nodes].filter(Boolean).join(" on "),
       open: "Mute a problem…",
       add: "Mute a problem",
       about: "A muted problem sends no alert. Unlike an acknowledged one, it still counts for monitoring plugins.",
@@ -1212,7 +1213,6 @@ export const texts = {
     size: "Size",
     sizeUnknown: "unknown",
     volume: "Name",
-    volid: "Volume ID",
     guest: "Guest",
     path: "Path",
     acts: "Actions",

@@ -19,7 +19,7 @@ from pathfleet.cluster._doctor.diagnosis import Diagnosis
 from pathfleet.cluster._store.tokens import Role
 from pathfleet.cluster._view.live import Live
 from pathfleet.core._doctor.mutes import FORMER_CODES, Mute
-from pathfleet.core._doctor.rules import BY_CODE
+from pathfleet.core._doctor.rules import BY_CODE, rule_of
 from pathfleet.core._facts.node_facts import NodeFacts
 from pathfleet.core._problems.examined import SUBJECT_LIMIT
 from pathfleet.core._store.wire import Time
@@ -60,6 +60,12 @@ class NewMute(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     until: Annotated[Time, Meta(description="End of the mute (epoch seconds).")]
     reason: Reason
     subject: Subject | None = None
+
+
+class TitledMute(Mute, frozen=True, kw_only=True, rename="kebab"):
+    """A mute. `title` names its kind of problem, and is empty for a code of a later release."""
+
+    title: str = ""
 
 
 class MuteQuery(Struct, frozen=True):
@@ -136,9 +142,14 @@ async def facts_without_lvm(call: Call, node: str) -> NodeFacts:
 
 
 @operation("GET", "/cluster/multipath/doctor/mutes", needs=Role.AUDITOR, summary="Muted problems", tag="cluster")
-async def mutes(call: Call) -> tuple[Mute, ...]:
+async def mutes(call: Call) -> tuple[TitledMute, ...]:
     """Return all mutes with their end and reason. Some of them may have ended."""
-    return await diagnosis.muted(call.service.store)
+    return tuple(TitledMute(**asdict(each), title=_title(each)) for each in await diagnosis.muted(call.service.store))
+
+
+def _title(mute: Mute) -> str:
+    """Return the first sentence about the rule, because its title needs the LUNs and nodes of a current problem."""
+    return rule_of(mute.finding).meaning.partition(". ")[0].removesuffix(".")
 
 
 @operation("POST", "/cluster/multipath/doctor/mutes", needs=Role.OPERATOR, summary="Mute problems", tag="cluster")

@@ -5,13 +5,15 @@
   import MuteText from "../../components/problems/MuteText.svelte";
   import Section from "../../components/Section.svelte";
   import Table from "../../components/Table.svelte";
-  import { get } from "../../lib/api";
+  import { get, type Schema } from "../../lib/api";
   import { clock } from "../../lib/clock.svelte";
+  import { range } from "../../lib/format";
   import { changed, unmute } from "../../lib/problems.svelte";
   import { Question } from "../../lib/question.svelte";
   import { session } from "../../lib/session.svelte";
   import { status, type Mute } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
+  import { natural } from "../../lib/typed";
   import AddMute from "./AddMute.svelte";
 
   const t = texts.problems.mutes;
@@ -22,7 +24,22 @@
   const may = $derived(session.may("operator"));
   const mutes = $derived(stored.found?.filter(({ until }) => until * 1000 > clock.now));
   const unmuted = $derived(status.all.filter(({ mute }) => !mute));
-  const where = ({ subject }: Mute) => (subject === null ? t.scope(null) : status.nameOf(subject));
+  /** The subjects that core/_doctor makes up for a set of LUNs. */
+  const OF_LUNS = /^(luns-\w{5}|fewer-paths)$/;
+
+  /** Return the title of the one problem that a mute covers now, or else that of its kind. */
+  function titleOf({ code, subject, title }: Schema["TitledMute"]): string {
+    const covered = status.all.filter(({ mute }) => mute?.code === code && mute.subject === subject);
+    return covered.length === 1 ? covered[0]!.title : title || code;
+  }
+
+  function where({ subject, affected }: Mute): string {
+    if (subject === null) return t.scope(null);
+    if (!affected.length || !OF_LUNS.test(subject)) return status.nameOf(subject);
+    const luns = new Set(affected.flatMap((each) => each.luns));
+    const nodes = new Set(affected.flatMap((each) => each.nodes));
+    return t.places([...luns].map((wwid) => status.nameOf(wwid)).sort(natural), range([...nodes].sort(natural)));
+  }
 
   $effect(() => {
     void status.all;
@@ -47,12 +64,12 @@
   {#if why}<Notice kind="error" title={texts.problems.refused}>{why}</Notice>{/if}
   <Table label={t.title} {columns} rows={mutes ?? []} key={({ code, subject }) => `${code} ${subject}`} empty={mutes && !stored.why ? t.none : ""}>
     {#snippet row(mute)}
-      <th scope="row">{mute.code}</th>
+      <th scope="row">{titleOf(mute)}</th>
       <td>{where(mute)}</td>
       <td><MuteText {mute} subject={mute.subject} /></td>
       <td class="end">
         {#if may}
-          <Button aria-label={texts.problems.verbOf(texts.problems.undo, `${mute.code} ${where(mute)}`)} onclick={() => undo(mute)}>{texts.problems.undo}</Button>
+          <Button aria-label={texts.problems.verbOf(texts.problems.undo, `${titleOf(mute)}, ${where(mute)}`)} onclick={() => undo(mute)}>{texts.problems.undo}</Button>
         {/if}
       </td>
     {/snippet}
