@@ -105,6 +105,14 @@ async def test_the_nodes_are_queried_for_the_settings_when_these_scroll_into_vie
     await expect(settings).not_to_contain_text("Reading…")
 
 
+async def test_the_page_reads_the_configuration_once(here: Site, page: Page) -> None:
+    urls: list[str] = []
+    page.on("request", lambda request: urls.append(request.url))
+    await signed_in(page, here, f"#/luns/{await shared_lun(here)}")
+    await expect(page.get_by_role("table", name="Paths on pve1")).to_be_visible()
+    assert sum(url.endswith("/cluster/multipath/overrides") for url in urls) == 1
+
+
 async def test_a_name_appears_in_the_matrix_and_changes_no_configuration(here: Site, page: Page) -> None:
     wwid, before = await shared_lun(here), await here.data("/cluster/multipath")
     await page.set_viewport_size({"width": 390, "height": 800})

@@ -1,10 +1,12 @@
 from __future__ import annotations
 
+import asyncio
 import re
 
-from playwright.async_api import Page, expect
+from playwright.async_api import Page, Route, expect
 
 from tests.api.site import Site, answer
+from tests.patience import until
 from tests.replies import group, map_, path
 from tests.ui import scene
 from tests.ui.pages import accessible_in_both_themes, picture, signed_in
@@ -28,6 +30,27 @@ async def test_the_maps_are_read_again_after_an_event(here: Site, page: Page) ->
     here.found = answer(map_(scene.wwid(0), group(path("sdx"), path("sdy"))))
     await scene.say(here.memory, "pve1", scene.Speech())
     await expect(page.get_by_text("1 map, as of")).to_be_visible()
+
+
+async def test_events_wait_for_a_slow_read_of_the_maps(here: Site, page: Page) -> None:
+    reads, released = [], asyncio.Event()
+
+    async def hold(route: Route) -> None:
+        reads.append(route)
+        await released.wait()
+        await route.continue_()
+
+    await page.route("**/nodes/pve1/disks/multipath", hold)
+    await signed_in(page, here, "#/nodes/pve1")
+    paths = page.get_by_role("definition").filter(has_text=re.compile(r"^\d+ of \d+$"))
+    before = await paths.inner_text()
+    await scene.say(here.memory, "pve1", scene.Speech())
+    await expect(paths).not_to_have_text(before)
+    await page.evaluate("fetch('api2/json/access/session')")  # a second read would have begun before this one
+    assert len(reads) == 1
+    released.set()
+    await until(lambda: len(reads) == 2)
+    await expect(page.get_by_text("maps, as of")).to_be_visible()
 
 
 async def test_an_unreachable_node_is_an_error_and_not_an_empty_list(here: Site, page: Page) -> None:

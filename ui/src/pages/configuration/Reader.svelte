@@ -1,5 +1,6 @@
 <!-- Keeps the configuration current for a page that edits it, and shows its errors. -->
 <script lang="ts">
+  import { untrack } from "svelte";
   import Notice from "../../components/Notice.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -10,9 +11,12 @@
   /** The digests of all nodes. A change means that the configuration may have changed. */
   const digests = $derived([...status.columns.values()].map(({ head }) => head.apply?.digest ?? "").join());
 
+  /** The last read began before the first status, whose digests are no change. */
+  let wasEarly = false;
   $effect(() => {
     void digests;
-    void current.read();
+    if (!wasEarly || untrack(() => current.why)) void current.read();
+    wasEarly = !status.known;
   });
 </script>
 

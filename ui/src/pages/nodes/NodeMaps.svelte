@@ -1,11 +1,13 @@
 <!-- The maps of a node as a tree, worst first. -->
 <script lang="ts">
+  import { onDestroy, untrack } from "svelte";
   import Button from "../../components/Button.svelte";
   import More from "../../components/More.svelte";
   import Notice from "../../components/Notice.svelte";
   import Section from "../../components/Section.svelte";
   import { get, type Schema } from "../../lib/api";
   import { time } from "../../lib/format";
+  import { Question } from "../../lib/question.svelte";
   import { route } from "../../lib/route.svelte";
   import { byLabel, RANK, status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -15,11 +17,11 @@
 
   let { node, traffic }: { node: string; traffic: Traffic } = $props();
 
-  let maps = $state.raw<Schema["MapRow"][] | null>(null);
-  let why = $state("");
+  const question = new Question(async () => ({ maps: await get("/nodes/{node}/disks/multipath", { path: { node } }), asOf: Date.now() }));
+  const { maps, asOf } = $derived(question.found ?? { maps: null, asOf: 0 });
+  const { why } = $derived(question);
   let text = $state("");
   let limit = $state(20);
-  let asOf = $state(0);
   let opened = $state<boolean | null>(null);
 
   /** The node's column in the matrix. When it changes, the maps are read again. */
@@ -36,28 +38,20 @@
   );
   const io = $derived(new Map(traffic.found?.luns.map((lun) => [lun.wwid, lun])));
 
-  async function read() {
-    try {
-      maps = await get("/nodes/{node}/disks/multipath", { path: { node } });
-      [why, asOf] = ["", Date.now()];
-    } catch (error) {
-      why = error instanceof Error ? error.message : String(error);
-    }
-  }
-
-  let cells: unknown[] = [];
+  let cells: unknown[] | undefined;
   $effect(() => {
-    if (latest.length === cells.length && latest.every((cell, place) => cell === cells[place]) && asOf) return;
+    if (latest.length === cells?.length && latest.every((cell, place) => cell === cells![place]) && untrack(() => !why)) return;
     cells = latest;
-    void read();
+    void untrack(question.renew);
   });
+  onDestroy(question.stop);
 </script>
 
 <Section title={texts.maps.title(node)} about={asOf ? `${texts.maps.count(maps?.length ?? 0)}, ${texts.maps.asOf(time(asOf))}` : ""}>
   {#snippet actions()}
     <input type="search" size="12" bind:value={text} placeholder={texts.maps.search} aria-label={texts.maps.search} />
     <Button onclick={() => (opened = !opened)}>{opened ? texts.maps.nothing : texts.maps.all}</Button>
-    <Button onclick={read}>{texts.maps.refresh}</Button>
+    <Button onclick={question.renew}>{texts.maps.refresh}</Button>
   {/snippet}
   {#if why}<Notice kind="error" title={texts.maps.failed}>{why}</Notice>{/if}
   {#if !found.length && !why}<p class="dim">{!maps ? texts.loading : maps.length ? texts.maps.noMap : texts.maps.none}</p>{/if}
