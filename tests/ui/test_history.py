@@ -226,6 +226,14 @@ async def test_the_link_of_an_alert_opens_its_incident_on_a_phone(morning, page)
     await picture(page, "phone-lasting-incident")
 
 
+async def test_the_search_for_an_id_tells_that_the_history_is_unreadable(here, page):
+    answer = await here.data("/cluster/multipath/lookup?name=k7x2")
+    answer["history-trouble"] = "cannot read the history: disk I/O error"
+    await page.route("**/multipath/lookup?*", lambda route: route.fulfill(json={"data": answer}))
+    await signed_in(page, here, "#/search?name=k7x2")
+    await expect(page.get_by_role("region", name="Incidents")).to_contain_text("disk I/O error")
+
+
 async def test_the_search_finds_the_incident_of_a_short_id(morning, page):
     await signed_in(page, morning, f"#/search?name={short_id_of('host-port:1')}")
     await expect(page.get_by_role("region", name="Incidents")).to_contain_text("no path for 9 min")

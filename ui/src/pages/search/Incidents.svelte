@@ -14,7 +14,7 @@
   const title = $derived(logged ? t.atLine(exactly(logged.time)) : answer.matches.length ? t.lastIncident : texts.history.incidents);
 </script>
 
-{#if logged || incidents.length}
+{#if logged || incidents.length || trouble}
   <Section {title}>
     {#each incidents as incident, number (number)}
       <div>
