@@ -8,10 +8,14 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from pathfleet.cluster._view.live import Live
+from pathfleet.core._boot.facts import AUTOSTARTED, NOT_STARTED
 from pathfleet.lab._fabric import san_file
+from pathfleet.lab._host import node as lab_node
 from pathfleet.store._sqlite import engine as sqlite
+from pathfleet.system._boot.libvirt import Source
 from tests.truth import admin, timelapse
 from tests.truth.deadlines.fleet import Fleet
 from tests.truth.deadlines.store import Failure
@@ -279,4 +283,44 @@ async def test_late_storage_pages_when_proxmox_starts_the_guest(monkeypatch, onb
         site.inflict("break", site.cables("pve2"))
         await site.boot("pve2")
         assert await site.sent_within(quiet_seconds) == []
+        assert await site.sent_within(60) == [("begin", "error", "node:pve2")]
+
+
+def with_libvirt_guest(monkeypatch, wwid, start):
+    """Let pve2 have the definition of a guest on a LUN. `start` returns what libvirt has done with it in this boot."""
+    plain = lab_node._boot_files
+
+    def boot_files(node):
+        path = f"/dev/mapper/{wwid}"
+        disk = Source("VM db", path, path if wwid in node.kernel.maps else None, start(node))
+        return replace(plain(node), guest_disks=(disk,) if node.name == "pve2" else ())
+
+    monkeypatch.setattr(lab_node, "_boot_files", boot_files)
+
+
+@pytest.mark.parametrize(("start", "pages"), [(AUTOSTARTED, True), (NOT_STARTED, False)], ids=["begun", "waiting"])
+@in_simulated_time
+async def test_late_storage_pages_once_libvirt_starts_a_guest_on_it(monkeypatch, start, pages):
+    async with running() as site:
+        boots = site.san.nodes["pve2"].kernel.boots
+        wwid = site.san.topology.luns[0].wwid
+        with_libvirt_guest(monkeypatch, wwid, lambda node: AUTOSTARTED if node.kernel.boots == boots else start)
+        await site.admin.types("doctor", code=None)
+        await site.shut_down()
+        site.inflict("break", site.cables("pve2"))
+        await site.boot("pve2")
+        assert await site.sent_within(60) == [("begin", "error", "node:pve2")] * pages
+
+
+@in_simulated_time
+async def test_the_lun_of_a_shut_off_libvirt_guest_pages(monkeypatch):
+    async with running() as site:
+        lun = site.san.topology.luns[0]
+        with_libvirt_guest(monkeypatch, lun.wwid, lambda _node: NOT_STARTED)
+        for host in site.hosts:
+            site.impacts.switch(host, lun, on=False)
+        await site.admin.types("doctor", code=None)
+        await asyncio.sleep(40)
+        assert "stopped VM db" in (await site.admin.types(f"status {lun.wwid}", code=None)).out
+        site.inflict("break", site.cables("pve2"))
         assert await site.sent_within(60) == [("begin", "error", "node:pve2")]

@@ -143,6 +143,10 @@ class RefusedHost(Host):
         self.run("systemctl start libvirtd virtlogd && virsh create /run/files.xml")
         self.until_guest_writes()
 
+    def define_guest(self, lun):
+        self.write("/run/files.xml", _DOMAIN.format(device(lun)))
+        self.run("systemctl start libvirtd && virsh define /run/files.xml")
+
     def until_guest_writes(self):
         def writes():
             return self.run("virsh domblkstat files vda | grep wr_req")

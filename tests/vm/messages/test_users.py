@@ -99,6 +99,20 @@ def test_a_libvirt_guest_with_a_hot_plugged_disk(host):
         host.run("virsh destroy files; systemctl stop libvirtd")
 
 
+def test_a_shut_off_libvirt_guest_needs_its_lun_until_it_is_undefined(host):
+    def until_needed_by(*names):
+        needs = [{"kind": "stopped-guest", "name": name} for name in names]
+        host.until(f"status {WWIDS['data']}", lambda status: status["nodes"][0].get("needs", []) == needs)
+
+    host.define_guest("data")
+    try:
+        host.run("test -e /run/libvirt/qemu/autostarted")  # it shows that a boot has begun to start guests
+        until_needed_by("VM files")
+    finally:
+        host.run("virsh undefine files; systemctl stop libvirtd")
+    until_needed_by()
+
+
 def test_a_container_uses_only_its_mounted_volume(host):
     with (
         volume_group(host, "old", "frozen", "vm-200-disk-0"),

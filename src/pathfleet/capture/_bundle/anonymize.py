@@ -42,7 +42,7 @@ _Rule = str | tuple["_Rule", ...]
 #: By rule, the fields of any class, or of one.
 _ROWS: Final[Mapping[_Rule, str]] = {
     "node": "Capture.node NodeFacts.node Unexamined.node",
-    "user": "mounts users volumes Holder.name GuestGroup.volume",
+    "user": "mounts users volumes Holder.name GuestGroup.volume DefinedDisk.guest",
     "group": "LvmDevice.group LvmGroup.name GuestGroup.group",
     "file": "Login.file Initramfs.file",
     "pv": "pv",

@@ -247,7 +247,7 @@ class _Records(Struct, frozen=True, dict=True):
 def _is_warning(need: Need, target: Target) -> bool:
     if need.kind == "standby":  # a user on a node of the target is a refusal
         return not target.includes(need.name)
-    return need.kind in ("fstab", "ended-user", "former-user")
+    return need.kind in ("fstab", "stopped-guest", "ended-user", "former-user")
 
 
 def _targets(view: live.Live, wwid: str) -> set[str]:

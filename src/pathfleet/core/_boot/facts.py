@@ -29,6 +29,8 @@ VOLUME_LISTS: Final = ("volume_list", "auto_activation_volume_list")
 UNCLEAR: Final = "unclear"
 #: How crypttab unlocks a device: not at boot, without waiting for the network, or through remote-cryptsetup.target.
 BY_HAND, LOCAL, REMOTE = "manual", "local", "remote"
+#: What libvirt does with a guest in this boot: start it, start it if it ran at the shutdown, or so far nothing.
+AUTOSTARTED, RESUMED, NOT_STARTED = "A", "R", "-"
 #: The parts of the facts, each of which can be unread. Facts and bundles have these as keys, so they never change.
 RECORDS: Final = "the iSCSI node records"
 ENTRIES: Final = "NVMe's discovery files"
@@ -130,6 +132,21 @@ class Mount(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     by_dracut: bool = False
 
 
+class DefinedDisk(Struct, frozen=True, omit_defaults=True, rename="kebab"):
+    """A disk in the definition of a guest of libvirt, on these `luns`. `key` is a checksum of its path.
+
+    `start`: `A` if this boot starts the guest, `R` if it does so after the guest ran at the shutdown, and else `-`.
+    `is_missing`: its file or device is not found. `is_optional`: it is a removable medium, or the guest can lack it.
+    """
+
+    guest: str
+    key: str
+    luns: tuple[str, ...] = ()
+    start: str = NOT_STARTED
+    is_missing: bool = False
+    is_optional: bool = False
+
+
 class Initramfs(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """The image of the next boot. `unlisted`: by WWID, the volume groups that it activates without a map.
 
@@ -184,6 +201,8 @@ class BootFacts(Struct, frozen=True, omit_defaults=True):
     deviceless: tuple[str, ...] = ()
     #: Those of them for which the boot does not wait, as with `nofail`.
     dispensable: tuple[str, ...] = ()
+    #: None if the guests of libvirt cannot be listed.
+    defined_disks: tuple[DefinedDisk, ...] | None = ()
 
     @property
     def unclear_parts(self) -> tuple[str, ...]:

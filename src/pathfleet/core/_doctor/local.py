@@ -26,7 +26,7 @@ from pathfleet.core._report.examination import (
     trait,
 )
 from pathfleet.core._storage.luns.sources import shared_group
-from pathfleet.core._use import fstab
+from pathfleet.core._use import fstab, libvirt
 
 _UNEXAMINED_LIMIT: Final = 10
 #: More LUNs with one match are named by their marks.
@@ -89,7 +89,8 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
 def _traits(facts: NodeFacts, examined: Examined) -> Examination:
     """Return the traits of a node. While its disks or maps cannot be read, paths that rejected requests stay so."""
     current, earlier = traits_of(facts), examined.earlier
-    current = replace(current, traits=current.traits | fstab.traits(facts.boot, earlier))
+    needs = fstab.traits(facts.boot, earlier) | libvirt.traits(facts.boot, earlier)
+    current = replace(current, traits=current.traits | needs)
     if examined.notes.on_demand and facts.physical_volumes:
         current = replace(current, traits=current.traits | {PHYSICAL_VOLUMES: trait({"": facts.physical_volumes})})
     has_read_paths = facts.disks is not None and facts.maps is not None

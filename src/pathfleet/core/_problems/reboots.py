@@ -23,7 +23,7 @@ from pathfleet.core._problems.outputs import Problem
 from pathfleet.core._problems.severity import keeps_former_severities
 from pathfleet.core._report.boot import AWAY_SECONDS, BOOT_SECONDS
 from pathfleet.core._report.users import CRASHED
-from pathfleet.core._use import fstab
+from pathfleet.core._use import fstab, libvirt
 from pathfleet.core._use.reports import last_reported
 from pathfleet.core._use.states import use_of
 
@@ -91,6 +91,8 @@ def _waits_for_any(node: str, luns: Collection[str], examined: Examined) -> bool
 
 def _may_start_guest(node: str, luns: Collection[str], examined: Examined) -> bool:
     """Return whether the boot may start a guest on these LUNs. It tries only once, so late storage leaves it down."""
+    if libvirt.needs_at_boot(luns, examined.columns[node]):
+        return True
     guests, boot = examined.guests, examined.columns[node].published.boot
     # the agent starts at about the same time as pve-guests.service
     seconds_up = examined.now - boot.start if boot else BOOT_SECONDS

@@ -36,6 +36,8 @@ REJECTING: Final = "rejecting"
 EMPTY: Final = "empty"
 #: The LUNs of each mount point in /etc/fstab.
 MOUNTS: Final = "mounts"
+#: The LUNs of each disk of the guests that libvirt has defined, and its entry for guests that are unknown.
+DEFINED_GUESTS, ANY_LUN = "defined-guests", "="
 #: The LUNs that are physical volumes of LVM, if the cluster declares LUNs on demand.
 PHYSICAL_VOLUMES: Final = "physical-volumes"
 #: The volume groups on removed NVMe disks, without LUNs. An empty name stands for any other user of such a disk.
@@ -173,6 +175,8 @@ def encode(found: Examination, limit: int = wire.VALUE_LIMIT) -> bytes:
             largest = max(found.traits, key=lambda name: (name != REJECTING, len(found.traits[name])))
             why = f"the {largest} of LUNs, compared with other nodes", "the node has too many LUNs"
             traits = {name: text for name, text in found.traits.items() if name != largest}
+            if largest == DEFINED_GUESTS:  # without the trait, the node would have no such guests
+                traits[largest] = ANY_LUN
             kinds = *(gap.kind for gap in found.gaps()), Unread.OTHER
             found = replace(found, traits=traits, unexamined=(*found.unexamined, why), kinds=kinds)
         elif kept:

@@ -30,7 +30,7 @@ from pathfleet.core._matrix.expectation import Expectations, by_address
 from pathfleet.core._matrix.leaving import Demand, plugin_luns
 from pathfleet.core._report.users import BEFORE_BOOT, FORMER, User
 from pathfleet.core._storage.storagecfg import Storages
-from pathfleet.core._use import fstab, reports
+from pathfleet.core._use import fstab, libvirt, reports
 
 UseState = Literal["in-use", "needed", "unused", "unknown"]
 NeedKind = Literal["ended-user", "storage", "setting", "fstab", "stopped-guest", "standby", "former-user"]
@@ -91,7 +91,7 @@ class Use(Struct, frozen=True):
 
     @property
     def is_protected(self) -> bool:
-        """Whether the guards are known to refuse its removal from the node. They do so for a leftover volume too."""
+        """Whether a user, a leftover volume, a storage or a stopped guest stands against its removal from the node."""
         return bool(self.users) or any(need.kind in ("storage", "stopped-guest") for need in self.needs)
 
 
@@ -102,11 +102,13 @@ def use_of(wwid: str, node: str, evidence: Evidence) -> Use:
     users = tuple(user for user in report.users if wwid in user.luns and user.kind != reports.UNNAMED)
     stopped = evidence.blocking([(node, [wwid])]) if evidence.blocking else Blocked()
     ended = (user for user in report.ended if wwid in user.luns)
+    running = {user.name for user in users}
     peers = _peers(wwid, column, evidence)
     needs = (
         *(Need(FORMER if user.kind in BEFORE_BOOT else "ended-user", user.name) for user in ended),
         *_configured_needs(wwid, column, evidence),
         *(Need("stopped-guest", guest.name) for guest in stopped.guests),
+        *(Need("stopped-guest", name) for name in libvirt.guests(wwid, column) if name not in running),
         *(Need("standby", peer) for peer in peers.using if peer != node),
     )
     if not reports.is_current(column):
@@ -117,7 +119,7 @@ def use_of(wwid: str, node: str, evidence: Evidence) -> Use:
         return Use("unknown", users, needs)
     if needs:
         return Use("needed", users, needs)
-    may_be_needed = evidence.is_partial or stopped.doubts or peers.unknown or fstab.may_need(wwid, column)
+    may_be_needed = evidence.is_partial or stopped.doubts or peers.unknown or _files_may_need(wwid, column)
     return Use("unknown" if may_be_needed else "unused", users)
 
 
@@ -147,7 +149,11 @@ def _may_miss(wwid: str, node: str, evidence: Evidence) -> bool:
         return use.state != "unused"
     # the node never had it, so what the cluster expects is only a plan
     is_awaited = use.state == "in-use" or any(need.kind not in ("storage", "setting") for need in use.needs)
-    return is_awaited or evidence.is_partial or fstab.may_need(wwid, column)
+    return is_awaited or evidence.is_partial or _files_may_need(wwid, column)
+
+
+def _files_may_need(wwid: str, column: Column) -> bool:
+    return fstab.may_need(wwid, column) or libvirt.may_need(column)
 
 
 def _was_open(wwid: str, column: Column) -> bool:

@@ -67,7 +67,9 @@ def with_boot(
     logins = (*boot_logins.records(files.texts, unread), *boot_logins.entries(files.texts, unread))
     maps = {each.wwid: each.device for each in facts.maps or () if each.device}
     stacked = Stacked(Stacks(sysfs, mounts), paths.devices, maps)
-    lines = tuple(stacked.mounts(files, unread, {place for of in mounts.values() for place in of}))
+    places = {place for of in mounts.values() for place in of}
+    lines = tuple(stacked.mounts(files, unread, places))
+    defined_disks = tuple(stacked.defined_disk(each, places) for each in files.guest_disks or ())
     roots = {paths.sessions[name] for wwid in stacked.root for name in paths.of[wwid]}
     early = [Owner("the initramfs", (each.transport,), (each.target,), early=True) for each in roots if each.target]
     kept = {wwid for each in lines for wwid in each.luns} | paths.used
@@ -88,6 +90,7 @@ def with_boot(
         awaited=tuple(stacked.awaited),
         deviceless=tuple(stacked.deviceless),
         dispensable=tuple(stacked.dispensable),
+        defined_disks=None if files.guest_disks is None else defined_disks,
         unclear=tuple(sorted(unclear)) if unread else None,
         renamed=bool(name and facts.initiator_names and name[1] not in facts.initiator_names),
     )

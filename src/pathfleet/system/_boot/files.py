@@ -17,6 +17,7 @@ from msgspec import Struct
 from pathfleet.core._boot import units
 from pathfleet.core._boot.facts import ENTRIES, FSTAB, RECORDS, UNITS
 from pathfleet.core._boot.outlook import ISCSID_CONF
+from pathfleet.system._boot import libvirt
 from pathfleet.system._storage.remote_files import RemoteFiles
 
 DATABASES: Final = ("/etc/iscsi/nodes", "/var/lib/iscsi/nodes")
@@ -57,6 +58,7 @@ class BootFiles(Struct, frozen=True):
 
     Parts are those of `core._boot.facts`. `unread` has their reasons. `units` has the word of `systemctl is-enabled`
     by the full name of each installed unit. `links`: the device, such as `dm-3`, behind the paths that fstab names.
+    `guest_disks`: those that libvirt has defined, None if its guests cannot be listed.
     """
 
     texts: Mapping[str, str] = {}
@@ -64,6 +66,7 @@ class BootFiles(Struct, frozen=True):
     links: Mapping[str, str] = {}
     unread: Mapping[str, str] = {}
     lacks: tuple[str, ...] = ()
+    guest_disks: tuple[libvirt.Source, ...] | None = ()
 
     def __repr__(self) -> str:
         return f"BootFiles({len(self.texts)} files)"
@@ -91,7 +94,7 @@ def read(root: Path) -> BootFiles | None:
     for line in host.texts.get(FSTAB, "").split("\n"):
         if (path := device_path("".join(line.split()[:1]))).startswith("/dev/") and (link := host.link(path)):
             links[path] = link.rpartition("/")[2]
-    return BootFiles(host.texts, states, links, host.unread)
+    return BootFiles(host.texts, states, links, host.unread, guest_disks=libvirt.sources(root, host.text, states))
 
 
 def watched(root: Path) -> Iterator[str]:
@@ -118,7 +121,7 @@ class _Host:
             if part is None and self._remote.has(path):  # a script; the parts are the system's own files
                 return
             if not Path(self._root + path).is_dir():
-                text = self._text(path)
+                text = self.text(path)
                 self._counts[part] += 1
                 if self._counts[part] <= _FILES_LIMIT:
                     self.texts[path.encode(errors="replace").decode()] = text
@@ -133,7 +136,8 @@ class _Host:
             if part:
                 self.unread.setdefault(part, f"cannot read {path.encode(errors='replace').decode()}: {error.strerror}")
 
-    def _text(self, path: str) -> str:
+    def text(self, path: str) -> str:
+        """Return the text of a file. Raises OSError, also if it is too large."""
         with open(os.open(self._root + path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:  # noqa: PTH123 - a FIFO
             content = file.read(_FILE_LIMIT + 1) or b""
         if len(content) > _FILE_LIMIT:
@@ -208,6 +212,6 @@ class _Host:
 
     def _or_empty(self, path: str) -> str:
         try:
-            return "" if self._remote.has(path) else self._text(path)
+            return "" if self._remote.has(path) else self.text(path)
         except (OSError, ValueError):
             return ""

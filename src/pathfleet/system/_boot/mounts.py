@@ -1,4 +1,7 @@
-"""Find the lines of fstab that mount something on a LUN at boot, as systemd-fstab-generator reads them."""
+"""Find the lines of fstab that mount something on a LUN at boot, as systemd-fstab-generator reads them.
+
+The disks of libvirt's guests are placed on the same devices.
+"""
 
 from __future__ import annotations
 
@@ -6,12 +9,15 @@ import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
+from pathlib import PurePosixPath
 from typing import Final
 
-from pathfleet.core._boot.facts import BY_HAND, FSTAB, LOCAL, REMOTE, Mount
+from pathfleet.core._boot.facts import BY_HAND, FSTAB, LOCAL, REMOTE, DefinedDisk, Mount
 from pathfleet.core._boot.units import REMOTE_CRYPT
+from pathfleet.core._report.examination import mark
 from pathfleet.core._storage.volumes import volume_of_dm
 from pathfleet.system._boot.files import COMMAND_LINES, CRYPTTAB, BootFiles, device_path
+from pathfleet.system._boot.libvirt import Source
 from pathfleet.system._storage.stack import DEPTH, Layer, Stacks, unescaped
 
 #: Those of systemd's `fstype_is_network` that lie on a block device.
@@ -68,6 +74,22 @@ class Stacked:
             for lower in self._lower.get(layer, ()):
                 yield from self._needed(lower, depth - 1, own)
 
+    def _lun_of_disk(self, name: str) -> str | None:
+        """Return the LUN of a single path, or of a partition of it."""
+        return self._disks.get(re.sub(r"(?<=[a-z])[0-9]+$", "", name.removeprefix("/dev/")))
+
+    def defined_disk(self, source: Source, places: Collection[str]) -> DefinedDisk:
+        """Return a disk of a guest with its LUNs. `places` are all present mount points."""
+        target = PurePosixPath(source.target or "")
+        if target.is_relative_to("/dev"):
+            layer, disk = self._named.get(str(target)), self._lun_of_disk(str(target))
+        else:
+            place = next((place for place in map(str, (target, *target.parents)) if place in places), "")
+            layer, disk = self._mounted.get(place), None
+        luns = tuple(sorted(self._luns[layer] if layer else [disk] if disk else []))
+        is_missing = source.target is None
+        return DefinedDisk(source.guest, mark(source.path), luns, source.start, is_missing, source.is_optional)
+
     def mounts(self, files: BootFiles, unread: dict[str, str], places: Collection[str]) -> Iterator[Mount]:
         """Yield the mounts of fstab on these LUNs. Adds to `unread` if a line is not understood.
 
@@ -93,7 +115,7 @@ class Stacked:
                 continue
             name = files.links.get(path) or _as_mapped(path)
             layer = self._mounted.get(place) or self._named.get(name) or self._named.get(path)
-            disk = self._disks.get(re.sub(r"(?<=[a-z])[0-9]+$", "", name.removeprefix("/dev/")))
+            disk = self._lun_of_disk(name)
             netdev = "_netdev" in options or kind in _CLUSTERED
             optional = is_automount or _is_last(options, "nofail", "fail")
             if luns := self._luns[layer] if layer else [disk] if disk else []:

@@ -21,6 +21,7 @@ from pathfleet.core._maps.maps import Daemon
 from pathfleet.core._problems.reasons import Unread
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning
 from pathfleet.system._boot import files as boot_files
+from pathfleet.system._boot import libvirt
 from pathfleet.system._boot.initramfs import with_initramfs
 from pathfleet.system._disks import inquiry
 from pathfleet.system._disks.disk_reader import DISK_READER, DiskReader
@@ -186,11 +187,11 @@ def _iscsid(sysfs: Path) -> Iscsid:
 
 
 def private_signs(root: Path) -> object:
-    """Return a value that changes with `wwids` and the node records, which are in directories of root alone."""
+    """Return a value that changes with `wwids`, the node records and libvirt's guests, which only root can see."""
     top = str(root).rstrip("/")
     trees = (found for database in boot_files.DATABASES for found in os.walk(top + database))
     files = [f"{top}/etc/multipath/wwids", *(f"{place}/{name}" for place, _, names in trees for name in names)]
-    return hash(tuple(map(_stamp, files)))
+    return hash(tuple(map(_stamp, (*files, *libvirt.watched(root)))))
 
 
 def _stamp(file: str) -> tuple[int, int, int] | None:

@@ -27,18 +27,22 @@ class RemoteFiles:
 
     def has(self, path: str) -> bool:
         """Return whether the way to an absolute path leads through such a mount, also by links."""
+        return self.followed(path)[1]
+
+    def followed(self, path: str) -> tuple[str, bool]:
+        """Return an absolute path without its links up to the first such mount, and whether there is one."""
         here, ahead, links = "/", path.split("/"), 0
         while ahead and links < _MOST_LINKS:
             step = posixpath.normpath(posixpath.join(here, ahead.pop(0)))
             if step in self._mounts and self._is_remote(self._mounts[step]):
-                return True
+                return posixpath.normpath("/".join((step, *ahead))), True
             try:
                 target = os.readlink(self._root + step)  # noqa: PTH115 - it may lead out of the root
             except (OSError, ValueError):
                 here = step
             else:
                 here, ahead, links = "/" if target.startswith("/") else here, target.split("/") + ahead, links + 1
-        return False
+        return here, False
 
     def _is_remote(self, mount: MountEntry) -> bool:
         system = self._mounts.get("/", mount)
