@@ -38,8 +38,9 @@ def select(view: View, name: str | None, now: float) -> Selection:
     known = dict(view.known_luns())
     if guests := guests_named(view, name):
         return of_guests(guests)
-    with suppress(NotFound):
-        return _through_components(view, name)
+    if name not in known:  # a failed search among the components is slow
+        with suppress(NotFound):
+            return _through_components(view, name)
     wwid = wwid_named(view, name)
     if wwid not in known:
         hint = typed_names.lun_hint(name.strip()[:127], [*known.items(), *view.matrix.labels.items()])
