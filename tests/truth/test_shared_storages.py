@@ -158,6 +158,19 @@ def test_the_status_of_a_storage_tells_where_it_is_usable():
     without_pve3(work)
 
 
+def test_a_storage_whose_io_failed_in_an_outage_is_critical_until_that_is_acknowledged():
+    async def work(admin):
+        await write(admin, "storage.cfg", SHARED_LVM)
+        await admin.breaks("vm1", "unmap", "pve2", wait=200)
+        await admin.repairs("vm1", "unmap", "pve2", wait=70)
+        assert await usability(admin, "prod", 2) == ["usable", "unknown", "usable"]
+        await admin.types("accept io-failed:cluster --acknowledge --yes --reason checked")
+        await asyncio.sleep(2)
+        assert await usability(admin, "prod", 0) == ["usable"] * 3
+
+    rehearse(site(), work)
+
+
 def test_a_storage_with_several_luns_or_none_has_a_status():
     async def work(admin):
         groups = admin.demo.groups.by_name

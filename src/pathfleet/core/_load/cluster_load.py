@@ -9,7 +9,7 @@ from typing import Final, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core._doctor.rules.failed_io import open_failures
+from pathfleet.core._doctor.rules.failed_io import failed_cells
 from pathfleet.core._fabric.model.ids import CauseId, Mode
 from pathfleet.core._fabric.report import portal_of
 from pathfleet.core._guests.located import Located
@@ -66,10 +66,7 @@ def san_facts(view: View, labels: Mapping[str, str], now: float) -> SanFacts:
             titles[part.id] = fabric.title(part)
             for connection in fabric.connections([part]):
                 slow_parts[connection.node, connection.initiator, portal_of(connection.target)] = part.id
-    failures = (
-        failure for failure in open_failures(view.examined(now)) if failure.is_recent and not failure.is_accepted
-    )
-    failing = frozenset((failure.node, wwid) for failure in failures for wwid in failure.io.luns)
+    failing = failed_cells(view.examined(now))
     return SanFacts(dict(labels), fabric.lun_arrays(), slow_parts, titles, controllers, failing)
 
 

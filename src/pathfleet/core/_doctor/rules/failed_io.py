@@ -82,6 +82,12 @@ def open_failures(examined: Examined) -> list[NodeFailure]:
     return failures_of(examined.io_incidents, examined)
 
 
+def failed_cells(examined: Examined) -> frozenset[tuple[str, str]]:
+    """Return the node and the WWID of each LUN with a recent failure that is not acknowledged, logged or not."""
+    errors = (failure for failure in open_failures(examined) if failure.is_recent and not failure.is_accepted)
+    return frozenset((failure.node, wwid) for failure in errors for wwid in failure.io.luns)
+
+
 def failures_of(incidents: Iterable[Incident], examined: Examined) -> list[NodeFailure]:
     """Return the recent failures of some incidents, then the earlier ones. No user of a track is in two."""
     signs = acknowledged_marks(examined.mutes)

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from pathfleet.core._doctor.harm import harmed
-from pathfleet.core._doctor.rules.failed_io import marked_failures
+from pathfleet.core._doctor.rules.failed_io import failed_cells
 from pathfleet.core._maps.health import Flag
 from pathfleet.core._matrix.leaving import plugin_luns
 from pathfleet.core._matrix.matrix import State
@@ -130,8 +130,8 @@ def _conditions(view: View, luns_on: Mapping[str, set[str]], now: float) -> defa
         for kind, by_node in harmed(problem, examined).items():
             for node, luns in by_node.items():
                 note(node, kind, luns)
-    for node, failure in marked_failures(view.matrix.columns, view.files.mutes, now).items():
-        note(node, "io-failed", failure.luns)
+    for node, wwid in sorted(failed_cells(examined)):
+        note(node, "io-failed", [wwid])
     return conditions
 
 
