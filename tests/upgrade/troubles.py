@@ -1,4 +1,4 @@
-"""A cluster with many troubles, so that a release writes the formats that a healthy one lacks. It needs 0.6."""
+"""A cluster with many troubles, so that a release writes the formats that a healthy one lacks. It needs 0.7."""
 
 import asyncio
 import shutil
@@ -9,14 +9,19 @@ from contextlib import closing
 import msgspec
 
 from pathfleet.agent._history import gaps
+from pathfleet.agent._storage import plugin_disks
 from pathfleet.cluster._platform import ha
+from pathfleet.core._load.rings import LoadRings
 from pathfleet.core._matrix import published
 from pathfleet.core._report import etcd
+from pathfleet.core._report.plugin_disks import PluginDisk
 from pathfleet.core._storage import unfinished_work
+from pathfleet.core._storage.luns import file as storage_luns
 from pathfleet.core._store import wire
 from pathfleet.core._traffic.rings import Rings
 from pathfleet.store import open_store
 from pathfleet.system._maps.dropins import Files
+from pathfleet.system._process.state_file import StateFile
 
 SAN = """
 name = "troubled"
@@ -30,7 +35,7 @@ arrays = [
 hosts = [{ name = "pve", count = 3 }]
 luns = [
     { name = "vm", count = 4, size = "500G" },
-    { name = "ns", count = 2, size = "500G", array = "flash" },
+    { name = "ns", count = 3, size = "500G", array = "flash" },
     { name = "old", size = "1G", in-use = false },
     { name = "data", size = "9G", mount = "/data" },
     { name = "new", size = "1G", in-use = false },
@@ -80,7 +85,8 @@ async def cause(admin):
     await admin.breaks("array1-ct0-p0", "lag", wait=0)
     await admin.breaks("fibre-ct1-p0", "errors", wait=0)
     await admin.breaks("vm3", "full", wait=0)
-    await admin.breaks("ns2", "unmap", "pve1", wait=0)
+    await admin.breaks("ns3", "unmap", "pve1", wait=0)  # a guest uses it, so it stays expected
+    await admin.breaks("ns2", "unmap", "pve1", wait=0)  # it has no user, so the node forgets it
     await admin.breaks("vm1", "unmap", "pve1", wait=200)
     await admin.breaks("pve2", "hung", wait=0)
     admin.deletes("pve2", lambda path: path.lun.lun.name == "vm1")
@@ -103,6 +109,12 @@ def _write_rare_files(directory):
     """Add files that the recorded node lacks, because its multipathd works and the lab has no Proxmox VE."""
     shutil.copy(directory / "pve2/pathless.json", directory / "pve1")
     Files(directory / "etc/pve1/multipath", directory / "pve1").note_undone_trial(TRIAL)
+    own, other = (
+        PluginDisk(f"3624a937{number}", (f"pure:vm-10{number}-disk-0",), int(time.time())) for number in "12"
+    )
+    in_use = frozenset([own.wwid])
+    disks = plugin_disks._Content((own,), copies=(other,), failed=in_use, used=in_use)
+    StateFile(directory / "pve1", "plugin-disks.json", plugin_disks._Content).replace(disks)
 
 
 async def _write_shown(admin):
@@ -117,12 +129,23 @@ async def _write_shown(admin):
         await store.swap(ha._FILE, msgspec.json.encode(ha.Claim("pve2", 2, int(time.time()))), None)
         of_etcd = etcd.Troubles({"pve2": "down"}, voters=3, is_own=True, percent=91, stays_down=True, needed_mib=900)
         await store.put(etcd.KEY, wire.stamp(etcd.content(of_etcd), int(time.time())))
+        # no volume of this storage is active, so no node reports its LUN
+        seen = {admin.wwid("new"): storage_luns.Sighting("pve1", int(time.time()))}
+        learned = {"new": storage_luns.StorageLuns("new", seen, backup_time=int(time.time()))}
+        await store.swap(storage_luns.FILE, storage_luns.encode(learned), None)
         values = {node: published.read(of) for node, of in (await store.all_values()).items()}
     samples = Rings((admin.directory / "pve1/io-history.bin").read_bytes())
     shown = {"printed": printed, "audit": audit, "published": values, "time": time.time()}
     shown["samples"] = {span: samples.history(span, shown["time"]) for span in ("hour", "day")}
+    shown["load"] = load_samples(admin.directory, [("guest", "101"), ("lun", admin.wwid("vm2"))], shown["time"])
     shown["gaps"] = _copy_half_a_gap(admin.directory / "pve1/history.db")
     (admin.directory / "shown.json").write_bytes(msgspec.json.encode(shown, order="deterministic"))
+
+
+def load_samples(directory, keys, now):
+    """Return the kind, the name and the points by span of some series in the load history of the recorded node."""
+    rings = LoadRings((directory / "pve1/load-history.bin").read_bytes())
+    return [(*key, {span: rings.points(key, span, now) for span in ("hour", "day")}) for key in keys]
 
 
 def _copy_half_a_gap(history):
