@@ -34,7 +34,7 @@ async def plan_addition(
     """Plan to add a LUN, given its WWID, its alias, or the name of its map on a node.
 
     If every node responds and only some see the LUN, sets `nodes` to those. Raises Unseen if no node sees it, unless
-    `force`, the errors of `config.plan`, StoreError.
+    `force`, the errors of `config_files.plan`, StoreError.
     """
     seen = await lun_list.seen(store, ask)
     wwid = await _wwid(store, seen, name)

@@ -99,7 +99,7 @@ class Restoration(Struct, frozen=True):
 
 
 async def plan(store: Store, nodes: Nodes, backup: Backup, *, force: bool = False) -> Restoration:
-    """Return what a restore would write. Raises Busy, and what `config.plan_files` and `preview` do."""
+    """Return what a restore would write. Raises Busy, and what `config_files.plan_files` and `preview` do."""
     current = await config_files.read(store)
     planned = Plan(current, current)
     files, warnings = _configuration(backup, current)
