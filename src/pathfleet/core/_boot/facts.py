@@ -170,7 +170,7 @@ class Initramfs(Struct, frozen=True, omit_defaults=True, rename="kebab"):
         return replace(self, activated=groups, has_only_lvm=bool(met))
 
 
-class BootFacts(Struct, frozen=True, omit_defaults=True):
+class BootFacts(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """The boot facts of a node. `logins` include those without a session. `unread` has reasons by part.
 
     `units` has the word of `systemctl is-enabled` for each installed unit that matters.
