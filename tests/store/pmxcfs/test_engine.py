@@ -234,15 +234,16 @@ class TestConnection:
     async def test_calls_to_a_hanging_pmxcfs_end_at_their_deadline(self, pve: Pmxcfs, a: PmxcfsStore) -> None:
         await a.put("multipath", b"x")
         pve.servers["a"].freeze()
+        hangs = r"(does not respond|no response within).*systemctl restart"  # the second if the thread gets no CPU
         took = []
         for call in (a.members, a.all_values, a.alive, lambda: a.put("multipath", b"y")):
             started = time.monotonic()
-            with pytest.raises(StoreUnavailable, match=r"does not respond.*systemctl restart"):
+            with pytest.raises(StoreUnavailable, match=hangs):
                 await call()
             took.append(time.monotonic() - started)
         assert DEADLINE * 0.8 < min(took) < DEADLINE * 1.5
         assert max(took) < DEADLINE + BUSY_SECONDS
-        with pytest.raises(StoreUnavailable, match="does not respond"):
+        with pytest.raises(StoreUnavailable, match=hangs):
             await PmxcfsStore(pve.mount, service=pve.service("a"), deadline_seconds=0.2).__aenter__()
         pve.servers["a"].thaw()
         await a.put("multipath", b"z")
