@@ -14,21 +14,33 @@ from tests.truth.timelapse import in_simulated_time
 from tests.truth.two_hosts import output, running
 
 PORT = "array1-ct0-p0"
+#: A node with namespaces reports all its connections under another key.
+FC_AND_NVME = f"""{admin.FC}
+    [[arrays]]
+    name = "flash"
+    controllers = 2
+    ports = 2
+    {admin.NVME}
+    [[luns]]
+    name = "fast"
+    array = "flash"
+    size = "1G"
+"""
 
 
 @asynccontextmanager
-async def rolling_out(directory, *, faults, is_harmful=False):
-    """Change the configuration, and break a port during the first attempts. Yields the fleet and all attempts."""
+async def rolling_out(directory, *, faults, is_harmful=False, array=admin.ISCSI, part=PORT):
+    """Change the configuration, and break a part during the first attempts. Yields the fleet and all attempts."""
     attempts, take_effect = [], Watch.take_effect
 
     async def disturbed(watch, *arguments, **options):
         attempts.append(watch)
         if len(attempts) <= faults:
-            inflict(fleet.san, "break", PORT)
+            inflict(fleet.san, "break", part)
             await asyncio.sleep(12)
         return await take_effect(watch, *arguments, **options)
 
-    async with running(admin.ISCSI, directory, shares_db=True) as fleet, fleet.open_store() as store:
+    async with running(array, directory, shares_db=True) as fleet, fleet.open_store() as store:
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(Watch, "take_effect", disturbed)
             if is_harmful:
@@ -62,6 +74,23 @@ async def test_it_does_not_wait_for_a_port_that_failed_later(tmp_path):
         await fleet.admin.repairs(PORT, wait=16)
         await fleet.admin.breaks("array1-ct1-p0", wait=130)
         assert {node["state"] for node in (await fleet.admin.reads("config status"))["nodes"]} == {"applied"}
+
+
+@pytest.mark.parametrize("array", [admin.FC, FC_AND_NVME], ids=["fc", "fc and nvme"])
+@in_simulated_time
+async def test_it_continues_after_the_repair_of_a_switch(tmp_path, array):
+    async with rolling_out(tmp_path, faults=1, array=array, part="switch-b") as (fleet, _):
+        assert "the rollout continues after its repair" in await output(fleet, "config status")
+        await fleet.admin.repairs("switch-b", wait=130)
+        assert {node["state"] for node in (await fleet.admin.reads("config status"))["nodes"]} == {"applied"}
+
+
+@in_simulated_time
+async def test_a_lost_port_of_namespaces_does_not_excuse_a_harmful_change(tmp_path):
+    async with rolling_out(tmp_path, faults=1, is_harmful=True, array=FC_AND_NVME, part="flash-ct0-p0") as (fleet, _):
+        async with fleet.open_store() as store:
+            roll = await rollout_state.read(store)
+        assert (len(roll.failed), roll.awaited) == (1, {})
 
 
 @pytest.mark.parametrize(("faults", "is_harmful"), [(1, True), (9, False)], ids=["harmful", "no retry left"])

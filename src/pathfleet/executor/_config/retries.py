@@ -6,11 +6,14 @@ import asyncio
 import time
 from typing import Final
 
+from msgspec.structs import replace
+
 from pathfleet.cluster._config import rollout_state
 from pathfleet.core._config.rollout.stages import Repair
 from pathfleet.core._fabric import report
-from pathfleet.core._fabric.report import FabricReport
+from pathfleet.core._fabric.report import FabricReport, protocol_of
 from pathfleet.core._fabric.rollout_faults import QUIET_SECONDS, fault_during, is_repaired
+from pathfleet.core._report import nvme
 from pathfleet.errors import Malformed, StoreError
 from pathfleet.store import Store
 
@@ -46,8 +49,17 @@ async def is_due(store: Store, repair: Repair) -> bool:
 
 
 async def _own_report(store: Store) -> FabricReport | None:
-    value = (await store.values(store.node or "")).get(report.KEY)
+    values = await store.values(store.node or "")
     try:
-        return report.decode(value) if value else None
+        if value := values.get(report.KEY):  # the agent clears it while the node has namespaces
+            return report.decode(value)
+        return _without_nvme(report.decode(value)) if (value := values.get(nvme.FABRIC_KEY)) else None
     except Malformed:
         return None
+
+
+def _without_nvme(own: FabricReport) -> FabricReport:
+    """Return the report without the outages of namespaces' connections, which cost a map no path."""
+    protocols = [protocol_of(own.initiators[near], own.targets[far]) for near, far, _ in own.nexuses]
+    outages = (replace(each, over=tuple(at for at in each.over if protocols[at] != "nvme")) for each in own.outages)
+    return replace(own, outages=tuple(each for each in outages if each.over))
