@@ -9,6 +9,7 @@ from typing import Final, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core._doctor import acknowledged_guests
 from pathfleet.core._doctor.findings import REDUNDANCY, Examined, Match, Rule
 from pathfleet.core._doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Places, grouped
 from pathfleet.core._doctor.problems import Concerned, Problem, acceptance, run, stands_for
@@ -135,6 +136,9 @@ def _acknowledgment(problem: Problem, examined: Examined, until: int | None, rea
     cause = _cause_of(problem, examined)
     if cause and cause.severity == "error":  # a further outage cannot raise this severity
         mute = mute.limited_to_outage(without_io(cause.cells))
+    if problem.severity == "error" and (cause or any(cell.code == problem.code for cell in examined.broken)):
+        outage = without_io(cause.cells) if cause else _places(problem.cells)
+        mute = replace(mute, evidence=acknowledged_guests.evidence(outage, examined.columns))
     return Plan(problem, "mute", steps, mute=mute, needs_date=needs_date)
 
 

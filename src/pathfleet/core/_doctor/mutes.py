@@ -66,7 +66,8 @@ class Mute(Struct, frozen=True, rename="kebab"):
 
     `accepted`: the severity with which the problem was acknowledged. It is then OK in `status --one-line`, until it
     has a higher severity, a further node or LUN, or fewer usable paths. `evidence` has checksums of what a node found
-    in its files or LVM at that time, because other evidence is another fault.
+    in its files or LVM at that time, because other evidence is another fault. For an outage, it has checksums
+    of the affected guests.
 
     `origins`: the ids of the acknowledged problems that this mute follows from, each with its nodes.
     """

@@ -9,6 +9,7 @@ from typing import NamedTuple, Unpack
 from msgspec.structs import replace
 
 from pathfleet.core._doctor import rescan
+from pathfleet.core._doctor.acknowledged_guests import luns_of_further_guests
 from pathfleet.core._doctor.broken_luns import NOT_MAPPED, READ_ONLY_IN_USE, SUSPENDED, Broken
 from pathfleet.core._doctor.findings import (
     ON_DEMAND,
@@ -95,7 +96,8 @@ def _covered(mute: Mute, cells: Sequence[Broken], severity: Severity, examined: 
     """Return the cells that a mute covers. An acknowledged warning covers none that has become an error."""
     own = [cell for cell in cells if mute.covers_lun(cell.wwid, cell.node, has_paths=cell.has_paths, paths=cell.paths)]
     if mute.accepted != "warning":
-        return own
+        worse = {node: luns_of_further_guests(mute, node, examined.columns) for node in {cell.node for cell in own}}
+        return [cell for cell in own if cell.wwid not in worse[cell.node]]
     if severity == "error" and examined.is_error("outage", ((cell.node, [cell.wwid]) for cell in own)):
         return []
     return [cell for cell in own if not _is_suspended_in_use(cell, examined)]

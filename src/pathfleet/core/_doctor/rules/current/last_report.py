@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from msgspec.structs import replace
 
+from pathfleet.core._doctor.acknowledged_guests import luns_of_further_guests
 from pathfleet.core._doctor.findings import Examined, Match, listed, on_node, rule
 from pathfleet.core._doctor.mutes import OF_CAUSES, is_of_luns
 from pathfleet.core._fabric.causes.document import KILL_AND_START, NO_RETURN
@@ -115,7 +116,7 @@ def _acknowledged(node: str, examined: Examined) -> set[str]:
     for mute in examined.mutes:
         if mute.accepted != "error" or not is_of_luns(mute.code):
             continue
-        for wwid in mute.places.get(node, ()):
+        for wwid in mute.places.get(node, frozenset()) - luns_of_further_guests(mute, node, examined.columns):
             if mute.code not in OF_CAUSES or mute.covers_outage({node: frozenset([wwid])}):
                 luns.add(wwid)
     return luns

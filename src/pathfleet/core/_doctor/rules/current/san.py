@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from itertools import product
 from typing import Unpack
 
 from msgspec.structs import replace
 
+from pathfleet.core._doctor.acknowledged_guests import covers_guests
 from pathfleet.core._doctor.findings import (
     ON_DEMAND,
     RESCAN,
@@ -43,7 +44,7 @@ def _cause_rule(
                 subject_of(cause),
                 _evidence(cause),
                 cause.nodes,
-                mute=_mute_for(cause, code, examined.mutes),
+                mute=_mute_for(cause, code, examined),
                 severity=cause.severity,
                 steps=_remedy(cause, examined, may_retire=may_retire),
                 is_advice=bool(cause.losses) and cause.severity == "info",
@@ -62,14 +63,15 @@ def _evidence(cause: CauseEntry) -> str:
     return evidence if cause.settled else f"{evidence} Not settled yet."
 
 
-def _mute_for(cause: CauseEntry, code: str, mutes: Iterable[Mute]) -> Mute | None:
+def _mute_for(cause: CauseEntry, code: str, examined: Examined) -> Mute | None:
     """Return the first mute that names a cause, and that covers all the harm which the cause does now."""
     subject = subject_of(cause)
-    for mute in mutes:
+    for mute in examined.mutes:
         if (
             mute.covers_cause(code, subject, cause.luns, cause.nodes)
             and mute.covers_outage(without_io(cause.cells))
             and mute.accepts(cause.severity, cause.nodes, cause.luns)
+            and covers_guests(mute, without_io(cause.cells), examined.columns)
         ):
             return mute
     return None
