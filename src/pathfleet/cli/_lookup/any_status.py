@@ -53,8 +53,8 @@ def show_other(
         can_be_id = isinstance(error, NotFound) and not node
         if _shows_disk(current, lookup.own_name(), output) or (can_be_id and _explains(asker, name, output)):
             return None
-        if isinstance(error, StoreError) and output == "table" and kernel_name(name):
-            _show_own_map(lookup.own_lun())
+        if isinstance(error, StoreError) and output == "table":
+            _show_without_store(asker, lookup, name, node)
         raise
     if not isinstance(answer, NameMatches):
         return answer
@@ -63,7 +63,7 @@ def show_other(
     return None
 
 
-def _explains(asker: Asker, name: str, output: str) -> bool:
+def _explains(asker: Asker, name: str, output: str, *, without_store: bool = False) -> bool:
     """Print the meaning, evidence and remedy of the current problem or advice with an ID. Return whether it exists."""
     if output != "table":
         return False
@@ -72,7 +72,9 @@ def _explains(asker: Asker, name: str, output: str) -> bool:
     from pathfleet.core._view.status import Status
 
     try:
-        status = asker.ask("status", Status, asker.status)
+        status = asker.own_status() if without_store else asker.ask("status", Status, asker.status)
+        if status is None:
+            return False
         problem = named(name, (*status.problems, *status.advice))
     except (NotFound, BadRequest, StoreError):
         return False
@@ -129,6 +131,14 @@ def _show_matches(current: Settings, asker: Asker, answer: NameMatches, output: 
     from pathfleet.cli._view.node import node
 
     click.get_current_context().invoke(node, name=answer.matches[0].name, output=output, paths=paths)
+
+
+def _show_without_store(asker: Asker, lookup: describe.Lookup, name: str, node: str | None) -> None:
+    """Print the map or the problem of this node that has the name, if there is one."""
+    if kernel_name(name):
+        _show_own_map(lookup.own_lun())
+    elif not node:
+        _explains(asker, name, "table", without_store=True)
 
 
 def _show_own_map(wwid: str | None) -> None:

@@ -134,7 +134,7 @@ class OwnView:
         if files != self._files:
             self.view.take_files(files, now)
             self._files = files
-        self.view.source = Source(own_values=values)
+        self.view.source = Source(own_values=values, is_unread=True)
         self.view.update(now)
         examined = replace(self.view.examined(now), noticed=self.view.noticed)
         earlier = self._last_maps.follow(examined.columns)

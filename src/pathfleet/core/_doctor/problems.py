@@ -29,6 +29,7 @@ from pathfleet.errors import BadRequest, NotFound
 _LETTERS, _DIGITS = "abcdefghjkmnpqrstuvwxyz", "23456789"
 _SHORT, _LONG = 3, 12
 _MESSAGES: Final = "the kernel's messages"
+_IN_STORE: Final = "the results are in the cluster store"
 _TOO_OLD: Final = "the agent is too old for it; upgrade pathfleet"
 _PLACES: Final = {rule.code: (rule.cause != "store", rule.delay != 0, place) for place, rule in enumerate(RULES)}
 
@@ -204,7 +205,7 @@ def unchecked(examined: Examined) -> tuple[Unchecked, ...]:
         gaps = [*found.unexamined] if found else []
         if found is None:
             why = "the first examination has not finished" if info.examines else _TOO_OLD
-            gaps.append(("disks, LVM and local files", why))
+            gaps.append(("disks, LVM and local files", _IN_STORE if examined.is_store_unread else why))
         elif found.cut:
             gaps.append(("further problems", "they do not fit into the report; run `pathfleet doctor`"))
         later = {each.code for each in found.matches if each.code not in BY_CODE} if found else ()

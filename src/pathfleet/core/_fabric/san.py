@@ -87,6 +87,8 @@ class Fabric:
         self.stopped: Stopped | None = None
         #: Whether it follows only one node of a cluster, and whether the platform has guests that can be `stopped`.
         self.is_alone = self.expects_guests = False
+        #: The node that it follows, if not even the last reports of the others are known.
+        self.only_node: str | None = None
         #: Where files expect LUNs.
         self.expectations: Expectations = {}
         self.storages = Storages({})
@@ -129,6 +131,7 @@ class Fabric:
             storages=self.storages,
             labels=self.labels,
             is_partial=self.is_partial,
+            only_node=self.only_node,
         )
 
     @property

@@ -74,6 +74,8 @@ class Published(Struct, frozen=True):
     #: Whether `details` has all about the `cut` maps too.
     is_cut_lossless: bool = False
     log: NodeLog | None = None
+    #: The time of the last `info` in the store, if this one is newer. `applied` is known only up to then.
+    stored_at: int | None = None
 
     @property
     def doubt(self) -> NodeDoubt | None:

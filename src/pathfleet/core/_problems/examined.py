@@ -212,6 +212,8 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     guests: _ConfiguredGuests | None = None
     #: Returns the `lun_arrays`, which are rarely needed.
     find_arrays: Callable[[], Mapping[str, tuple[str, str]]] = dict
+    #: A node judges itself without the store, so the other members and its own examination are unknown.
+    is_store_unread: bool = False
 
     @property
     def is_audit(self) -> bool:

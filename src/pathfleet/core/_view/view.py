@@ -89,6 +89,8 @@ class Source(Struct, frozen=True):
     has_guests: bool = False
     #: It is known to have no notification target.
     lacks_routes: bool = False
+    #: It is not read at all, so the view has only `own_values` and the last known files.
+    is_unread: bool = False
 
 
 class View:
@@ -193,6 +195,7 @@ class View:
         self.fabric.storages = self.files.storages
         self.fabric.labels = self.matrix.labels
         self.fabric.is_alone, self.fabric.expects_guests = self.source.own_values is not None, self.source.has_guests
+        self.fabric.only_node = self._own if self.source.is_unread else None
         of_san = {node: each for node, each in columns.items() if node not in gone} if gone else columns
         began, ended = self.fabric.follow(of_san, now, is_first=not self.source.is_complete, is_store_lost=is_lost)
         changes += [CausesChange(began, ended)] if began or ended else []
@@ -242,6 +245,7 @@ class View:
                 own,
                 examination=own.examination or stored.examination,
                 applied=stored.applied,
+                stored_at=stored.info.time if stored.info else None,
                 boot=stored.boot,
                 proxmox=stored.proxmox,
             )
@@ -285,13 +289,15 @@ class View:
         by_proxmox = source.by_proxmox or bool(proxmox.active_on(values))
         told = {each.code: each.seen for each in self.followed.problems} if self.followed else {}
         mutes = (each for each in files.mutes if now < each.until)
+        # an executor reports the applied configuration only through the store
+        is_digest_unknown = by_proxmox or (source.is_unread and files.digest is not None)
         return Examined(
             int(now),
             columns,
             (self.followed or self.fabric.causes(now)).causes,
             configuration=files.configuration,
             overrides=files.overrides,
-            digest="" if by_proxmox else files.digest,
+            digest="" if is_digest_unknown else files.digest,
             quorate=source.quorate,
             on_proxmox=source.on_proxmox,
             by_proxmox=by_proxmox,
@@ -319,6 +325,7 @@ class View:
             lun_labels=self.matrix.labels,
             is_partial=self.fabric.is_partial,
             find_arrays=self.fabric.lun_arrays,
+            is_store_unread=source.is_unread,
         )
 
     def problems(self, now: float) -> tuple[Problem, ...]:

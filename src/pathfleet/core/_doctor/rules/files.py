@@ -308,7 +308,7 @@ def reservation_key_shared(examined: Examined) -> Iterator[Match]:
 )
 def storage_names_unknown_node(examined: Examined) -> Iterator[Match]:
     storages = examined.storages.storages
-    for storage in storages.values() if examined.columns else ():
+    for storage in storages.values() if examined.columns and not examined.is_store_unread else ():
         base = volume(storage.base) if storage.base else None
         concerns_us = storage.kind == "multipath" or (base is not None and base.storage in storages)
         strangers = sorted((storage.nodes or frozenset()) - {*examined.columns})

@@ -364,10 +364,10 @@ def executor_has_stopped(column: Column) -> bool:
     applied, info = column.published.applied, column.published.info
     if applied is None or info is None or info.clock_stepped:
         return False
-    boot = column.published.boot
-    if boot and boot.new and 0 <= info.time - boot.start <= STALE:  # it starts after the agent
+    boot, known_until = column.published.boot, column.published.stored_at or info.time
+    if boot and boot.new and 0 <= known_until - boot.start <= STALE:  # it starts after the agent
         return False
-    return info.time - applied.time > STALE
+    return known_until - applied.time > STALE
 
 
 def _reports_config(column: Column) -> bool:

@@ -151,7 +151,7 @@ def _lun_title(cause: Cause, graph: Graph, names: Names, *, is_mapped: bool) -> 
         )
     if part is None:
         nodes = "any reporting node" if _worked_on_silent_node(cause, graph) else "any node"
-        return f"{luns} {verb} not presented to {nodes}"
+        return f"{luns} {verb} not presented to {names.only_node or nodes}"
     if cause.kind == "path":
         return f"one path of {luns} on {part.of} fails alone"
     if part.kind == "node":

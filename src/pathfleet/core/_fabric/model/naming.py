@@ -56,6 +56,8 @@ class Names(Struct, frozen=True):
     map_name: Callable[[str, str], str | None] = lambda _node, _wwid: None
     #: Whether it is an error that nodes cannot use LUNs. It takes each node with its LUNs.
     is_error: Callable[[Iterable[tuple[str, frozenset[str]]]], bool] = lambda _cells: True
+    #: The only node that texts can speak of, if the others are unknown.
+    only_node: str | None = None
 
     def for_remedy(self) -> Names:
         """Return the names without backticks, because outputs show what stands between these as a command."""

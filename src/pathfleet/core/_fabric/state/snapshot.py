@@ -63,6 +63,7 @@ class Snapshot(Struct, frozen=True, kw_only=True, eq=False):
     has_agents: bool = True
     is_partial: bool = False
     further_causes: tuple[CauseEntry, ...] = ()
+    only_node: str | None = None
 
     def silent_in_maintenance(self) -> SilentNodeLuns:
         """Return the LUNs that may be in use on nodes that are in maintenance and do not report."""
@@ -104,6 +105,7 @@ class Snapshot(Struct, frozen=True, kw_only=True, eq=False):
             given_up=self._given_up,
             map_name=self._map_name,
             is_error=self._is_error,
+            only_node=self.only_node,
         )
 
     def evidence_of_use(self) -> Evidence:
