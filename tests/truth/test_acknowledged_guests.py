@@ -106,3 +106,15 @@ async def test_which_users_an_acknowledgment_covers_with_and_without_a_cause(sit
         for examined, mute in zip(await with_user(*after), mutes, strict=True):
             assert is_covered(examined, mute) == expected, (mute.code, before, after)
             assert is_covered(examined, replace(mute, evidence=())), "as release 0.6 stores it"
+
+
+@pytest.mark.system
+def test_a_node_without_the_store_pages_only_for_a_further_guest(receivers):
+    async def work(admin):
+        await admin.breaks("store", "store", wait=120)
+        before = len(receivers.pages())
+        assert not any("VM 201" in page.text for page in receivers.pages()[1:])
+        await moves_into_outage(admin)
+        assert any("VM 202" in page.text for page in receivers.pages()[before:])
+
+    in_outage(work)

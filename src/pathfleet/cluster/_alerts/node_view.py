@@ -14,9 +14,11 @@ from pathfleet.core._alerts.conditions import Condition, harm_of, of_problems, p
 from pathfleet.core._alerts.impact import LastMaps
 from pathfleet.core._alerts.record import Record
 from pathfleet.core._alerts.routes import Route
+from pathfleet.core._doctor.acknowledged_guests import covers_guests
 from pathfleet.core._doctor.harm import Harm, ProblemImpact
 from pathfleet.core._doctor.impacts import queue_of
 from pathfleet.core._doctor.rules.failed_io import IO_FAILED
+from pathfleet.core._problems.examined import Examined
 from pathfleet.core._view.view import Source, Status, View
 
 #: A shorter loss of paths sends no alert, as with the store.
@@ -201,12 +203,17 @@ class OwnView:
             lasted = now - (condition.since or self._began[condition.id])
             is_known = name in self.impacts or name in overdue
             counts = is_known or lasted + _BRIEF_SECONDS >= node_impact.waiting_seconds(condition)
-            if counts and not node_impact.is_silenced(condition, self._node, examined.mutes):
+            if counts and not self._is_silenced(condition, examined):
                 groups.setdefault(name, []).append(condition)
         return [
             node_impact.joined(group, self._node, self.view.problems(now), examined, has_store=has_store)
             for group in groups.values()
         ]
+
+    def _is_silenced(self, condition: Condition, examined: Examined) -> bool:
+        outage = {self._node: condition.luns}
+        mutes = (mute for mute in examined.mutes if covers_guests(mute, outage, examined.columns))
+        return node_impact.is_silenced(condition, self._node, mutes)
 
     def harm(self, impacts: Collection[Condition], now: float) -> tuple[Harm, ...]:
         """Return the harm of the conditions of some `impacts`."""
@@ -223,8 +230,8 @@ class OwnView:
 
     def unannounced(self, routes: Mapping[str, Route], now: float) -> set[str]:
         """Return the ids of the current impacts that the cluster is not known to have sent, even if none is due."""
-        mutes = self.view.examined(now).mutes
-        unmuted = (found for found in self.conditions if not node_impact.is_silenced(found, self._node, mutes))
+        examined = self.view.examined(now)
+        unmuted = (found for found in self.conditions if not self._is_silenced(found, examined))
         current = {name for condition in unmuted if (name := node_impact.own_id(condition, self._node))}
         return current - {name for name, impact in self.impacts.items() if impact.is_announced(routes)}
 
