@@ -107,7 +107,12 @@ SCENARIOS = {
 
 def fleet_after(name, morning_seconds=_MORNING_SECONDS):
     """Play a scenario, and return its fleet."""
-    return simulate(partial(_play, *SCENARIOS[name], morning_seconds), f"in the scenario {name}")
+    return fleet_after_scenario(*SCENARIOS[name], morning_seconds)
+
+
+def fleet_after_scenario(scenario, transport, morning_seconds):
+    """Play any function of a scene, and return its fleet."""
+    return simulate(partial(_play, scenario, transport, morning_seconds), f"in the scenario {scenario.__name__}")
 
 
 async def _play(scenario, transport, morning_seconds, directory):

@@ -1,11 +1,12 @@
 """In a bad night, each message is needed, a page leads with what to do, and its end has the outcome."""
 
+import asyncio
 import re
 from collections import Counter
 
 import pytest
 
-from tests.truth.night import fleet_after
+from tests.truth.night import fleet_after, fleet_after_scenario
 
 pytestmark = pytest.mark.system
 
@@ -107,6 +108,27 @@ def test_a_page_has_the_first_step_in_five_lines_and_one_end_with_the_outcome(na
     (end,) = (message for message in sent if message.event == "end" and message.key == page.key)
     assert re.match(outcome, end.text.splitlines()[0]), end.text
     assert ("I/O failed" in end.title) == ("Check VM 107 (wiki) on pve3" in end.text) == (name == "other-nic")
+
+
+@pytest.mark.parametrize(("seconds", "is_restarted"), [(100, True), (100, False), (45, False)])
+def test_the_end_names_the_guests_of_a_node_whose_agent_was_dead(seconds, is_restarted):
+    async def scenario(scene):
+        scene.fleet.kill("pve2")
+        await asyncio.sleep(30)
+        scene.fleet.inflict("unmap", ["vm1"], "")
+        await asyncio.sleep(seconds)
+        scene.fleet.repair("unmap", ["vm1"], "")
+        await asyncio.sleep(20)
+        if is_restarted:
+            scene.fleet.stores["pve2"].failure = None
+            scene.fleet.start_agent("pve2")
+
+    sent = messages(fleet_after_scenario(scenario, "fc", morning_seconds=100), "mail")
+    (end,) = (message for message in sent if message.event == "end" and message.key == sent[0].key)
+    assert "probably VM 104 (erp) on pve2" in sent[0].title
+    assert ("Some of it failed" in end.text) == (seconds > 60)
+    assert "None failed" not in end.text
+    assert "unknown whether I/O failed on pve2. Check the guests and mounts there, including VM 104 (erp)" in end.text
 
 
 def test_failed_io_that_becomes_a_warning_wakes_no_one_but_reaches_programs():

@@ -172,6 +172,7 @@ def test_the_load_of_guests_and_luns_stays(data):
                     "was_queued": True,
                     "queued_until": 3,
                     "is_background": True,
+                    "silent": {"pve2": ["VM 102"]},
                 },
             },
             id="an interruption",

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from pathfleet.core._doctor.findings import Examined
 from pathfleet.core._doctor.problems import Problem
 from pathfleet.core._doctor.rules.failed_io import IO_FAILED, off_clock_failures, unaccepted
-from pathfleet.core._doctor.silent_guests import LAST_REPORT_FAILED
+from pathfleet.core._doctor.silent_guests import LAST_REPORT_FAILED, probably_hit
 from pathfleet.core._fabric.model.graph import UsedDisk
 from pathfleet.core._logs.kinds import is_answer
 from pathfleet.core._matrix.column import Column
@@ -35,6 +35,7 @@ class Impact(Struct, frozen=True):
     `overdue`: those marks that have waited long enough for a diagnosis. `nodes`, `luns` and `guests` are those in
     use, by name. `without_map`: the nodes that have lost a disk in use that has no map, and so no queue.
     `lost`: by node, the LUNs without I/O, even unused ones. The other nodes and LUNs of its cause still have paths.
+    `silent`: further nodes that it probably includes, but that do not report, each with its last known guests.
     """
 
     places: frozenset[str]
@@ -45,6 +46,7 @@ class Impact(Struct, frozen=True):
     luns: frozenset[str] = frozenset()
     without_map: frozenset[str] = frozenset()
     lost: Mapping[str, frozenset[str]] = {}
+    silent: Mapping[str, tuple[str, ...]] = {}
 
     @property
     def nodes_without_io(self) -> frozenset[str]:
@@ -123,8 +125,17 @@ class Impacts:
         if users or (places and problem.cause):
             names = frozenset(nodes), frozenset(guests), frozenset(in_use)
             without_map = frozenset(disk.node for disk in bare_disks)
-            return Impact(frozenset(places), frozenset(users), frozenset(), *names, without_map, dict(all_lost))
+            impact = Impact(frozenset(places), frozenset(users), frozenset(), *names, without_map, dict(all_lost))
+            return impact if problem.code == LAST_REPORT_FAILED else replace(impact, silent=self._silent(problem))
         return None
+
+    def _silent(self, problem: Problem) -> dict[str, tuple[str, ...]]:
+        """Return by silent node its last known guests that a problem probably hits."""
+        silent = {}
+        for node, luns in probably_hit(problem, self._examined).items():
+            users = self._examined.last_users[node].users
+            silent[node] = tuple(user.name for user in users if user.kind == GUEST and user.luns & luns)
+        return silent
 
     def awaits_use(self, problem: Problem, luns: Collection[str]) -> bool:
         """Return whether an outage may be an error only because an agent has just started."""

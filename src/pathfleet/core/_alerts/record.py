@@ -58,6 +58,7 @@ class Interruption(Struct, frozen=True, omit_defaults=True):
 
     `guests` and `luns` are the first few of them. `was_queued`: the nodes were known to hold that I/O, and kept
     reporting. `queued_until`: when the first of them can stop holding it. `is_background`: that of its cause.
+    `silent`: the nodes without a report that it probably included, each with its first few last known guests.
     """
 
     start: Time
@@ -68,6 +69,7 @@ class Interruption(Struct, frozen=True, omit_defaults=True):
     was_queued: bool = False
     queued_until: Time | None = None
     is_background: bool = False
+    silent: dict[str, tuple[str, ...]] = {}
 
 
 class Alert(Struct, frozen=True, omit_defaults=True):

@@ -71,6 +71,42 @@ def test_a_disk_without_a_map_has_no_queue(impact, first_line):
     assert story.messages[-1].text.splitlines()[:2] == [first_line, UNKNOWN]
 
 
+SILENT = {"b": ("VM 7",)}
+WITH_SILENT, ONLY_SILENT = replace(IMPACT, silent=SILENT), Impact(IMPACT.places, silent=SILENT)
+CHECK_SILENT = "It is unknown whether I/O failed on b. Check the guests and mounts there, including VM 7 on b."
+
+
+@pytest.mark.parametrize(
+    ("at_page", "later", "failed", "lines"),
+    [
+        pytest.param(WITH_SILENT, IMPACT, "", [INTERRUPTED, CHECK_SILENT], id="it reports again"),
+        pytest.param(IMPACT, WITH_SILENT, "", [INTERRUPTED, CHECK_SILENT], id="silent after the page"),
+        pytest.param(ONLY_SILENT, ONLY_SILENT, "", [CHECK_SILENT], id="no other users"),
+        pytest.param(
+            WITH_SILENT,
+            WITH_SILENT,
+            "a",
+            [INTERRUPTED, "Some of it failed. Check VM 102 on a.", CHECK_SILENT],
+            id="failed elsewhere",
+        ),
+        pytest.param(
+            ONLY_SILENT,
+            ONLY_SILENT,
+            "b",
+            ["I/O on b was interrupted for about 61 s.", "Some of it failed. Check VM 102 on b."],
+            id="it reports failed I/O",
+        ),
+    ],
+)
+def test_the_end_includes_a_silent_node(at_page, later, failed, lines):
+    story = Story()
+    story.at(0, replace(LOST_PORT, impact=at_page), queue=lambda _: QUEUED)
+    story.at(30, replace(LOST_PORT, impact=later))
+    story.at(31)
+    story.at(60, aftermath=lambda asked: Aftermath({node: FAILED for node in asked.nodes if node in failed}))
+    assert story.messages[-1].text.splitlines()[:-2] == lines
+
+
 def test_a_repair_gives_no_relief_while_another_cause_keeps_the_outage():
     story = Story()
     story.at(0, LOST_PORT)

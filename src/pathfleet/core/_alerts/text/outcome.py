@@ -36,7 +36,7 @@ class Outcome(NamedTuple):
 def interruption_of(condition: Condition, row: Alert, now: Now) -> Interruption | None:
     """Return the interruption of a row after a message about its problem, None if no user waits."""
     impact = condition.impact
-    if impact is None or not impact.nodes_without_io or condition.kind == LAST_REPORT_FAILED:
+    if impact is None or not (impact.nodes_without_io or impact.silent) or condition.kind == LAST_REPORT_FAILED:
         return row.interruption
     queue = now.queue([condition])
     is_held = queue.queued_indefinitely or queue.queued_until is not None or mode_of(condition.id) is Mode.STALLED
@@ -48,6 +48,7 @@ def interruption_of(condition: Condition, row: Alert, now: Now) -> Interruption 
         was_queued=is_held and not queue.io_fails and not impact.without_map,
         queued_until=queue.queued_until,
         is_background=condition.is_background,
+        silent=dict(impact.silent),
     )
     return _joined([current, row.interruption or current])
 
@@ -71,7 +72,17 @@ def _joined(parts: Collection[Interruption]) -> Interruption:
         was_queued=all(part.was_queued for part in parts),
         queued_until=min((part.queued_until for part in parts if part.queued_until), default=None),
         is_background=all(part.is_background for part in parts),
+        silent=_joined_silent(part.silent for part in parts),
     )
+
+
+def _joined_silent(parts: Iterable[Mapping[str, Iterable[str]]]) -> dict[str, tuple[str, ...]]:
+    """Return the silent nodes of all parts, each with its first few guests."""
+    guests: dict[str, set[str]] = {}
+    for part in parts:
+        for node, names in part.items():
+            guests.setdefault(node, set()).update(names)
+    return {node: tuple(in_order(names)[:_GUESTS_NAMED]) for node, names in guests.items()}
 
 
 def followed(rows: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
@@ -82,6 +93,9 @@ def followed(rows: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
         row = after.get(condition.id)
         if row and not row.message:
             after[condition.id] = replace(row, interruption=_continued(condition, row, ended))
+        elif row and row.interruption and condition.impact:  # a node can turn out to be silent after the page
+            silent = _joined_silent([row.interruption.silent, condition.impact.silent])
+            after[condition.id] = replace(row, interruption=replace(row.interruption, silent=silent))
     return after
 
 
@@ -113,7 +127,7 @@ def _continued(condition: Condition, row: Alert, ended: Iterable[Interruption]) 
     for earlier in ended:
         is_without_pause = (condition.appeared or row.since) <= (earlier.end or 0) + _APART_SECONDS
         if is_without_pause and impact.nodes.intersection(earlier.nodes) and impact.luns.intersection(earlier.luns):
-            return replace(earlier, nodes=tuple(sorted(impact.nodes)), guests=(), luns=(), end=None)
+            return replace(earlier, nodes=tuple(sorted(impact.nodes)), guests=(), luns=(), end=None, silent={})
     return None
 
 
@@ -124,18 +138,26 @@ def of(rows: Iterable[Alert], now: Now) -> Outcome:
         return Outcome()
     whole = _joined(parts)
     without_io = {node for outage in filter(makes_luns_unusable, now.conditions) for node in _nodes_without_io(outage)}
-    still_lost = [node for node in whole.nodes if node in without_io]
+    still_lost = [node for node in in_order({*whole.nodes, *whole.silent}) if node in without_io]
     if not still_lost:
         return _of_recovered(whole, now)
     headline = f"There is still an outage on {listed(still_lost)}"
     recovered = tuple(node for node in whole.nodes if node not in without_io)
-    of_others = _of_recovered(replace(whole, nodes=recovered, guests=()), now) if recovered else Outcome()
+    silent = {node: guests for node, guests in whole.silent.items() if node not in without_io}
+    others = replace(whole, nodes=recovered, guests=(), silent=silent)
+    of_others = _of_recovered(others, now) if recovered or silent else Outcome()
     return Outcome((f"{headline}. See `pathfleet status`.", *of_others.sentences), headline)
 
 
 def _of_recovered(interruption: Interruption, now: Now) -> Outcome:
     """Return the outcome for nodes whose outage is over."""
-    aftermath = now.aftermath(interruption)
+    all_nodes = tuple(in_order({*interruption.nodes, *interruption.silent}))
+    aftermath = now.aftermath(replace(interruption, nodes=all_nodes))
+    silent = {node: guests for node, guests in interruption.silent.items() if node not in aftermath.failed}
+    unwatched = [node for node in interruption.nodes if node in aftermath.unwatched]
+    interruption = replace(interruption, nodes=tuple(in_order({*interruption.nodes, *aftermath.failed})))
+    if not interruption.nodes:
+        return Outcome(_doubt((), silent))
     harmed = {user.name for failure in aftermath.failed.values() for user in failure.users}
     if aftermath.failed and harmed.isdisjoint(interruption.guests):  # "some of it failed" is not true of these
         interruption = replace(interruption, guests=())
@@ -143,10 +165,12 @@ def _of_recovered(interruption: Interruption, now: Now) -> Outcome:
     duration = _duration((interruption.end or now.time) - interruption.start)
     interrupted = f"I/O {users} was interrupted for about {duration}."
     if aftermath.failed:
-        sentences = interrupted, f"Some of it failed. {to_check(aftermath.failed)}", *_doubt(aftermath.unwatched)
+        sentences = interrupted, f"Some of it failed. {to_check(aftermath.failed)}", *_doubt(unwatched, silent)
         return Outcome(sentences, "I/O failed: check the guests and mounts")
-    if aftermath.unwatched or not interruption.was_queued:
-        return Outcome((interrupted, *_doubt(aftermath.unwatched or interruption.nodes)))
+    if not unwatched and not interruption.was_queued:
+        unwatched = list(interruption.nodes)
+    if unwatched or silent:
+        return Outcome((interrupted, *_doubt(unwatched, silent)))
     hosts = "hosts" if len(interruption.nodes) > 1 else "host"  # a guest's own timeout can still have run out
     return Outcome((f"I/O {users} was queued for about {duration}. None failed on the {hosts}.",))
 
@@ -165,7 +189,10 @@ def _duration(seconds: int) -> str:
     return f"{max(seconds, 1)} s" if seconds <= _EXACT_SECONDS else duration_text(seconds)
 
 
-def _doubt(nodes: Collection[str]) -> tuple[str, ...]:
+def _doubt(unwatched: Collection[str], silent: Mapping[str, Iterable[str]]) -> tuple[str, ...]:
+    nodes = in_order({*unwatched, *silent})
     if not nodes:
         return ()
-    return (f"It is unknown whether I/O failed on {listed(nodes)}. Check the guests and mounts there.",)
+    guests = [f"{guest} on {node}" for node in nodes for guest in silent.get(node, ())]
+    including = f", including {listed(guests[:_GUESTS_NAMED])}" if guests else ""
+    return (f"It is unknown whether I/O failed on {listed(nodes)}. Check the guests and mounts there{including}.",)
