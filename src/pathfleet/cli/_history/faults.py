@@ -75,7 +75,8 @@ def notes(outages: Sequence[Outage], past: Outages, *, is_whole: bool) -> list[t
 def alerts_text(worst: Outage, outages: Sequence[Outage], past: Outages) -> str:
     """Return when each notification target first got an alert about some faults, or why the worst had none."""
     first: dict[tuple[str, str], Delivery] = {}
-    for sent in (past.deliveries[place] for outage in (worst, *outages) for place in outage.deliveries):
+    messages = (past.deliveries[place] for outage in (worst, *outages) for place in outage.deliveries)
+    for sent in sorted(messages, key=lambda sent: sent.time):
         if sent.event != "end":
             first.setdefault((sent.route, sent.outcome), sent)
     told = ", ".join(f"{_told(sent)} at {clock(sent.time, worst.start)}" for sent in first.values())

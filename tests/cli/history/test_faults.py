@@ -1,0 +1,17 @@
+"""The words of `pathfleet history` for who was told about an incident."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from pathfleet.cli._history.faults import alerts_text, clock
+from pathfleet.core._alerts.deliveries import Delivery
+from pathfleet.core._history.faults import Outage, Outages
+
+
+def test_an_incident_shows_its_first_notification_even_if_its_main_fault_came_later() -> None:
+    earlier = Outage("a", "cause", "a is down", 1000, 1100, ("n",), "a", 1100, deliveries=(1,))
+    main = replace(earlier, id="b", start=1300, end=1400, deliveries=(0,))
+    sent = tuple(Delivery(time, time, "hook", "no path", "begin", "error", "sent") for time in (1320, 1020))
+    past = Outages(0, 2000, outages=(earlier, main), deliveries=sent)
+    assert alerts_text(main, [main, earlier], past) == f"notified hook at {clock(1020, 1300)}"
