@@ -71,6 +71,48 @@ def test_a_route_that_works_again_gets_a_beginning_before_its_end() -> None:
     assert outbox.due(outbox.refused(known, "a", "down", 20, "1"), 20)["a"].id == "2"
 
 
+X, Y = (Item(key, key, "array", "error", f"{key} is down", cause=key) for key in "xy")
+PAGE = replace(told("1", "begin", 10, "x"), alerts=(X,))
+ROW = Alert("x is down", "array", "error", 10, message="1", items=PAGE.alerts)
+END = told("2", "end", 80, "x")
+DOWNGRADE = replace(END, event="begin", severity="warning", alerts=(replace(X, severity="warning"),))
+
+
+def retried(page: Message, rows: dict[str, Alert], *later: Message) -> Message:
+    known = outbox.refused(Record(rows, (page, *later)), "a", "down", 10, page.id)
+    return outbox.due(known, 90)["a"]
+
+
+@pytest.mark.parametrize(
+    ("rows", "later"), [({}, [END]), ({}, [DOWNGRADE]), ({"x": replace(ROW, severity="warning")}, [])]
+)
+def test_a_page_whose_end_waits_behind_it_is_outdated_and_still_pages(rows, later) -> None:
+    late = retried(PAGE, rows, *later)
+    assert (late.title, late.event, late.key, late.alerts) == ("[c] Outdated: x", "begin", "x", PAGE.alerts)
+
+
+@pytest.mark.parametrize("row", [replace(ROW, over=20), replace(ROW, eased=20)])
+def test_a_page_says_that_it_is_late_but_is_not_outdated_while_its_outage_can_return(row) -> None:
+    late = retried(PAGE, {"x": row})
+    assert late.text.startswith("This message is late. The outage seems to be over")
+    assert replace(late, text=PAGE.text) == PAGE
+
+
+@pytest.mark.parametrize(
+    ("page", "rows", "later"),
+    [
+        pytest.param(PAGE, {"x": ROW}, (), id="it goes on"),
+        pytest.param(PAGE, {"x": ROW}, (END,), id="it is back"),
+        pytest.param(PAGE, {"y": replace(ROW, items=(), message=None)}, (END,), id="it has another cause"),
+        pytest.param(PAGE, {}, (), id="its end is unknown"),
+        pytest.param(replace(PAGE, alerts=(X, Y)), {}, (END,), id="only one of two has ended"),
+        pytest.param(replace(PAGE, alerts=(replace(X, kind="io-failed", cause=None),)), {}, (END,), id="failed I/O"),
+    ],
+)
+def test_a_late_page_is_unchanged_unless_its_harm_is_over(page, rows, later) -> None:
+    assert retried(page, rows, *later) == page
+
+
 def test_a_route_that_works_again_gets_the_end_of_flapping_before_the_failure_of_the_same_port() -> None:
     known = outbox.refused(Record(messages=(told("1", "end", 10, "unsteady:host-port:x"),)), "a", "down", 10, "1")
     known = replace(known, messages=(*known.messages, told("2", "begin", 20, "host-port:x")))

@@ -8,8 +8,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.core._alerts.conditions import is_of_paths
 from pathfleet.core._alerts.record import FAILING_TRIES, Item, Message, Record, Refusal, RouteState, still_waiting
+from pathfleet.core._alerts.state import CLOSING, State, state_of
 from pathfleet.core._alerts.text.length import shortened_to
+from pathfleet.core._doctor.rules.failed_io import IO_FAILED
 from pathfleet.core._fabric.model.ids import CauseId
 from pathfleet.core._store.wire import STALE
 
@@ -40,10 +43,41 @@ def due(record: Record, now: int) -> dict[str, Message]:
         refusals = record.routes.get(route, RouteState()).refused
         if message := _next(waiting, refusals, now):
             refusal = refusals.get(message.id)
+            if refusal and _is_outage_over(message, record):
+                message = _after_outage(message, waiting[waiting.index(message) + 1 :], record)
             if refusal and (refusal.is_too_long or 0 < refusal.passed <= refusal.tries - FAILING_TRIES):
                 message = _brief(message)
             found[route] = replace(message, reached=refusal.reached) if refusal else message
     return found
+
+
+def _is_outage_over(message: Message, record: Record) -> bool:
+    """Return whether a message announces only outages, and their nodes no longer have one, under any cause."""
+    errors = [item for item in message.alerts if item.severity == "error"]
+    if message.event != "begin" or not errors or not all(map(is_of_paths, errors)):
+        return False
+    nodes = {node for item in errors for node in item.nodes}
+    rows = (row for row in record.alerts.values() if row.severity == "error" and row.kind != IO_FAILED)
+    lasting = (row for row in rows if state_of(row) not in (State.EASING, *CLOSING))
+    return all(nodes and row.nodes and nodes.isdisjoint(row.nodes) for row in lasting)
+
+
+def _after_outage(message: Message, later: Sequence[Message], record: Record) -> Message:
+    """Return a page that says that it is late. It keeps its alerts, because nobody may have been paged for them.
+
+    It is outdated only if their ends wait behind it. An outage that returns before that gets no other page.
+    """
+    keys = {item.key for item in message.alerts if item.severity == "error"}
+    ended = {item.key for each in later for item in each.alerts if each.event == "end" or item.severity != "error"}
+    # a route for people gets no downgrade if the end of another cause has that news
+    ended |= {item.key for row in record.alerts.values() if row.severity != "error" for item in row.items}
+    ending = {item.key for row in record.alerts.values() if row.severity == "error" for item in row.items}
+    if keys <= ended and keys.isdisjoint(ending):
+        return _outdated(message.with_topic())
+    if keys <= ended | ending:
+        notice = "This message is late. The outage seems to be over, but only a further message confirms that."
+        return replace(message, text=f"{notice}\n{message.text}")
+    return message
 
 
 def _brief(message: Message) -> Message:
@@ -204,10 +238,13 @@ def _partly_superseded(message: Message, left: tuple[Item, ...]) -> Message:
 
 def _wholly_superseded(message: Message) -> Message:
     """Return a message as an end without alerts, which changes no incident."""
+    return replace(_outdated(message), event="end", about=None, key="", alerts=())
+
+
+def _outdated(message: Message) -> Message:
     topic = f"Outdated: {message.topic}"
     text = f"This message is late. A newer one has replaced it.\n{message.text}"
-    title = _cluster_tag(message) + topic
-    return replace(message, event="end", title=title, topic=topic, text=text, about=None, key="", alerts=())
+    return replace(message, title=_cluster_tag(message) + topic, topic=topic, text=text)
 
 
 def _cluster_tag(message: Message) -> str:
