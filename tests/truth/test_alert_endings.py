@@ -58,3 +58,36 @@ def test_a_flapping_part_that_is_decommissioned_ends_as_replaced(receivers):
         assert "stable" not in end.text
 
     admins.rehearse(admins.site(hosts=2), work)
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("hosts", "luns", "back", "host", "remainder"),
+    [
+        (2, "vm2 spare", "vm2", "", "LUN EXAMPLE#2 is not presented to any node"),
+        (1, "vm1 spare", "spare", "", "LUN vm1 is not presented to any node"),
+        (2, "vm1 vm2", "vm2", "", "LUN vm1 is not presented to any node"),
+        (2, "vm1", "vm1", "pve1", "LUN vm1 is not presented to pve2"),
+        (2, "spare", "spare", "pve1", "LUN EXAMPLE#2 is not presented to pve2"),
+    ],
+)
+def test_unmapped_luns_are_resolved_only_when_all_are_back(receivers, *, hosts, luns, back, host, remainder):
+    def ends():
+        return [sent for sent in receivers.accepted[CHAT] if sent.event == "end" and sent.alerts[0].kind == "lun"]
+
+    async def work(admin):
+        await admin.types(f"alerts routes add chat {CHAT}")
+        for lun in luns.split():
+            await admin.breaks(lun, "unmap", wait=0)
+        await asyncio.sleep(180)
+        await admin.repairs(back, "unmap", host, wait=180)
+        (end,) = ends()
+        assert "] Closed: " in end.title
+        assert f"Only a part of this is over. This goes on: {remainder}.\n" in end.text
+        for lun in luns.split():
+            await admin.repairs(lun, "unmap", wait=0)
+        await asyncio.sleep(120)
+        if (luns, host) != ("spare", "pve1"):  # that warning waits for an hour
+            assert f"] Resolved: {remainder}" in ends()[-1].title
+
+    admins.rehearse(admins.site(hosts=hosts), work)

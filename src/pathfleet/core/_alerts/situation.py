@@ -12,13 +12,13 @@ from msgspec import Struct
 
 from pathfleet.core._alerts.aftermath import Aftermath
 from pathfleet.core._alerts.conditions import NVME_GONE, Condition, makes_luns_unusable
-from pathfleet.core._alerts.record import Alert, Expected, Interruption, Item
+from pathfleet.core._alerts.record import LUNS_KEPT, Alert, Expected, Interruption, Item
 from pathfleet.core._alerts.routes import Route
 from pathfleet.core._doctor.findings import SILENCE
 from pathfleet.core._doctor.harm import Harm, ProblemImpact
 from pathfleet.core._doctor.rules import BY_CODE, RULES
 from pathfleet.core._doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
-from pathfleet.core._fabric.model.ids import LOGIN, CauseId, Mode, mode_of
+from pathfleet.core._fabric.model.ids import LOGIN, CauseId, Mode, PartId, mode_of
 
 #: The kinds of problems that each node finds by itself.
 LOCAL: Final = frozenset(rule.code for rule in RULES if rule.is_local)
@@ -91,6 +91,7 @@ class Ending(Enum):
     NO_NOTICE = auto()
     NARROWED = auto()
     REPLACED = auto()
+    PARTLY = auto()
 
 
 def items_of(name: str, alert: Alert, now: Now) -> tuple[Item, ...]:
@@ -135,6 +136,25 @@ def _ending_of_flapping(alert: Alert, now: Now) -> Ending:
     return Ending.NARROWED if alert.is_narrowed else Ending.QUIET
 
 
+def remainders(alert: Alert, now: Now) -> list[Condition]:
+    """Return the causes in which an alert about LUNs goes on for some of its LUNs or nodes.
+
+    The id of such a cause has its first LUN and its place, so a partial repair can change it.
+    """
+    if now.has_older_member or now.is_mixed:  # all releases must agree on which ends share a message
+        return []
+    return [condition for item in alert.items[:1] for condition in now.conditions if _is_remainder(condition, item)]
+
+
+def _is_remainder(condition: Condition, item: Item) -> bool:
+    former, current = CauseId.parse(item.cause or ""), CauseId.parse(condition.cause or "")
+    if condition.id == item.id or not all(cause.wwid and cause.mode is Mode.DOWN for cause in (former, current)):
+        return False
+    has_same_paths = current.part_id in ("", former.part_id) or PartId.parse(current.part_id).is_node
+    may_share_luns = len(item.luns) >= LUNS_KEPT or not set(item.luns).isdisjoint(condition.luns)
+    return has_same_paths and may_share_luns and not set(item.nodes).isdisjoint(condition.nodes)
+
+
 def ending_of(alert: Alert, now: Now) -> Ending:
     """Return how an alert that is over has ended."""
     if alert.kind == IO_FAILED:
@@ -159,4 +179,5 @@ def ending_of(alert: Alert, now: Now) -> Ending:
         is_connected = all(working == total for _, working, total in now.expected(alert.items[0]))
         return Ending.REPAIRED if is_connected else Ending.UNSURE
     rule = BY_CODE.get(_CODES.get(alert.kind, alert.kind))
-    return Ending.UNSURE if rule and rule.may_leave and (any(fell) or not fell) else Ending.REPAIRED
+    ending = Ending.UNSURE if rule and rule.may_leave and (any(fell) or not fell) else Ending.REPAIRED
+    return Ending.PARTLY if remainders(alert, now) else ending

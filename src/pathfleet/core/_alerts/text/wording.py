@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from pathfleet.core._alerts import failed_io_timing
 from pathfleet.core._alerts.conditions import Condition
 from pathfleet.core._alerts.record import Alert, Event, Failover, Item, Message
-from pathfleet.core._alerts.situation import Ending, Now, ending_of, items_of
+from pathfleet.core._alerts.situation import Ending, Now, ending_of, items_of, remainders
 from pathfleet.core._alerts.state import NO_ERROR, entered, state_of
 from pathfleet.core._alerts.text import outcome, page
 from pathfleet.core._alerts.text.length import Outline
@@ -53,6 +53,7 @@ _ENDINGS: Final = {
         "Closed: ",
         "{title}.\nThe nodes that report again do not show this so far. The fault on the others has its own alert",
     ),
+    Ending.PARTLY: ("Closed: ", "{title}.\nOnly a part of this is over. This goes on: {remainders}"),
     Ending.NO_NOTICE: (
         failed_io_timing.PREFIX,
         "{title}.\nUnless you have added space, the pool is still nearly full",
@@ -257,7 +258,8 @@ def _clean(line: str) -> str:
 
 def _end(alert: Alert, now: Now) -> str:
     ending, time = ending_of(alert, now), moment(entered(alert), now.zone)
-    text = _ENDINGS[ending][1].format(title=alert.title, nodes=listed(alert.nodes, _SHOWN))
+    lasting = "; ".join(condition.title for condition in remainders(alert, now)[:_SHOWN])
+    text = _ENDINGS[ending][1].format(title=alert.title, nodes=listed(alert.nodes, _SHOWN), remainders=lasting)
     if ending is Ending.NOT_REPEATED:
         return f"{alert.title}.\n{_STAYS_A_WARNING}" if state_of(alert) in NO_ERROR else text
     if state_of(alert) in NO_ERROR:
