@@ -61,7 +61,9 @@ STEPS = {
         san("XXuu", pairs=with_ports(fc("down"), direct=True, fabric=None, switch=None)),
         san("XXuu"),
     ),
-    "storage rescan": (san("guuu"), san("duuu"), san("gggg"), build([node("n1", fc(), {"eui.1": "guuu"})])),
+    "storage rescan": (san("guuu"), san("duuu"), build([node("n1", fc(), {"eui.1": "guuu"})])),
+    "first run `pathfleet storage rescan`": (san("guuu"), san("gggg")),
+    "After mapping, run `pathfleet storage rescan`": (san("gggg"), build([node("n1", fc(), {"eui.1": "dddd"})])),
     "have size 0": (
         with_size_0(san("XXuu"), 0b1100),
         with_size_0(san("XX--"), 0b0001),

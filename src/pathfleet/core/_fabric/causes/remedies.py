@@ -290,8 +290,10 @@ def _map_again(cause: Cause, map_name: str, *, has_agents: bool) -> str:
     is_nvme = all(map(nvme.is_namespace, cause.luns))
     access = "ANA" if is_nvme else "ALUA"
     check = f"Map {them} {where} again on the array, or check {their} {access} state and the space in {their} pool."
+    if has_agents and not is_nvme:  # the kernel does not scan by itself for a new LUN number
+        return f"{check} After mapping, run `pathfleet storage rescan`."
     may_be_deleted = cause.part is None or cause.part.kind == "node"
-    if may_be_deleted and not is_nvme and not has_agents:
+    if may_be_deleted and not is_nvme:
         return worded([verbatim(check), step(REMOVE_DELETED)], {"MAP": map_name})
     return check
 
