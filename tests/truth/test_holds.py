@@ -2,11 +2,14 @@
 
 import asyncio
 import json
+import re
+import time
 
 import pytest
 
 from pathfleet.cli._load import sentence
 from pathfleet.cli._terminal import render
+from pathfleet.core._doctor.impacts import impacts
 from pathfleet.core._load.document import LoadDiagnosis
 from pathfleet.core._maps.health import Facts, judge
 from pathfleet.core._maps.maps import Map
@@ -15,7 +18,7 @@ from pathfleet.core._report import detail, nvme
 from pathfleet.core._view.lun_status import lun_status
 from pathfleet.lab._fabric.faults import inflict
 from tests.truth import admin
-from tests.truth.site import FC, NVME, in_lab
+from tests.truth.site import FC, ISCSI, NVME, in_lab
 
 
 def site(retry):
@@ -146,3 +149,29 @@ def test_a_pipe_has_the_cells_and_names_of_earlier_releases():
         assert "no spare path" in (await typist.types("top --stalls")).out
 
     admin.rehearse(site("queue"), work)
+
+
+ISCSI_ARRAY = f'[[arrays]]\nname = "array2"\ncontrollers = 2\nports = 2\n{ISCSI}\n[defaults]\nno_path_retry = 24'
+
+
+@in_lab((NVME, ISCSI_ARRAY, '{name = "scsi", size = "9G", array = "array2"}'))
+async def test_the_deadline_of_a_namespace_does_not_stand_for_a_map_without_a_countdown_yet(site):
+    await site.breaks("switch-a")
+    for cable in "cable:pve1-hba1", "cable:pve1-hba3":
+        inflict(site.cluster.san, "break", cable)
+    await site.passes(10, 10, 10)
+    values, now = await site.store.values("pve1"), int(time.time())
+    details = json.loads(values[detail.KEY])
+
+    def text():
+        view = site.live.view.copy()
+        view.take({"pve1": {**values, detail.KEY: json.dumps(details).encode()}})
+        view.update(now)
+        (found,) = {impact.queue_text(now) for impact in impacts(view.problems(now), (), view.examined(now))}
+        return found
+
+    assert re.fullmatch(r"queued I/O can fail in about 1?\d\d s", text())
+    del details["maps"][site.cluster.san.fabric.lun("scsi").wwid]["until"]
+    assert re.fullmatch(
+        r"the deadline of some LUNs is unknown; on others, queued I/O can fail in about 5\d\d s", text()
+    )

@@ -477,6 +477,7 @@ export const texts = {
       endless: "I/O is queued until a path returns.",
       fails: "I/O fails now.",
       someFails: "Some I/O fails now.",
+      partly: (seconds: number) => `The deadline of some LUNs is unknown. On others, queued I/O can fail in about ${seconds}\u00a0s.`,
       countdown: (seconds: number) => `Queued I/O can fail ${seconds > 0 ? `in about ${seconds}\u00a0s` : "at any moment"}.`,
     },
     job: "Open job",

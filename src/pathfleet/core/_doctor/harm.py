@@ -102,6 +102,7 @@ class ProblemImpact(Struct, frozen=True, rename="kebab"):
 
     `together-with`: the ids of the other problems that take paths from its LUNs without a path.
     Of those LUNs, `io-fails` if one queues no I/O, and `queued-until` is the earliest end of a queue (epoch seconds).
+    `deadline-unknown`: the end of some queues is unknown, so I/O can fail before `queued-until`.
     """
 
     problem: str
@@ -110,6 +111,7 @@ class ProblemImpact(Struct, frozen=True, rename="kebab"):
     io_fails: bool = False
     queued_until: int | None = None
     queued_indefinitely: bool = False
+    deadline_unknown: bool = False
 
     def queue_text(self, now: int) -> str:
         """Return what happens to the I/O of its LUNs without a path, empty if that is unknown."""
@@ -119,7 +121,8 @@ class ProblemImpact(Struct, frozen=True, rename="kebab"):
             return "I/O fails now" if self.io_fails else ""
         seconds = self.queued_until - now
         moment = f"in about {seconds} s" if seconds > 0 else "at any moment"
-        return f"{'some I/O fails now; ' if self.io_fails else ''}queued I/O can fail {moment}"
+        scope = "the deadline of some LUNs is unknown; on others, " if self.deadline_unknown and seconds > 0 else ""
+        return f"{'some I/O fails now; ' if self.io_fails else ''}{scope}queued I/O can fail {moment}"
 
 
 class Headline(Struct, frozen=True):

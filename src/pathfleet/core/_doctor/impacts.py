@@ -78,9 +78,12 @@ def _holds(outage: Sequence[Concerned], examined: Examined) -> Iterator[Hold | N
 def _with_queue(impact: ProblemImpact, holds: set[Hold | None], now: int) -> ProblemImpact:
     fails_now = Hold(0)
     deadlines = [now + hold.seconds for hold in holds if hold and hold.seconds]
+    # A map has no countdown until multipathd fails its last path, which can be long after its connections are lost.
+    known = {hold for hold in holds if hold and (hold.seconds or hold.indefinitely or hold == fails_now)}
     return replace(
         impact,
         io_fails=fails_now in holds,
         queued_until=min(deadlines, default=None),
         queued_indefinitely=holds == {Hold(indefinitely=True)},
+        deadline_unknown=holds != known,
     )

@@ -11,7 +11,8 @@
     const until = impact["queued-until"];
     if (impact["queued-indefinitely"]) return t.queue.endless;
     if (until === null) return impact["io-fails"] ? t.queue.fails : "";
-    const countdown = t.queue.countdown(Math.round(until - clock.now / 1000));
+    const seconds = Math.round(until - clock.now / 1000);
+    const countdown = impact["deadline-unknown"] && seconds > 0 ? t.queue.partly(seconds) : t.queue.countdown(seconds);
     return impact["io-fails"] ? `${t.queue.someFails} ${countdown}` : countdown;
   });
 </script>
