@@ -138,8 +138,14 @@ def restore(seconds: int) -> None:
     _restore_daemon()  # before waiting for udev, which can be reading a map that queues I/O
     login()
     if any(len(devices(lun)) < len(target.PORTALS) for lun in target.luns()):
+        # the kernel skips a session that has not logged in again yet
+        wait("a session is down", seconds, lambda: _session_states() == {"LOGGED_IN"}, _session_states)
         run("iscsiadm", "-m", "session", "--rescan")
     healthy(seconds)
+
+
+def _session_states() -> set[str]:
+    return {state.read_text().strip() for state in Path("/sys/class/iscsi_session").glob("*/state")}
 
 
 def _is_untouched() -> bool:
