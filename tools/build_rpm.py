@@ -13,6 +13,8 @@ from pathfleet import __version__
 
 #: Chooses among the installed Pythons.
 PYTHON = "/usr/libexec/pathfleet/python"
+#: The versions that it accepts.
+PYTHONS = ("3.11", "3.12", "3.13")
 PRESET = "usr/lib/systemd/system-preset/98-pathfleet.preset"
 SCRIPTS = ("post", "posttrans", "preun", "postun")
 
@@ -23,7 +25,7 @@ def main() -> None:
         sys.exit("the program `rpmbuild` is missing; install the package rpm on Debian, or rpm-build on RHEL and SLES")
     with build_tree.workspace() as work:
         for machine in sys.argv[2:]:
-            root = build_tree.tree(work, machine, python=PYTHON, zsh="usr/share/zsh/site-functions")
+            root = build_tree.tree(work, machine, python=PYTHON, zsh="usr/share/zsh/site-functions", versions=PYTHONS)
             write(root / PYTHON.lstrip("/"), (PACKAGING / "rpm/python").read_bytes(), mode=0o755)
             write(root / PRESET, (PACKAGING / "rpm/pathfleet.preset").read_bytes())
             write(root / "etc/pathfleet/pathfleet.toml", (PACKAGING / "pathfleet.toml").read_bytes())

@@ -56,13 +56,14 @@ def workspace() -> Iterator[Path]:
         yield work
 
 
-def tree(work: Path, machine: str, *, python: str, zsh: str) -> Path:
+def tree(work: Path, machine: str, *, python: str, zsh: str, versions: tuple[str, ...] = PYTHONS) -> Path:
     """Write the shared files to a directory of the workspace, and return it.
 
     `machine` is as in `uname -m`. `python` runs the command, and `zsh` is the directory for that shell's completions.
+    `versions`: the Pythons that get compiled code.
     """
     root = work / machine
-    add_python(work, root / LIBRARY, f"{machine}-manylinux_2_28")
+    add_python(work, root / LIBRARY, f"{machine}-manylinux_2_28", versions)
     for target, source in FILES.items():
         write(root / target, (REPOSITORY / source).read_bytes())
     (root / "usr/lib/systemd/system/pathfleet-apply.service").symlink_to("pathfleet-executor.service")  # as in 0.1
@@ -81,10 +82,10 @@ def tree(work: Path, machine: str, *, python: str, zsh: str) -> Path:
     return root
 
 
-def add_python(work: Path, library: Path, platform: str) -> None:
-    """Install the project and its dependencies for all Python versions into one directory."""
+def add_python(work: Path, library: Path, platform: str, versions: tuple[str, ...]) -> None:
+    """Install the project and its dependencies for these Python versions into one directory."""
     (wheel,) = work.glob("*.whl")
-    for python in PYTHONS:
+    for python in versions:
         target = work / f"{platform}-{python}"
         options = ("--python-version", python, "--python-platform", platform, "--only-binary", ":all:", "--no-deps")
         install = (UV, "pip", "install", "--python", sys.executable, "--target", target, *options)
