@@ -12,7 +12,7 @@ from functools import lru_cache
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core._config import configuration, editing, properties
+from pathfleet.core._config import configuration, properties
 from pathfleet.core._config.configuration import Configuration
 from pathfleet.core._config.language import syntax
 from pathfleet.core._config.language.syntax import Assignment, Section, Tree
@@ -207,4 +207,6 @@ def _defaults(overrides: str) -> Iterator[Assignment]:
 
 def with_defaults(overrides: str, changes: Mapping[str, str], delete: Collection[str] = ()) -> str:
     """Return the overrides with changed defaults. All other lines stay."""
+    from pathfleet.core._config import editing  # noqa: PLC0415 - `status` loads this module only to print
+
     return editing.with_properties(overrides, _DEFAULTS, changes, delete)
