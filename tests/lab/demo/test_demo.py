@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -102,6 +103,20 @@ def test_a_second_run_removes_the_first(tmp_path: Path) -> None:
     assert left == {MARKER, "etc", "store", "store.kept", "node1", "node2", "node1.toml", "node2.toml"}
     assert list((tmp_path / "store").iterdir()) == []
     assert {entry.name for entry in (tmp_path / "etc").iterdir()} == {"node1", "node2"}
+
+
+def test_a_port_in_use_is_replaced_by_one_that_linux_gives_to_no_other_socket(tmp_path):
+    def ports():
+        demo = prepared(tmp_path)
+        return [urlsplit(demo.address(host)).port for host in demo.san.nodes]
+
+    used = ports()[0]
+    with socket.create_server(("127.0.0.1", used)):
+        others = ports()
+    first_ephemeral = int(Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0])
+    assert used not in others
+    assert len(set(others)) == len(others)
+    assert max(others) < first_ephemeral
 
 
 async def test_the_directory_of_a_running_lab_is_rejected(tmp_path: Path) -> None:

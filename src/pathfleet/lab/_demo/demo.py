@@ -17,6 +17,7 @@ import socket
 import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from itertools import islice
 from pathlib import Path
 from typing import Self
 
@@ -32,6 +33,7 @@ from pathfleet.agent._report.loop import Agent
 from pathfleet.agent._traffic.meter import Traffic
 from pathfleet.agent._traffic.recorder import write_samples
 from pathfleet.agent._traffic.sample_file import write_file
+from pathfleet.api._server.listener import network_socket
 from pathfleet.api._server.server import OPERATIONS
 from pathfleet.cluster._store.tokens import Access, Role
 from pathfleet.core._alerts import deliveries
@@ -56,7 +58,7 @@ from pathfleet.lab._storage.lvm import Groups
 from pathfleet.lab._storage.volume_devices import VolumeDevices
 from pathfleet.lab._use.workload import Workload
 from pathfleet.member import Member
-from pathfleet.settings import Settings
+from pathfleet.settings import API_PORT, Endpoint, Settings
 from pathfleet.store import open_store
 from pathfleet.system._maps.multipathd import Multipathd
 from pathfleet.system._services.sd_notify import Notifier
@@ -71,8 +73,9 @@ _TAKEN = frozenset(("control", "etc", "store", "store.kept", "store.new"))
 _ADDRESS_LIMIT = 107
 #: The delay until an agent follows the power state of its host, and until commands see changed devices.
 _POWER_SECONDS = 0.2
-#: The port of the first host's API, if it is free, and the number of APIs in a large lab.
-_FIRST_PORT = 8440
+#: The ports of the hosts' APIs. Linux gives only higher ones to other sockets, so they stay free while a host is off.
+_PORTS = range(API_PORT, 32_768)
+#: The number of APIs in a large lab.
 _SERVED_IN_LARGE = 2
 _STORE_ATTEMPTS = 6
 
@@ -348,17 +351,21 @@ def _is_claimed(port: int) -> bool:
     return False
 
 
+def _is_free(port: int) -> bool:
+    """Return whether an API can listen on a loopback port."""
+    try:
+        network_socket(Endpoint("127.0.0.1", port)).close()
+    except SettingsError:
+        return False
+    return True
+
+
 def _free_ports(count: int) -> list[int]:
-    """Return free loopback ports, the API's default port and its successors if possible."""
-    found = []
-    with contextlib.ExitStack() as held:
-        for wanted in range(_FIRST_PORT, _FIRST_PORT + count):
-            probe = held.enter_context(socket.socket())
-            try:
-                probe.bind(("127.0.0.1", 0 if _is_claimed(wanted) else wanted))
-            except OSError:
-                probe.bind(("127.0.0.1", 0))
-            found.append(int(probe.getsockname()[1]))
+    """Return the first loopback ports of `_PORTS` that are free. Raises SettingsError if there are too few."""
+    free = (port for port in _PORTS if not _is_claimed(port) and _is_free(port))
+    found = list(islice(free, count))
+    if len(found) < count:
+        raise SettingsError(f"the demo needs {count} free ports of 127.0.0.1 from {_PORTS[0]} to {_PORTS[-1]}")
     return found
 
 
