@@ -8,9 +8,12 @@ import re
 import sys
 import tempfile
 import time
+import tomllib
 from collections.abc import AsyncIterator
+from functools import partial
 from pathlib import Path
 
+import httpx2
 import pytest
 from playwright.async_api import Browser, ConsoleMessage, Page, async_playwright, expect
 
@@ -19,6 +22,7 @@ from pathfleet.cluster._alerts import deliveries
 from pathfleet.core._alerts.record import Record
 from tests.agent import outages
 from tests.api.site import Site, site
+from tests.patience import until
 from tests.ui import scene
 from tests.ui.pages import CHROMIUM, signed_in
 from tests.ui.running_demo import SOON_SECONDS, Running
@@ -120,8 +124,22 @@ async def demo(tmp_path: Path, request: pytest.FixtureRequest) -> AsyncIterator[
             output = (await process.stdout.readuntil(b"curl")).decode()
         found = re.search(r"http\S+#/\?once=\S+", output)
         assert found is not None, output
+        await _until_all_respond(output, tmp_path / "lab")
         yield Running(found[0])
     finally:
         process.terminate()
         async with asyncio.timeout(SOON_SECONDS):
             await process.communicate()
+
+
+async def _until_all_respond(welcome, directory):
+    """Wait until the first host reaches each API. Hosts accept each other about a second after their first reports."""
+    api = re.search(r"http://[^/]+", welcome)[0] + "/api2/json"
+    token = re.search(r"DEMO_TOKEN=(\S+)", welcome)[1]
+    hosts = [file.stem for file in directory.glob("*.toml") if tomllib.loads(file.read_text())["api-listen"]]
+    async with httpx2.AsyncClient(
+        base_url=api, headers={"Authorization": f"Bearer {token}"}, trust_env=False
+    ) as client:
+        for host in hosts:
+            ask = partial(client.get, f"/nodes/{host}/multipath/expected")
+            await until(ask, lambda reply: reply.is_success, seconds=SOON_SECONDS, ignoring=httpx2.TransportError)
