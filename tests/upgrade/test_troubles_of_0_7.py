@@ -144,6 +144,15 @@ def test_the_load_of_guests_and_luns_stays(data):
             Examination, {"version": 1, "group_backups": {"vms": {"time": 1, "luns": ["a"]}}}, id="backups of LVM"
         ),
         pytest.param(BootFacts, {"deviceless": ["/a"], "dispensable": ["/a"]}, id="fstab"),
+        pytest.param(
+            BootFacts,
+            {
+                "defined-disks": [
+                    {"guest": "db", "key": "a", "luns": ["a"], "start": "A", "is-missing": True, "is-optional": True}
+                ]
+            },
+            id="guests of libvirt",
+        ),
         pytest.param(Event, {"kind": "link-down", "earlier-minutes": 5}, id="transport errors"),
         pytest.param(
             Roll,
