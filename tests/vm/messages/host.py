@@ -109,6 +109,7 @@ class RefusedHost(Host):
         """Also forget the messages and the alerts of earlier tests."""
         if self._is_used:
             self.run("systemctl stop pathfleet-executor; journalctl --rotate; rm -f /var/log/journal/*/*@*")
+            self.run("dmesg --clear")  # an audit reads it if the journal lacks the boot
             self.run("echo 'a new test' > /dev/kmsg; systemctl start --no-block pathfleet-executor")
         super().forget_outages()
 
