@@ -1,13 +1,19 @@
 """What the messages about alerts say."""
 
+from functools import partial
+
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.conditions import Condition
+from pathfleet.core._alerts.conditions import Condition, harm_of
 from pathfleet.core._alerts.record import Alert, Failover, Item
 from pathfleet.core._alerts.situation import Now
 from pathfleet.core._alerts.text import wording
-from pathfleet.core._doctor.harm import Harm
+from pathfleet.core._doctor.harm import Harm, ProblemImpact
+from pathfleet.core._doctor.problems import problems
+from pathfleet.core._fabric.causes.document import Cells
+from pathfleet.core._report.users import GUEST, User
+from tests.core.alerts.harmed import alerts, cause, cluster, node
 
 TO = ("mail",)
 PORT = Condition("p", "host-port", "error", "Port 1 is down", "VM 1 has no path.", "Check it.", evidence="No path.")
@@ -90,6 +96,31 @@ def test_a_message_describes_twenty_alerts_and_counts_the_others(count, more, la
     message = beginning(*(replace(PORT, id=str(number)) for number in range(count)))
     assert (message.title, message.text.splitlines()[-1]) == (PORT.title + more, last_line)
     assert (len(message.alerts), len(message.outline.subjects)) == (count, own_subjects)
+
+
+def lines_about_outages(count, **known):
+    """Return the message about nodes that have each lost the LUN of their guest, by a cause of their own."""
+    parts = []
+    for number in range(count):
+        name = f"node{number:02}"
+        cells = (Cells("no-path", (name,), ("w",)),)
+        parts.append(node(User(GUEST, f"VM {number}", frozenset(["w"])), name=name, w=0))
+        parts.append(cause("no-path", id=name, nodes=(name,), cells=cells))
+    examined = cluster(*parts)
+    real_harm = partial(harm_of, problems=problems(examined), examined=examined)
+    return beginning(*alerts(examined).values(), harm=real_harm, **known).text.splitlines()
+
+
+def test_the_harm_includes_the_alerts_that_are_not_described():
+    assert lines_about_outages(25)[0] == "25 nodes have no path to LUN w: 25 VMs."
+
+
+def test_the_time_left_includes_the_alerts_that_are_not_described():
+    def queue(conditions):
+        has_the_shortest_queue = any(condition.id == "node24" for condition in conditions)
+        return ProblemImpact("", (), queued_until=260 if has_the_shortest_queue else 500)
+
+    assert lines_about_outages(25, queue=queue)[1] == "Queued I/O can fail in about 60 s, at 00:04:20 UTC."
 
 
 def test_each_incident_finds_its_paragraph_although_a_note_has_an_empty_line():

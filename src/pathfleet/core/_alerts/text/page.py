@@ -19,10 +19,15 @@ _PROVISIONAL: Final = "The cause is not certain yet, because reports still arriv
 _BETWEEN_SENTENCES: Final = re.compile(r"(?<=[.?]) (?=[A-Z`0-9])")
 
 
-def sections(conditions: Sequence[Condition], now: Now, outcome: Sequence[str] = ()) -> tuple[list[str], list[str]]:
-    """Return the lines of the summary, and a paragraph for each condition. The most urgent condition is the first."""
-    harms = now.harm(conditions)
-    summary = [*outcome, *_summary(conditions, harms, now)]
+def sections(
+    conditions: Sequence[Condition], undescribed: Sequence[Condition], now: Now, outcome: Sequence[str] = ()
+) -> tuple[list[str], list[str]]:
+    """Return the lines of the summary, and a paragraph for each condition. The most urgent condition is the first.
+
+    `undescribed`: the conditions for which the message has no room. They count in the harm and in the time left.
+    """
+    harms = now.harm([*conditions, *undescribed])
+    summary = [*outcome, *_summary(conditions, undescribed, harms, now)]
     said = {sentence for line in summary for sentence in _BETWEEN_SENTENCES.split(line)}
     paragraphs = []
     for condition in conditions:
@@ -32,11 +37,14 @@ def sections(conditions: Sequence[Condition], now: Now, outcome: Sequence[str] =
     return summary, paragraphs
 
 
-def _summary(conditions: Sequence[Condition], harms: Sequence[Harm], now: Now) -> list[str]:
+def _summary(
+    conditions: Sequence[Condition], undescribed: Sequence[Condition], harms: Sequence[Harm], now: Now
+) -> list[str]:
     first, *others = conditions
     worst = [harm for harm in harms if harm.severity == first.severity]
     if worst:
-        lines = [" ".join(f"{harm.text}." for harm in worst), _time_left(conditions, worst, now), _cause(first)]
+        time_left = _time_left([*conditions, *undescribed], worst, now)
+        lines = [" ".join(f"{harm.text}." for harm in worst), time_left, _cause(first)]
     else:
         lines = [f"{_with_id(first.title, first)}.", "" if harms else first.effect]
     if first.action:

@@ -70,9 +70,10 @@ def beginning(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now, includ
     subjects = _subjects(foreground_first[:_SHOWN], alerts, now)
     alerts = {name: alerts[name] for name in dict.fromkeys((*subjects, *alerts))}
     shown = [conditions[name] for name in subjects]
+    undescribed = foreground_first[_SHOWN:]
 
     eased = [alert for alert in alerts.values() if state_of(alert) in NO_ERROR]
-    summary, details = page.sections(shown, now, outcome.of(eased, now).sentences)
+    summary, details = page.sections(shown, undescribed, now, outcome.of(eased, now).sentences)
     head = ["\n".join(summary), "Details:"]
     if included:
         titles = (alert.title for alert in included[:_SHOWN])
