@@ -5,7 +5,6 @@ from contextlib import closing
 
 import msgspec
 import pytest
-from tools.record_release import record_troubles
 
 from pathfleet.agent._fabric import storage_ports
 from pathfleet.agent._history import gaps
@@ -34,14 +33,9 @@ pytestmark = pytest.mark.xdist_group("later-troubles")
 RECORDED = {release.name: release for release in RELEASES if release.name not in ("0.1", "0.2", "0.3", "0.4", "0.5")}
 
 
-@pytest.fixture(scope="module", params=[*RECORDED] or ["unreleased"])
+@pytest.fixture(scope="module", params=RECORDED)
 def data(request, tmp_path_factory):
-    """The data of a release. Until one is recorded, the current code writes it."""
-    record = RECORDED.get(request.param)
-    if record is None:
-        record = tmp_path_factory.mktemp("record")
-        record_troubles(record, str(record))
-    return unpacked(record / "troubles.tar.xz", tmp_path_factory.mktemp("data"))
+    return unpacked(RECORDED[request.param] / "troubles.tar.xz", tmp_path_factory.mktemp("data"))
 
 
 @pytest.mark.parametrize(

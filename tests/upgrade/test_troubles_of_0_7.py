@@ -4,7 +4,6 @@ import json
 
 import msgspec
 import pytest
-from tools.record_release import record_troubles
 
 from pathfleet.agent._boot import reboots
 from pathfleet.agent._io_errors import failed_io
@@ -33,14 +32,9 @@ RECORDED = {release.name: release for release in RELEASES if tuple(map(int, rele
 LOST = {"state": "failed", "paths-active": 0, "paths-total": 2}
 
 
-@pytest.fixture(scope="module", params=[*RECORDED] or ["unreleased"])
+@pytest.fixture(scope="module", params=RECORDED)
 def data(request, tmp_path_factory):
-    """The data of a release. Until one is recorded, the current code writes it."""
-    record = RECORDED.get(request.param)
-    if record is None:
-        record = tmp_path_factory.mktemp("record")
-        record_troubles(record, str(record))
-    return unpacked(record / "troubles.tar.xz", tmp_path_factory.mktemp("data"))
+    return unpacked(RECORDED[request.param] / "troubles.tar.xz", tmp_path_factory.mktemp("data"))
 
 
 @pytest.mark.parametrize(
