@@ -47,6 +47,12 @@ async def open_problems(page: Page) -> None:
     await page.get_by_role("link", name="All problems").click()
 
 
+async def cancel_dialog(page: Page) -> None:
+    """Press Escape, and wait until the page has noticed it. Until the browser's later event, no dialog opens again."""
+    await page.keyboard.press("Escape")
+    await expect(page.locator("dialog > *")).to_have_count(0)
+
+
 async def accessible(page: Page) -> None:
     """Check the open dialog or else the page with axe, including colors."""
     if not await page.evaluate("'axe' in window"):

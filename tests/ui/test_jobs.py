@@ -11,7 +11,7 @@ from pathlib import Path
 from playwright.async_api import Locator, Page, expect
 
 from tests.core.fabric.san import topology
-from tests.ui.pages import accessible, accessible_in_both_themes, fits, picture, submit
+from tests.ui.pages import accessible, accessible_in_both_themes, cancel_dialog, fits, picture, submit
 from tests.ui.running_demo import SOON_MS, Running, all_are
 
 
@@ -63,7 +63,7 @@ async def test_two_switches_take_their_turns(page: Page, demo: Running, tmp_path
     await press(page, "End maintenance…")
     await press(dialog, "End maintenance")
     await expect(dialog.get_by_role("alert")).to_contain_text("cannot end the maintenance")
-    await page.keyboard.press("Escape")
+    await cancel_dialog(page)
 
     await run(tmp_path, "lab mend switch-a")
     await expect(page.get_by_text("but for less than 30 s")).to_be_visible(timeout=SOON_MS)
@@ -107,7 +107,7 @@ async def test_an_import_writes_what_it_previewed_and_the_command_would(
     file.write_bytes(file.read_bytes() + more)
     await press(dialog, "Save and roll out")
     await expect(dialog.get_by_role("alert")).to_contain_text("have changed since the preview")
-    await page.keyboard.press("Escape")
+    await cancel_dialog(page)
     await press(page, "Import…")
     await expect(dialog).to_contain_text("needs a different key on each node")
     await expect(dialog).to_contain_text("characters that are not text")
@@ -144,14 +144,14 @@ async def test_a_lun_grows_and_retires_from_its_page(page: Page, demo: Running, 
     await press(panel, "Set name…")
     await dialog.get_by_role("textbox").fill(other.alias)
     await expect(dialog).to_contain_text(f"another LUN or its storage: {other.wwid}")
-    await page.keyboard.press("Escape")
+    await cancel_dialog(page)
 
     name = await page.get_by_role("heading", level=1).inner_text()
     await run(tmp_path, "lab break backup1 20T --fault resize")
     await press(panel, f"Grow the LUN {name}…")
     await press(dialog, "Grow on all nodes")
     await expect(dialog).to_contain_text("The LUN has 20 TiB")
-    await page.keyboard.press("Escape")
+    await cancel_dialog(page)
     await expect(panel.get_by_role("button", name="Grow the LUN")).to_be_focused()
 
     await press(panel, f"Retire the LUN {name}…")
@@ -159,7 +159,7 @@ async def test_a_lun_grows_and_retires_from_its_page(page: Page, demo: Running, 
     await dialog.get_by_role("textbox").fill(wwid)
     await expect(dialog.get_by_role("button", name="Retire on all nodes")).to_be_disabled()
     await accessible(page)
-    await page.keyboard.press("Escape")
+    await cancel_dialog(page)
     await run(tmp_path, "lab break backup1 --fault unused")
     await press(panel, f"Retire the LUN {name}…")
     await dialog.get_by_role("textbox").fill(wwid)
