@@ -131,9 +131,10 @@ class Listener:
         self.last = ""
         self.changes = 0
         self.connections = 0
+        self.reconnects = True
 
     async def listen(self) -> None:
-        while True:
+        while self.reconnects:
             with contextlib.suppress(httpx2.HTTPError):
                 async with self._host.client() as client:
                     if not self.last:
@@ -209,7 +210,8 @@ async def test_killed_agents_leave_a_true_matrix_and_lose_no_event(
     await all_right(nodes, SETTLED_SECONDS)
     listeners = [Listener(host) for host in nodes]
     async with asyncio.TaskGroup() as tasks:
-        following = [tasks.create_task(listener.listen()) for listener in listeners]
+        for listener in listeners:
+            tasks.create_task(listener.listen())
         await until(lambda: all(listener.connections for listener in listeners), seconds=SETTLED_SECONDS)
         kills = await _mayhem(san, nodes, chance, time.monotonic() + SECONDS)
         took = await all_right(nodes, SETTLED_SECONDS)
@@ -218,8 +220,10 @@ async def test_killed_agents_leave_a_true_matrix_and_lose_no_event(
         relieve(san, "break", "switch-a", "")
         await until(lambda: all(listener.changes for listener in listeners), seconds=SETTLED_SECONDS)
         await _caught_up(nodes, listeners)
-        for task in following:
-            task.cancel()
+        # Not cancel(): anyio raises InvalidStateError if data reaches a Unix socket while its reader is canceled.
+        for host, listener in zip(nodes, listeners, strict=True):
+            listener.reconnects = False
+            await host.kill()
     print(
         f"{kills} kills; all columns right after {took:.1f} s; "
         + ", ".join(f"{each.changes} changes, {each.connections} connections" for each in listeners)
