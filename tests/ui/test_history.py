@@ -72,7 +72,9 @@ async def test_the_keyboard_selects_zooms_and_filters_and_the_address_has_it_all
     button = row(page, "hba1 of pve3").get_by_role("button")
     await button.press("Enter")
     await expect(page.get_by_role("link", name="Zoom to incident")).to_be_focused()
-    await page.keyboard.press("Enter")
+    # The same rows show before the zoom, and none while it loads.
+    async with page.expect_response(re.compile("history/outages.*until=")):
+        await page.keyboard.press("Enter")
     await expect(page.get_by_label("From")).to_have_value(re.compile("T23:43"))
     await expect(row(page, "Switch san-a")).to_contain_text("22:10")
     await picture(page, "history-zoomed")
