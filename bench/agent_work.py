@@ -15,17 +15,17 @@ from pathlib import Path
 
 from bench import san
 from bench.timing import Contender, here
-from pathfleet.agent.baseline import Baseline
-from pathfleet.agent.collect import Collector
-from pathfleet.agent.connections import Connections
-from pathfleet.core import wire
-from pathfleet.core.paths import maps
-from pathfleet.core.paths.health import judge_all
+from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.maps.baseline import Baseline
+from pathfleet.agent.maps.collector import Collector
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import judge_all
 from pathfleet.core.report import node as node_info
 from pathfleet.core.report.detail import Details, detail_of
 from pathfleet.core.report.snapshot import Snapshot, contents
-from pathfleet.system.connections import Connections as SysfsConnections
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.core.wire import wire
+from pathfleet.system.fabric.connections import Connections as SysfsConnections
+from pathfleet.system.maps.sysfs import Sysfs
 
 MAPS = 1_000
 _NEW = "all maps are new: report, flags and packing"

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from bench import release
 from bench.row import Row
-from pathfleet.capture._logs.pasted.blocks import LOG_LIMIT
+from pathfleet.capture.logs.pasted.blocks import LOG_LIMIT
 from tests.capture.hosts import UP, listing
 
 MAPS = 1000

@@ -21,15 +21,15 @@ from bench.scale.network import Network
 from bench.scale.peers import Setup
 from bench.scale.servers import Webhook
 from bench.services_idle import TOPOLOGY, Services, sample
-from pathfleet.agent._doctor.examination import PERIOD_SECONDS
-from pathfleet.agent._report.loop import ALIVE_SECONDS
-from pathfleet.core._alerts import routes
-from pathfleet.core._report import examination
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.san import San
+from pathfleet.agent.doctor.examination import PERIOD_SECONDS
+from pathfleet.agent.report.loop import ALIVE_SECONDS
+from pathfleet.core.alerts import routes
+from pathfleet.core.report import examination
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.san import San
 from pathfleet.store import Store
-from pathfleet.store._etcd.engine import EtcdStore
-from pathfleet.store._pmxcfs.engine import PmxcfsStore
+from pathfleet.store.etcd.engine import EtcdStore
+from pathfleet.store.pmxcfs.engine import PmxcfsStore
 from tests.store.pmxcfs_cluster import Pmxcfs
 
 _NODES, _LUNS = 8, 50

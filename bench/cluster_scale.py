@@ -17,7 +17,7 @@ from bench.row import Row
 from bench.scale import costs, events
 from bench.scale.cluster import Cluster, can_run, directories
 from bench.scale.network import Network
-from pathfleet.core._store.cluster_size import SMALL
+from pathfleet.core.wire.cluster_size import SMALL
 
 _NODES = int(os.environ.get("PATHFLEET_BENCH_NODES", "1000"))
 #: Large before its real nodes start. So its model is no holder either, and has comparable traffic.

@@ -20,9 +20,9 @@ from bench.scale import answers
 from bench.scale.cluster import REAL, Cluster, can_run, directories, until
 from bench.scale.network import Network
 from bench.scale.servers import Message
-from pathfleet.cluster._alerts.sender import STEP_SECONDS
-from pathfleet.lab._fabric import faults
-from pathfleet.lab._host.devices import Map
+from pathfleet.cluster.alerts.sender import STEP_SECONDS
+from pathfleet.lab.fabric import faults
+from pathfleet.lab.host.devices import Map
 
 #: If nothing else is broken, which is stricter than docs/alerts.md, and its guarantee for any case.
 _ALONE_SECONDS, _DEADLINE_SECONDS = 25, 60

@@ -20,12 +20,12 @@ from bench import guests, release
 from bench.guests import DISKS_OF_GUEST, GUESTS, Volume
 from bench.row import Row, table
 from bench.services_idle import TOPOLOGY, Services, sample
-from pathfleet.agent._doctor.examination import PERIOD_SECONDS
-from pathfleet.core._load.document import ClusterLoad
-from pathfleet.core._report import examination, users
-from pathfleet.core._traffic.document import INTERVAL
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.san import San
+from pathfleet.agent.doctor.examination import PERIOD_SECONDS
+from pathfleet.core.load.document import ClusterLoad
+from pathfleet.core.load.traffic.document import INTERVAL
+from pathfleet.core.report import examination, users
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.san import San
 
 _START_SECONDS = 240
 _WARM_UP_SECONDS = 120

@@ -11,11 +11,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from bench.row import Row
-from pathfleet.agent._doctor.identities import TURN_SECONDS
-from pathfleet.core._storage.tasks import EVERY_PATH, CheckIdentities
-from pathfleet.system._disks.inquiry import Inquirer
-from pathfleet.system._disks.scsi import identification
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.agent.doctor.identities import TURN_SECONDS
+from pathfleet.core.storage.tasks import EVERY_PATH, CheckIdentities
+from pathfleet.system.disks.inquiry import Inquirer
+from pathfleet.system.disks.scsi import identification
+from pathfleet.system.maps.sysfs import Sysfs
 
 _LUNS = 1000
 _PORTS = 4

@@ -12,16 +12,16 @@ from tempfile import TemporaryDirectory
 from bench import process
 from bench.row import Row
 from bench.services_idle import TOPOLOGY, Services
-from pathfleet.core._report import examination, log
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.san import San
+from pathfleet.core.report import examination, log
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.san import San
 from tests.journald import can_run
 
 SOURCE = Path(__file__).parents[1] / "src"
 _WITHOUT_READER = """
 import asyncio, runpy, sys
 if sys.argv[1] == "agent":
-    from pathfleet.agent._logs.watch import LogWatch
+    from pathfleet.agent.logs.watch import LogWatch
     LogWatch.follow = lambda _: asyncio.sleep(86400)
 runpy.run_module("pathfleet", run_name="__main__")
 """

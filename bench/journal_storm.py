@@ -15,11 +15,11 @@ from bench.journal_idle import SOURCE
 from bench.row import Row
 from bench.scale.network import Network
 from bench.services_idle import TOPOLOGY, Services
-from pathfleet.core._report import examination, failed_io, log, report
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.node import Node
-from pathfleet.system._maps.uevents import Uevent
+from pathfleet.core.report import examination, failed_io, log, report
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host.node import Node
+from pathfleet.system.maps.uevents import Uevent
 from tests.journald import can_run
 
 _LINES = 100_000

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from bench.row import Row
-from pathfleet.lab._fabric import faults, san_file
+from pathfleet.lab.fabric import faults, san_file
 from tests.store.etcd_peers import topology
 from tests.truth import timelapse
 from tests.truth.stepped import Stepped, stepped

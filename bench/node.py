@@ -10,8 +10,8 @@ from pathlib import Path
 from msgspec import Struct
 
 from bench.san import San
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.ports import Port
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.ports import Port
 
 
 class Node(Struct, frozen=True):

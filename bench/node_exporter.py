@@ -14,7 +14,7 @@ from statistics import fmean
 import httpx2
 
 from bench import process
-from pathfleet.lab._host.kernel import Kernel
+from pathfleet.lab.host.kernel import Kernel
 from tests.patience import until
 
 COLLECTORS = ("diskstats", "fibrechannel")

@@ -15,9 +15,9 @@ from bench import rival_json, san
 from bench.row import Row
 from bench.san import San
 from bench.timing import here, take_turns
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._report import report
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.report import report
 
 _NOW = 1_751_546_766
 _PYTHON, _PERL = "Python json", "Perl JSON::XS"

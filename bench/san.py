@@ -12,9 +12,9 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from pathfleet.core.paths.health import Facts
-from pathfleet.core.paths.ports import Port
-from pathfleet.lab.devices import sd_name
+from pathfleet.core.maps.health import Facts
+from pathfleet.core.maps.ports import Port
+from pathfleet.lab.host.devices import sd_name
 
 _SIZES = tuple(gigabytes << 30 for gigabytes in (32, 100, 512, 2048, 4096))
 _INITIATORS = ("0x2100000e1ed0a1b0", "0x2100000e1ed0a1b1")

@@ -17,13 +17,13 @@ from statistics import fmean
 from bench import node_exporter, process, release
 from bench.node_exporter import NodeExporter
 from bench.row import Row
-from pathfleet.agent._doctor.examination import PERIOD_SECONDS
-from pathfleet.core._report import examination
-from pathfleet.core._report import node as node_info
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.node import Node
-from pathfleet.lab._host.sysfs_tree import Tree
+from pathfleet.agent.doctor.examination import PERIOD_SECONDS
+from pathfleet.core.report import examination
+from pathfleet.core.report import node as node_info
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host.node import Node
+from pathfleet.lab.host.sysfs_tree import Tree
 from tests.journald import Journald, can_run
 
 TOPOLOGY = """

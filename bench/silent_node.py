@@ -19,9 +19,9 @@ from bench import guests, release
 from bench.guests import FIRST_ID, GUESTS, Volume
 from bench.row import Row
 from bench.services_idle import TOPOLOGY, Services
-from pathfleet.core._report import examination
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.san import San
+from pathfleet.core.report import examination
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.san import San
 from tests.ports import free_ports
 
 _ASKED, _SILENT = "node1", "node2"

@@ -14,11 +14,11 @@ from pathlib import Path
 
 from bench.row import Row
 from bench.timing import Contender, take_turns
-from pathfleet.api._client.own_agent import OwnAgent
-from pathfleet.core._view.answers import Summary
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.clock import Clock
-from pathfleet.lab._fabric.san import San
+from pathfleet.api.client.own_agent import OwnAgent
+from pathfleet.core.fabric.answers.messages import Summary
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.clock import Clock
+from pathfleet.lab.fabric.san import San
 from pathfleet.settings import load
 from tests.patience import until
 from tests.store import etcd_servers

@@ -21,12 +21,12 @@ from bench.row import Row
 from bench.scale.cluster import directories
 from bench.scale.network import Network
 from bench.timing import Times
-from pathfleet.agent._report.loop import FOLLOW_UP_SECONDS, POLL_SECONDS, SPACING_SECONDS
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.node import Node
+from pathfleet.agent.report.loop import FOLLOW_UP_SECONDS, POLL_SECONDS, SPACING_SECONDS
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host.node import Node
 from pathfleet.store import open_store
-from pathfleet.system._maps.uevents import Uevent
+from pathfleet.system.maps.uevents import Uevent
 from tests.patience import until
 from tests.store import etcd_servers
 from tests.store.etcd_peers import GeneratedPeers, topology

@@ -20,12 +20,12 @@ from playwright.sync_api import Browser, Page, sync_playwright
 from bench import release
 from bench.row import Row
 from bench.timing import take_turns
-from pathfleet.agent._history import faults, tables
-from pathfleet.cluster._alerts import deliveries
-from pathfleet.core._alerts.record import Record
-from pathfleet.core._config import configuration
-from pathfleet.core._history.changes import Change
-from pathfleet.lab._fabric import san_file
+from pathfleet.agent.history import faults, tables
+from pathfleet.cluster.alerts import deliveries
+from pathfleet.core.alerts.record import Record
+from pathfleet.core.config import configuration
+from pathfleet.core.history.changes import Change
+from pathfleet.lab.fabric import san_file
 from pathfleet.store import open_store
 from tests.agent import outages
 from tests.patience import block_until

@@ -104,7 +104,7 @@ def _cached_authorities() -> Iterator[None]:
 @pytest.fixture(scope="session", autouse=True)
 def _cached_web_ui() -> Iterator[None]:
     """Compress each file of the web UI once, instead of once for each of thousands of servers."""
-    from pathfleet.api._server import web_ui
+    from pathfleet.api.server import web_ui
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(web_ui, "_file", functools.cache(web_ui._file))

@@ -16,7 +16,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
-from pathfleet.core._alerts import routes
+from pathfleet.core.alerts import routes
 from pathfleet.errors import Conflict, LockBusy, StoreError, StoreUnavailable
 from pathfleet.store import (
     Change,

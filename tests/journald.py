@@ -10,7 +10,7 @@ import time
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from pathfleet.system._process import program
+from pathfleet.system.process import program
 
 _PROGRAM = "/lib/systemd/systemd-journald"
 _ISOLATED = """

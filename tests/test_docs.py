@@ -1,6 +1,7 @@
 """The documentation covers every command, setting, state, operation and metric."""
 
 import re
+import tomllib
 from pathlib import Path
 
 import click
@@ -8,9 +9,9 @@ import msgspec
 import pytest
 from tools import man_pages, write_reference
 
-from pathfleet.core._doctor.rules import BY_CODE
-from pathfleet.core._maps.health import Flag, Health
-from pathfleet.core._maps.maps import Daemon
+from pathfleet.core.doctor.rules import BY_CODE
+from pathfleet.core.maps.health import Flag, Health
+from pathfleet.core.maps.maps import Daemon
 from pathfleet.settings import Settings
 from tests.manual.contents import DOCS, ROOT, commands
 
@@ -64,16 +65,11 @@ def test_every_link_leads_to_a_file_and_its_heading(document: Path) -> None:
             assert anchor in {re.sub(r"[^\w -]", "", each).replace(" ", "-") for each in headings}, link
 
 
-def test_the_map_of_subjects_shows_the_folders() -> None:
-    page = (DOCS / "development/architecture.md").read_text()
-    layers = re.search(r"^\| subject \| about \|(.*)\|$", page, re.MULTILINE)[1].replace(" ", "").split("|")
-    rows = re.findall(r"^\| `(_\w+)` \|.*?\|(.*)\|$", page, re.MULTILINE)
-    shown = {
-        (layer, subject) for subject, row in rows for layer, x in zip(layers, row.split("|"), strict=True) if "x" in x
-    }
-    folders = {file.parts[-3:-1] for layer in layers for file in ROOT.glob(f"src/pathfleet/{layer}/_*/__init__.py")}
-    assert shown <= folders
-    assert {subject for _, subject in folders - shown} & dict(rows).keys() == set()
+def test_the_architecture_has_the_folders_of_the_core_in_their_order() -> None:
+    shown = re.findall(r"^\| `core/(\w+)/` ", (DOCS / "development/architecture.md").read_text(), re.MULTILINE)
+    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
+    (contract,) = (contract for contract in contracts if contract.get("containers") == ["pathfleet.core"])
+    assert shown == contract["layers"][::-1]
 
 
 def test_the_modules_of_the_architecture_exist() -> None:

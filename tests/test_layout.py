@@ -19,18 +19,22 @@ def test_each_module_of_a_layer_is_in_the_folder_of_a_subject():
     files = (file.relative_to(SOURCE / layer) for layer in LAYERS for file in (SOURCE / layer).rglob("*.py"))
     modules = [file for file in files if file.name != "__init__.py"]
 
-    assert [file for file in modules if not re.fullmatch(r"_\w+(/[a-z]\w*)+\.py", str(file))] == []
+    assert [file for file in modules if not re.fullmatch(r"[a-z]\w+(/[a-z]\w*)+\.py", str(file))] == []
+
+
+def test_no_folder_or_module_starts_with_an_underscore():
+    assert [file for file in SOURCE.rglob("*.py") if re.search(r"/_[a-z]", f"/{file.relative_to(SOURCE)}")] == []
 
 
 def test_a_folder_has_at_most_30_modules_and_says_what_belongs_there():
-    for folder in folders(SOURCE) - folders(SOURCE / "_released"):
+    for folder in folders(SOURCE):
         assert len([*folder.glob("[a-z]*.py")]) <= 30, folder
         assert (folder / "__init__.py").read_text().startswith('"""'), folder
 
 
 def test_the_folders_of_tests_are_those_of_the_source():
     for layer in LAYERS:
-        mirrored = {str(each.relative_to(SOURCE)).replace("/_", "/") for each in folders(SOURCE / layer)}
+        mirrored = {str(each.relative_to(SOURCE)) for each in folders(SOURCE / layer)}
 
         assert {str(each.relative_to(TESTS)) for each in folders(TESTS / layer)} - mirrored == set()
 

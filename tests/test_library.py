@@ -7,11 +7,11 @@ import tomllib
 from pathlib import Path
 
 import pathfleet
-from pathfleet.api._client.client import Client
-from pathfleet.core._view.view import Status
+from pathfleet.api.client.client import Client
+from pathfleet.core.view.view import Status
 from pathfleet.errors import PathfleetError
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
 from tests.capture.hosts import UP, cells, listing
 from tests.cli.commands import run_beside
 from tests.patience import until

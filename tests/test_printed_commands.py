@@ -12,18 +12,18 @@ SOURCE = Path(__file__).parents[1] / "src/pathfleet"
 OPEN_COMMAND = re.compile(r"`(pathfleet|multipathd?|dmsetup|wipefs|chmod|chown|mv|rm|[lp]v[a-z]+|vg[a-z]+) [^`]*\Z")
 #: Words of pathfleet itself, and names that were checked or quoted before.
 PLAIN = {
-    ("api/_client/forward.py", "rule"),
-    ("cli/_fabric/maintenance_start.py", "window.id"),
-    ("core/_change/window_start.py", "number"),
-    ("core/_fabric/maintenance/explained.py", "window.id"),
-    ("cli/_view/overview.py", "option"),
-    ("core/_config/hiding.py", "wwids"),
-    ("cli/_store/store.py", "copy"),
-    ("system/_services/pvesh.py", "path"),
-    ("cli/_alerts/alerts.py", "name"),
-    ("core/_doctor/rules/nvme.py", "cell.paths_active"),
-    ("core/_config/properties.py", "row.name"),
-    ("core/_doctor/rules/delivery.py", "NO_TARGET"),
+    ("api/client/forward.py", "rule"),
+    ("cli/fabric/maintenance_start.py", "window.id"),
+    ("core/view/window_start.py", "number"),
+    ("core/fabric/maintenance/explained.py", "window.id"),
+    ("cli/view/overview.py", "option"),
+    ("core/config/hiding.py", "wwids"),
+    ("cli/store/store.py", "copy"),
+    ("system/services/pvesh.py", "path"),
+    ("cli/alerts/alerts.py", "name"),
+    ("core/doctor/rules/nvme.py", "cell.paths_active"),
+    ("core/config/properties.py", "row.name"),
+    ("core/doctor/rules/delivery.py", "NO_TARGET"),
 }
 
 

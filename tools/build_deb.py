@@ -9,7 +9,7 @@ from pathlib import Path
 import build_tree
 from build_tree import DOCUMENTS, PACKAGING, PYTHONS, epoch, filled, run, write
 from pathfleet import __version__
-from pathfleet.system._alerts.proxmox import TEMPLATES
+from pathfleet.system.alerts.proxmox import TEMPLATES
 
 PYTHON = "/usr/bin/python3"
 NEWER_PYTHON = "3.15"

@@ -1,6 +1,6 @@
 """Compare the text, JSON, metrics and alerts of generated histories between a commit and the working tree.
 
-Both run the histories of that commit, so a changed test hides no difference. A new JSON field is only listed.
+Each runs its own `tests/truth`, where a changed history is a difference too. A new JSON field is only listed.
 """
 
 import argparse
@@ -33,11 +33,11 @@ def _checkout(name: str) -> Path:
     return directory
 
 
-def _record(tests: Path, source: Path, directory: Path, seeds: Iterable[int]) -> None:
+def _record(source: Path, directory: Path, seeds: Iterable[int]) -> None:
     if missing := [str(seed) for seed in seeds if not (directory / f"{seed}.gz").exists()]:
         environment = {**os.environ, "PYTHONPATH": str(source / "src"), "PYTHONHASHSEED": "0", "TZ": "UTC"}
         command = [sys.executable, "-m", "tests.truth.outputs", str(directory), *missing]
-        subprocess.run(command, cwd=tests, env=environment, check=True)
+        subprocess.run(command, cwd=source, env=environment, check=True)
 
 
 def differences(old: object, new: object, place: str) -> Iterator[tuple[str, str | None]]:
@@ -75,9 +75,9 @@ def main() -> int:
     options = parser.parse_args()
     base, seeds = _checkout(options.commit), range(options.first, options.first + options.count)
     changed, added = Counter[str](), set[str]()
-    _record(base, base, base, seeds)
+    _record(base, base, seeds)
     with tempfile.TemporaryDirectory() as directory:
-        _record(base, REPOSITORY, Path(directory), seeds)
+        _record(REPOSITORY, Path(directory), seeds)
         for seed in seeds:
             for step, place, lines in _compared(base / f"{seed}.gz", Path(directory, f"{seed}.gz")):
                 if lines is None:

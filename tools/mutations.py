@@ -27,30 +27,30 @@ SOURCE, TESTS = REPOSITORY / "src/pathfleet", REPOSITORY / "tests"
 #: The modules that decide, and their nearest tests. Both are patterns.
 NEAREST = {
     # health
-    "core/_maps/health.py": "core/maps/**/test_*.py",
-    "core/_maps/nvme.py": "core/maps/**/test_*.py",
-    "core/_maps/siblings.py": "core/maps/**/test_*.py",
-    "core/_maps/stalls.py": "core/maps/**/test_*.py",
-    "core/_matrix/*.py": "core/matrix/**/test_*.py",
-    "core/_view/summary.py": "core/view/**/test_*.py",
-    "core/_io_errors/unchecked_users.py": "core/io_errors/**/test_*.py",
+    "core/maps/health.py": "core/maps/**/test_*.py",
+    "core/maps/nvme.py": "core/maps/**/test_*.py",
+    "core/maps/siblings.py": "core/maps/**/test_*.py",
+    "core/maps/stalls.py": "core/maps/**/test_*.py",
+    "core/matrix/*.py": "core/matrix/**/test_*.py",
+    "core/view/summary.py": "core/view/**/test_*.py",
+    "core/doctor/io_errors/unchecked_users.py": "core/io_errors/**/test_*.py",
     # causes, impact and windows
-    "core/_fabric/*/*.py": "core/fabric/**/test_*.py",
+    "core/fabric/*/*.py": "core/fabric/**/test_*.py",
     # alerts
-    "core/_alerts/*.py": "core/alerts/**/test_*.py",
-    "core/_alerts/text/*.py": "core/alerts/**/test_*.py",
-    "cluster/_alerts/sender.py": "cluster/alerts/**/test_*.py",
-    "cluster/_alerts/store_failure.py": "cluster/alerts/**/test_*.py",
-    "cluster/_alerts/node_*.py": "cluster/alerts/**/test_*.py",
+    "core/alerts/*.py": "core/alerts/**/test_*.py",
+    "core/alerts/text/*.py": "core/alerts/**/test_*.py",
+    "cluster/alerts/sender.py": "cluster/alerts/**/test_*.py",
+    "cluster/alerts/store_failure.py": "cluster/alerts/**/test_*.py",
+    "cluster/alerts/node_*.py": "cluster/alerts/**/test_*.py",
     # guards
-    "cluster/_storage/guard.py": "cluster/storage/test_guard.py",
-    "cluster/_storage/in_use.py": "cluster/storage/test_in_use.py",
-    "executor/_storage/*_tasks.py": "executor/**/test_*.py",
-    "executor/_config/stranded_maps.py": "executor/**/test_*.py",
+    "cluster/storage/guard.py": "cluster/storage/test_guard.py",
+    "cluster/storage/in_use.py": "cluster/storage/test_in_use.py",
+    "executor/storage/*_tasks.py": "executor/**/test_*.py",
+    "executor/config/stranded_maps.py": "executor/**/test_*.py",
     # rollback
-    "executor/_config/apply.py": "executor/**/test_*.py",
-    "executor/_config/verify.py": "executor/**/test_*.py",
-    "cluster/_platform/proxmox_change.py": "cluster/platform/test_proxmox_*.py",
+    "executor/config/apply.py": "executor/**/test_*.py",
+    "executor/config/verify.py": "executor/**/test_*.py",
+    "cluster/platform/proxmox_change.py": "cluster/platform/test_proxmox_*.py",
 }
 #: Slips that people make. Most other operators, such as `+` to `<<`, fail at once and would flatter the tests.
 OPERATORS = (
@@ -153,7 +153,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("count", type=int)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--below", default="", help="only this folder, such as core/_fabric")
+    parser.add_argument("--below", default="", help="only this folder, such as core/fabric")
     options = parser.parse_args()
     population = [mutation for mutation in all_mutations() if mutation.module.is_relative_to(options.below)]
     if not 0 < options.count <= len(population):

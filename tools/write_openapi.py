@@ -6,8 +6,8 @@ from pathlib import Path
 
 import msgspec
 
-from pathfleet.api._server import openapi
-from pathfleet.api._server.server import OPERATIONS
+from pathfleet.api.server import openapi
+from pathfleet.api.server.server import OPERATIONS
 
 if __name__ == "__main__":
     document = msgspec.json.encode(openapi.document(OPERATIONS))

@@ -12,14 +12,14 @@ from pathlib import Path
 import click
 import msgspec
 
-from pathfleet.api._server.operation import Operation
-from pathfleet.api._server.server import OPERATIONS
+from pathfleet.api.server.operation import Operation
+from pathfleet.api.server.server import OPERATIONS
 from pathfleet.cli import COMMANDS, pathfleet
-from pathfleet.core._config.properties import PROPERTIES
-from pathfleet.core._doctor.rules import RULES
-from pathfleet.core._logs.hints import KINDS_AND_HINTS
-from pathfleet.core._logs.kinds import Kind
-from pathfleet.core._problems.preconditions import with_conditions
+from pathfleet.core.config.properties import PROPERTIES
+from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.fabric.guards import with_conditions
+from pathfleet.core.logs.hints import KINDS_AND_HINTS
+from pathfleet.core.logs.kinds import Kind
 
 REFERENCE = Path(__file__).parents[1] / "docs/reference"
 BEGIN = "<!-- tools/write_reference.py generates the text from here to the next mark. -->\n"

@@ -23,14 +23,14 @@ from bench.scale.etcd import Etcd
 from bench.scale.network import Network
 from bench.scale.peers import Setup, Totals
 from bench.scale.servers import Meter, PeerApi, Webhook
-from pathfleet.core._alerts import routes
-from pathfleet.core._report import examination, users
-from pathfleet.core._store.cluster_size import HOLDERS, SMALL
-from pathfleet.lab._fabric import faults, san_file
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.node import Node
-from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.store._etcd.engine import EtcdStore
+from pathfleet.core.alerts import routes
+from pathfleet.core.report import examination, users
+from pathfleet.core.wire.cluster_size import HOLDERS, SMALL
+from pathfleet.lab.fabric import faults, san_file
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host.node import Node
+from pathfleet.lab.host.sysfs_tree import Tree
+from pathfleet.store.etcd.engine import EtcdStore
 from tests import journald, patience
 from tests.cli.commands import Ran, spawn
 from tests.ports import free_ports

@@ -15,7 +15,7 @@ from bench.scale import answers
 from bench.scale.cluster import Cluster, until
 from bench.scale.servers import Meter
 from bench.timing import Times
-from pathfleet.core._store.wire import REFRESH
+from pathfleet.core.wire.wire import REFRESH
 
 _WARM_UP_SECONDS = 15
 _GROWTH = 1.5

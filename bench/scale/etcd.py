@@ -8,10 +8,10 @@ import re
 import subprocess
 from pathlib import Path
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._etcd import join as etcd_join
-from pathfleet.cluster._etcd.member_files import Machine
-from pathfleet.system._services.etcd_service import EtcdService, endpoint
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.etcd import join as etcd_join
+from pathfleet.cluster.etcd.member_files import Machine
+from pathfleet.system.services.etcd_service import EtcdService, endpoint
 
 
 class Etcd:

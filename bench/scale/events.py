@@ -15,9 +15,9 @@ import httpx2
 from bench.row import Row
 from bench.scale import answers
 from bench.scale.cluster import LUNS, Cluster, until
-from pathfleet.cluster._alerts.sender import STEP_SECONDS, TURN_SECONDS
-from pathfleet.core._alerts.conditions import DELAYS
-from pathfleet.core._report import report
+from pathfleet.cluster.alerts.sender import STEP_SECONDS, TURN_SECONDS
+from pathfleet.core.alerts.conditions import DELAYS
+from pathfleet.core.report import report
 from pathfleet.errors import Torn
 
 _FLAPS = 10

@@ -8,7 +8,7 @@ import socket
 import subprocess
 from collections.abc import Iterable
 
-from pathfleet.system._maps.uevents import Uevent
+from pathfleet.system.maps.uevents import Uevent
 
 _CLONE_NEWNET = 0x40000000  # linux/sched.h
 _NETLINK_KOBJECT_UEVENT, _KERNEL_GROUP = 15, 1

@@ -21,14 +21,14 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from pathfleet.agent._report.loop import ALIVE_AGAIN_SECONDS, ALIVE_SECONDS
-from pathfleet.core._report import node
-from pathfleet.core._store import wire
+from pathfleet.agent.report.loop import ALIVE_AGAIN_SECONDS, ALIVE_SECONDS
+from pathfleet.core.report import node
+from pathfleet.core.wire import wire
 from pathfleet.store import ONLINE_SECONDS
-from pathfleet.store._etcd import url
-from pathfleet.store._etcd.gateway import Gateway
-from pathfleet.store._etcd.locks import new_lease
-from pathfleet.store._etcd.messages import Event, Watched, Wrote, at, below, last_written, putting, reading, removing
+from pathfleet.store.etcd import url
+from pathfleet.store.etcd.gateway import Gateway
+from pathfleet.store.etcd.locks import new_lease
+from pathfleet.store.etcd.messages import Event, Watched, Wrote, at, below, last_written, putting, reading, removing
 
 #: The writes that are under way. More would only make the real agents wait for this machine.
 _AT_ONCE = 16

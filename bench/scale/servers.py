@@ -13,7 +13,7 @@ import msgspec
 from msgspec import Struct
 
 from bench.scale.peers import Setup
-from pathfleet.core._alerts.record import Item
+from pathfleet.core.alerts.record import Item
 
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 

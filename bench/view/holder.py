@@ -8,7 +8,7 @@ import time
 import msgspec
 from msgspec import Struct
 
-from pathfleet.core.view import View
+from pathfleet.core.view.view import View
 
 
 class Step(Struct, frozen=True):

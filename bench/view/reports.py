@@ -11,10 +11,9 @@ from pathlib import Path
 import msgspec
 from msgspec import Struct
 
-from pathfleet.core._fabric import report as fabric
-from pathfleet.core._report import node, report, users
-from pathfleet.core._store import wire
-from pathfleet.lab._fabric import faults, san_file
+from pathfleet.core.report import fabric, node, report, users
+from pathfleet.core.wire import wire
+from pathfleet.lab.fabric import faults, san_file
 from tests.store.etcd_peers import port_of, topology
 from tests.truth import timelapse
 from tests.truth.stepped import stepped

@@ -11,19 +11,18 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet._released import names_of
-from pathfleet.agent._maps.own_maps import collector as collector  # noqa: PLC0414 - also a name of this module
-from pathfleet.api._client.ask import Asker
-from pathfleet.api._client.client import Client
-from pathfleet.api._client.own_agent import AGENT_SECONDS
-from pathfleet.core._maps.listing import Answer, with_io_errors, with_other_luns, with_stalls
-from pathfleet.core._matrix.column import UNREAD_STATE
-from pathfleet.core._view.view import Status
+from pathfleet.agent.maps.own_maps import collector as collector  # noqa: PLC0414 - also a name of this module
+from pathfleet.api.client.ask import Asker
+from pathfleet.api.client.client import Client
+from pathfleet.api.client.own_agent import AGENT_SECONDS
+from pathfleet.core.maps.listing import Answer, with_io_errors, with_other_luns, with_stalls
+from pathfleet.core.matrix.column import UNREAD_STATE
+from pathfleet.core.view.view import Status
 from pathfleet.errors import BadRequest, PathfleetError
 from pathfleet.settings import Settings, load
 
 if TYPE_CHECKING:
-    from pathfleet.capture._audit.audit import Audit
+    from pathfleet.capture.audit.audit import Audit
 
 File = str | os.PathLike[str]
 
@@ -52,9 +51,9 @@ def read_captures(
 
     A source that cannot be read raises nothing: it is an unknown node.
     """
-    from pathfleet.capture._audit import audit  # noqa: PLC0415 - other commands start faster without them
-    from pathfleet.capture._sources import ssh  # noqa: PLC0415 - other commands start faster without them
-    from pathfleet.capture._sources.sources import read  # noqa: PLC0415
+    from pathfleet.capture.audit import audit  # noqa: PLC0415 - other commands start faster without them
+    from pathfleet.capture.sources import ssh  # noqa: PLC0415 - other commands start faster without them
+    from pathfleet.capture.sources.sources import read  # noqa: PLC0415
 
     names = _names(sources)
     if not names:
@@ -99,7 +98,3 @@ async def maps_of(current: Settings, paths_expected: Mapping[str, int] | None = 
         except PathfleetError as error:
             unchecked.append(f"stalls, I/O errors and paths to another LUN may not be shown: {error}")
     return replace(found, unchecked=tuple(unchecked))
-
-
-if not TYPE_CHECKING:
-    __getattr__ = names_of(__name__)

@@ -12,62 +12,63 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from pathfleet.agent._boot.clock_steps import ClockSteps
-from pathfleet.agent._doctor.examination import Examiner, context
-from pathfleet.agent._doctor.identities import IdentityWatch
-from pathfleet.agent._doctor.last_lvm_scan import LastScan
-from pathfleet.agent._fabric.node_ports import PortReader
-from pathfleet.agent._fabric.sessions import KnownSessions
-from pathfleet.agent._history.own_outages import OwnOutages
-from pathfleet.agent._history.recorder import Recorder
-from pathfleet.agent._io_errors.errors_watch import read_users_of_errors, watch_acknowledgment
-from pathfleet.agent._io_errors.unchecked_watch import watch_unchecked
-from pathfleet.agent._load.recorder import LoadRecorder
-from pathfleet.agent._logs.watch import LogWatch
-from pathfleet.agent._maps.collector import Collector, Snapshot
-from pathfleet.agent._maps.device_names import DeviceNames
-from pathfleet.agent._maps.on_demand import OnDemand
-from pathfleet.agent._maps.open_maps import watch_open_maps
-from pathfleet.agent._maps.own_maps import read_for_command
-from pathfleet.agent._report.loop import NOT_COLLECTING, Agent, UeventSource
-from pathfleet.agent._report.without_store import OwnReport
-from pathfleet.agent._storage.plugin_disks import PluginDisks
-from pathfleet.agent._traffic.recorder import IoRecorder
-from pathfleet.agent._use.publisher import Reader, publish_users
-from pathfleet.agent._use.removals import release_unused
-from pathfleet.agent._use.unmounts import follow_unmounts
-from pathfleet.api._alerts.operations import elsewhere
-from pathfleet.api._alerts.without_store import ask_permit
-from pathfleet.api._client.exchange import transport_errors
-from pathfleet.api._client.forward import Peers
-from pathfleet.api._client.relay import Relay
-from pathfleet.api._history import operations as history
-from pathfleet.api._server.operation import Operation
-from pathfleet.api._server.server import OPERATIONS, Server
-from pathfleet.api._server.service import Service
-from pathfleet.api._use.unused import ask_unused
-from pathfleet.cluster._alerts import deliveries
-from pathfleet.cluster._alerts.node_sender import OwnAlerts
-from pathfleet.cluster._alerts.sender import ClusterSender
-from pathfleet.cluster._alerts.store_failure import Outage
-from pathfleet.cluster._config import drift
-from pathfleet.cluster._doctor.accept import end_with_problems
-from pathfleet.cluster._fabric.maintenance import end_expired
-from pathfleet.cluster._fabric.notes import keep_ids
-from pathfleet.cluster._platform.platform import platform_of
-from pathfleet.cluster._storage import lun_list
-from pathfleet.cluster._storage.learned_luns import keep_storage_luns
-from pathfleet.cluster._store.copies import Copies
-from pathfleet.cluster._store.tokens import Access, new_secret
-from pathfleet.cluster._view.forgotten import end_with_returns, follow_kept_users
-from pathfleet.cluster._view.holders import Holders
-from pathfleet.cluster._view.live import Live, NoView
-from pathfleet.cluster._view.scaled_live import ScaledLive
-from pathfleet.core._alerts import clock_steps
-from pathfleet.core._alerts.record import Record
-from pathfleet.core._doctor.rules.failed_io import luns_with_errors
-from pathfleet.core._facts.node_facts import NodeFacts
-from pathfleet.core._maps.listing import (
+from pathfleet.agent.boot.clock_steps import ClockSteps
+from pathfleet.agent.doctor.examination import Examiner, context
+from pathfleet.agent.doctor.identities import IdentityWatch
+from pathfleet.agent.doctor.last_lvm_scan import LastScan
+from pathfleet.agent.fabric.node_ports import PortReader
+from pathfleet.agent.fabric.sessions import KnownSessions
+from pathfleet.agent.history.own_outages import OwnOutages
+from pathfleet.agent.history.recorder import Recorder
+from pathfleet.agent.io_errors.errors_watch import read_users_of_errors, watch_acknowledgment
+from pathfleet.agent.io_errors.unchecked_watch import watch_unchecked
+from pathfleet.agent.load.recorder import LoadRecorder
+from pathfleet.agent.logs.watch import LogWatch
+from pathfleet.agent.maps.collector import Collector, Snapshot
+from pathfleet.agent.maps.device_names import DeviceNames
+from pathfleet.agent.maps.on_demand import OnDemand
+from pathfleet.agent.maps.open_maps import watch_open_maps
+from pathfleet.agent.maps.own_maps import read_for_command
+from pathfleet.agent.report.loop import NOT_COLLECTING, Agent, UeventSource
+from pathfleet.agent.report.without_store import OwnReport
+from pathfleet.agent.storage.plugin_disks import PluginDisks
+from pathfleet.agent.traffic.recorder import IoRecorder
+from pathfleet.agent.use.publisher import Reader, publish_users
+from pathfleet.agent.use.removals import release_unused
+from pathfleet.agent.use.unmounts import follow_unmounts
+from pathfleet.api.alerts.operations import elsewhere
+from pathfleet.api.alerts.without_store import ask_permit
+from pathfleet.api.client.exchange import transport_errors
+from pathfleet.api.client.forward import Peers
+from pathfleet.api.client.relay import Relay
+from pathfleet.api.history import operations as history
+from pathfleet.api.server.operation import Operation
+from pathfleet.api.server.server import OPERATIONS, Server
+from pathfleet.api.server.service import Service
+from pathfleet.api.use.unused import ask_unused
+from pathfleet.cluster.alerts import deliveries
+from pathfleet.cluster.alerts.node_sender import OwnAlerts
+from pathfleet.cluster.alerts.sender import ClusterSender
+from pathfleet.cluster.alerts.store_failure import Outage
+from pathfleet.cluster.config import drift
+from pathfleet.cluster.doctor.accept import end_with_problems
+from pathfleet.cluster.fabric.maintenance import end_expired
+from pathfleet.cluster.fabric.notes import keep_ids
+from pathfleet.cluster.platform.platform import platform_of
+from pathfleet.cluster.storage import lun_list
+from pathfleet.cluster.storage.learned_luns import keep_storage_luns
+from pathfleet.cluster.store.copies import Copies
+from pathfleet.cluster.store.tokens import Access, new_secret
+from pathfleet.cluster.view.forgotten import end_with_returns, follow_kept_users
+from pathfleet.cluster.view.holders import Holders
+from pathfleet.cluster.view.live import Live, NoView
+from pathfleet.cluster.view.scaled_live import ScaledLive
+from pathfleet.core.alerts import clock_steps
+from pathfleet.core.alerts.record import Record
+from pathfleet.core.doctor.problems.examined import Examined
+from pathfleet.core.doctor.rules.failed_io import luns_with_errors
+from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.maps.listing import (
     Answer,
     with_holds,
     with_io_errors,
@@ -75,32 +76,31 @@ from pathfleet.core._maps.listing import (
     with_size_zero,
     with_stalls,
 )
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._matrix.expectation import paths_expected
-from pathfleet.core._matrix.leaving import Demand
-from pathfleet.core._problems.examined import Examined
-from pathfleet.core._report.examination import mark
-from pathfleet.core._report.node import NodeInfo
-from pathfleet.core._report.node_luns import ExpectedLun
-from pathfleet.core._report.users import Users
-from pathfleet.core._storage.tasks import Examine, ExamineWithoutLvm
-from pathfleet.core._use.ended import unusable_luns
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.matrix.expectation import paths_expected
+from pathfleet.core.matrix.leaving import Demand
+from pathfleet.core.report.examination import mark
+from pathfleet.core.report.node import NodeInfo
+from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.report.users import Users
+from pathfleet.core.storage.tasks import Examine, ExamineWithoutLvm
+from pathfleet.core.use.ended import unusable_luns
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
-from pathfleet.store._common.extras import LargeStore, extras
-from pathfleet.system._alerts.deliver import deliver_with
-from pathfleet.system._alerts.standby import Standby
-from pathfleet.system._facts.examine import examine, signs
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._maps.uevents import Uevent
-from pathfleet.system._process import memory
-from pathfleet.system._process.state_file import StateFile
-from pathfleet.system._process.supervise import Body
-from pathfleet.system._services.executor import Executor, is_enabled
-from pathfleet.system._services.sd_notify import Notifier
-from pathfleet.system._use.users import LunUsers
+from pathfleet.store.common.extras import LargeStore, extras
+from pathfleet.system.alerts.deliver import deliver_with
+from pathfleet.system.alerts.standby import Standby
+from pathfleet.system.facts.examine import examine, signs
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.uevents import Uevent
+from pathfleet.system.process import memory
+from pathfleet.system.process.state_file import StateFile
+from pathfleet.system.process.supervise import Body
+from pathfleet.system.services.executor import Executor, is_enabled
+from pathfleet.system.services.sd_notify import Notifier
+from pathfleet.system.use.users import LunUsers
 
 
 class Member:
@@ -465,9 +465,9 @@ def _cluster_tasks(store: Store, live: Live, alerts: ClusterSender, holders: Hol
     tasks: dict[str, Body] = {name: partial(holders.duty, body) for name, body in duties.items()}
     tasks |= {"live": holders.follow, "role": holders.run}
     # 3 MiB that other stores do not need; this runs at the start
-    from pathfleet.cluster._etcd.upkeep import Upkeep  # noqa: PLC0415
-    from pathfleet.store._etcd.engine import EtcdStore  # noqa: PLC0415
-    from pathfleet.system._services.etcd_service import EtcdService  # noqa: PLC0415
+    from pathfleet.cluster.etcd.upkeep import Upkeep  # noqa: PLC0415
+    from pathfleet.store.etcd.engine import EtcdStore  # noqa: PLC0415
+    from pathfleet.system.services.etcd_service import EtcdService  # noqa: PLC0415
 
     if isinstance(store, EtcdStore):
         tasks["etcd"] = Upkeep(store, lambda: holders.on_duty.value, EtcdService()).run

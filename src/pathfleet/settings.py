@@ -15,7 +15,7 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet import saved
-from pathfleet.core._text import typed_names
+from pathfleet.core.text import typed_names
 from pathfleet.errors import SettingsError
 
 DEFAULT_FILE = Path("/etc/pathfleet/pathfleet.toml")

@@ -4,8 +4,8 @@ import random
 
 import pytest
 
-from pathfleet.agent._history import faults, tables
-from pathfleet.core._history.changes import Change
+from pathfleet.agent.history import faults, tables
+from pathfleet.core.history.changes import Change
 from tests.agent.outages import record
 
 START, NOW = 1000, 9000

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
-from pathfleet.agent._maps.known_maps import KnownMaps
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, Verdict, judge
-from pathfleet.system._maps.uevents import Uevent
+from pathfleet.agent.maps.known_maps import KnownMaps
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, Verdict, judge
+from pathfleet.system.maps.uevents import Uevent
 from tests.replies import Fields, group, map_, path, reply
 
 WWID, OTHER = "3600a098038314c6c6e3f4b6f4c6c5a30", "3600a098038314c6c6e3f4b6f4c6c5a31"

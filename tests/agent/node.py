@@ -6,10 +6,10 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from pathfleet.agent._report.loop import UeventSource
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.maps import Map
-from pathfleet.system._maps.uevents import Uevent
+from pathfleet.agent.report.loop import UeventSource
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.maps import Map
+from pathfleet.system.maps.uevents import Uevent
 from tests.replies import group, map_, path, reply
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"

@@ -5,15 +5,15 @@ from contextlib import closing
 
 from msgspec.structs import replace
 
-from pathfleet.agent._history import faults, tables
-from pathfleet.agent._history.recorder import NAME
-from pathfleet.core._alerts.deliveries import Delivery
-from pathfleet.core._fabric.causes.document import CauseEntry
-from pathfleet.core._history.changes import Change
-from pathfleet.core._history.episodes import HARMS, Episode
-from pathfleet.core._history.hits import Hit
-from pathfleet.core._history.no_alert import Alerting
-from pathfleet.store._sqlite.database import SQLiteFile
+from pathfleet.agent.history import faults, tables
+from pathfleet.agent.history.recorder import NAME
+from pathfleet.core.alerts.deliveries import Delivery
+from pathfleet.core.history.changes import Change
+from pathfleet.core.history.episodes import HARMS, Episode
+from pathfleet.core.history.hits import Hit
+from pathfleet.core.history.no_alert import Alerting
+from pathfleet.core.matrix.causes import CauseEntry
+from pathfleet.store.sqlite.database import SQLiteFile
 
 HOUR, DAY = 3600, 86400
 NODES = ("pve1", "pve2", "pve3", "pve4")

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import msgspec
 
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._maps.maps import Daemon, Map, Path, PathGroup
-from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.maps.maps import Daemon, Map, Path, PathGroup
+from pathfleet.core.report.snapshot import Snapshot
 from tests.replies import group, map_, path, reply
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"

@@ -6,11 +6,11 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
 
-from pathfleet.api._server.operation import Call, operation
-from pathfleet.api._server.server import OPERATIONS
-from pathfleet.cluster._config.author import author
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.store._common.pveproxy import Pveproxy
+from pathfleet.api.server.operation import Call, operation
+from pathfleet.api.server.server import OPERATIONS
+from pathfleet.cluster.config.author import author
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.store.common.pveproxy import Pveproxy
 from tests.api.site import Site, site
 from tests.fakes import MemoryStore
 from tests.patience import BUSY_SECONDS

@@ -6,9 +6,9 @@ from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._storage.messages import Accepted
-from pathfleet.executor._server.service import Executor, TaskSocket
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.storage.messages import Accepted
+from pathfleet.executor.server.service import Executor, TaskSocket
 from pathfleet.store import File
 from tests.api.site import Site, Speech, info, site
 from tests.cluster.hosts import CONFIGURATION, STORAGES, San

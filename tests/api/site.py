@@ -16,32 +16,32 @@ from typing import Any
 
 import httpx2
 
-from pathfleet.agent._history.recorder import Recorder
-from pathfleet.agent._traffic.recorder import IoRecorder
-from pathfleet.api._client.forward import Peers
-from pathfleet.api._server.operation import Operation
-from pathfleet.api._server.server import OPERATIONS, Server
-from pathfleet.api._server.service import Service
-from pathfleet.cluster._store.tokens import Access, Role, digest, secret_for
-from pathfleet.cluster._view.live import Live
-from pathfleet.cluster.alerts import Alerts
-from pathfleet.core._alerts.record import Message
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._config.drift import Effective
-from pathfleet.core._facts.node_facts import Disk, NodeFacts
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._maps.listing import Answer, answer_of
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report import node
-from pathfleet.core._report.node import NodeInfo, Versions
-from pathfleet.core._report.node_luns import ExpectedLun
-from pathfleet.core._store import wire
+from pathfleet.agent.history.recorder import Recorder
+from pathfleet.agent.traffic.recorder import IoRecorder
+from pathfleet.api.client.forward import Peers
+from pathfleet.api.server.operation import Operation
+from pathfleet.api.server.server import OPERATIONS, Server
+from pathfleet.api.server.service import Service
+from pathfleet.cluster.store.tokens import Access, Role, digest, secret_for
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.alerts.record import Message
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.config.drift import Effective
+from pathfleet.core.facts.node_facts import Disk, NodeFacts
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.maps.listing import Answer, answer_of
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report import node
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.wire import wire
 from pathfleet.errors import NotRunning
 from pathfleet.settings import Endpoint, Settings
-from pathfleet.system._alerts.deliver import NotDelivered
-from pathfleet.system._process.supervise import for_ever
-from pathfleet.system._services.executor import Executor
+from pathfleet.system.alerts.deliver import NotDelivered
+from pathfleet.system.process.supervise import for_ever
+from pathfleet.system.services.executor import Executor
+from tests.cluster.senders import Alerts
 from tests.fakes import Memory, MemoryStore
 from tests.patience import until
 from tests.replies import Fields, group, map_, path, reply

@@ -4,7 +4,7 @@ import io
 import os
 import tarfile
 
-from pathfleet.capture._sources import sources
+from pathfleet.capture.sources import sources
 
 TIME = 1_700_000_000
 

@@ -7,10 +7,10 @@ import textwrap
 from functools import cache
 from pathlib import Path
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle.model import paths
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle.model import paths
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
 from tests.capture.hosts import captured, of_lab
 from tests.lab import shapes
 from tests.truth import timelapse

@@ -2,10 +2,10 @@
 
 import gzip
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle import bundle
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.capture._sources import sources
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle import bundle
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.capture.sources import sources
 from tests.capture.hosts import UP, archive, listing, scripted, wwid
 
 MAP = listing(UP, UP)

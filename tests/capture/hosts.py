@@ -8,11 +8,11 @@ import tarfile
 
 import msgspec
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._outputs import recognition
-from pathfleet.capture._sources import ssh
-from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.outputs import recognition
+from pathfleet.capture.sources import ssh
+from pathfleet.lab.host.sysfs_tree import Tree
+from pathfleet.system.maps.multipathd import Multipathd
 from tests.cli.commands import run
 from tests.lab.shapes import interfaces
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from pathfleet.core._config.rollout.applied import Applied
-from pathfleet.core._fabric.causes.document import CauseEntry, Cells
-from pathfleet.core._matrix.matrix import WORST_FIRST, AgedCell, Document, Lun, NodeRow, State
-from pathfleet.core._report.node import Versions
+from pathfleet.core.config.rollout.applied import Applied
+from pathfleet.core.matrix.causes import CauseEntry, Cells
+from pathfleet.core.matrix.matrix import WORST_FIRST, AgedCell, Document, Lun, NodeRow, State
+from pathfleet.core.report.node import Versions
 
 
 def cell(

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pathfleet.core._storage.messages import Accepted
-from pathfleet.executor._server.service import Executor
+from pathfleet.core.storage.messages import Accepted
+from pathfleet.executor.server.service import Executor
 from tests.cluster.hosts import San
 
 

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from pathfleet.cli._etcd import cluster
+from pathfleet.cli.etcd import cluster
 from pathfleet.settings import load
 from pathfleet.store import Store, open_store
 from tests.cli.commands import Ran, run_beside

@@ -13,7 +13,7 @@ import pytest
 
 from pathfleet import __version__
 from pathfleet.cli import COMMANDS, pathfleet
-from pathfleet.cli._services import logs
+from pathfleet.cli.services import logs
 from tests.cli.commands import offered, run, spawn
 from tests.fakes import FakeDaemon
 from tests.replies import group, map_, path, reply
@@ -48,12 +48,10 @@ async def test_listing_the_commands_imports_none_of_them(
     assert ours == {
         "pathfleet",
         "pathfleet.__about__",
-        "pathfleet._released",
-        "pathfleet._released.modules",
         "pathfleet.cli",
-        "pathfleet.cli._terminal",
-        "pathfleet.cli._terminal.second_process",
-        "pathfleet.cli._terminal.crash",
+        "pathfleet.cli.terminal",
+        "pathfleet.cli.terminal.second_process",
+        "pathfleet.cli.terminal.crash",
         "pathfleet.errors",
     }
     assert all(name in out.decode() for group in COMMANDS.values() for name in {*group} - HIDDEN)
@@ -62,16 +60,16 @@ async def test_listing_the_commands_imports_none_of_them(
 @pytest.mark.parametrize(
     ("service", "unused"),
     [
-        ("agent", ["store._etcd.errors"]),
-        ("executor", ["store._etcd.errors", "core._doctor", "core._fabric.model.graph"]),
+        ("agent", ["store.etcd.errors"]),
+        ("executor", ["store.etcd.errors", "core.doctor", "core.fabric.model.graph"]),
     ],
 )
 async def test_a_service_starts_without_large_modules_that_it_may_never_need(service: str, unused: list[str]) -> None:
-    code = f"import sys, pathfleet.cli._services.{service}; print(*sys.modules)"
+    code = f"import sys, pathfleet.cli.services.{service}; print(*sys.modules)"
     process = await asyncio.create_subprocess_exec(sys.executable, "-c", code, stdout=asyncio.subprocess.PIPE)
     out, _ = await asyncio.wait_for(process.communicate(), 30)
     loaded = {name.removeprefix("pathfleet.") for name in out.decode().split()}
-    assert loaded & {f"cli._services.{service}", *unused} == {f"cli._services.{service}"}
+    assert loaded & {f"cli.services.{service}", *unused} == {f"cli.services.{service}"}
 
 
 def test_the_help_describes_eight_daily_commands_first_and_names_the_others() -> None:
@@ -236,7 +234,7 @@ def test_a_mistyped_command_gets_a_suggestion():
 @pytest.mark.parametrize("words", [("config", "set", "path-selector=x"), ("status", "-o", "a-format-that-nobody-has")])
 def test_errors_wrap_between_words_on_a_terminal(words, tmp_path, monkeypatch):
     piped = run(*words, state_directory=str(tmp_path)).err
-    monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 60)
+    monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 60)
     shown = run(*words, state_directory=str(tmp_path)).err
     assert max(map(len, shown.splitlines())) <= 60 < max(map(len, piped.splitlines()))
     assert shown.split() == piped.split()

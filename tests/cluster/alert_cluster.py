@@ -19,19 +19,19 @@ from typing import Any
 
 from aiosmtpd.smtp import SMTP, Envelope
 
-from pathfleet.cluster._alerts.store_failure import Elsewhere
-from pathfleet.cluster._view.live import Live
-from pathfleet.cluster.alerts import Alerts
-from pathfleet.core._alerts import routes
-from pathfleet.core._alerts.record import Message, Record
-from pathfleet.core._alerts.routes import Route
+from pathfleet.cluster.alerts.store_failure import Elsewhere
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.alerts import routes
+from pathfleet.core.alerts.record import Message, Record
+from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import StoreUnavailable
-from pathfleet.lab._fabric import san_file
-from pathfleet.store._sqlite import tables
-from pathfleet.store._sqlite.engine import SQLiteStore
-from pathfleet.system._alerts.deliver import Letter, NotDelivered
-from pathfleet.system._alerts.delivery_process import delivered
-from pathfleet.system._process.state_file import StateFile
+from pathfleet.lab.fabric import san_file
+from pathfleet.store.sqlite import tables
+from pathfleet.store.sqlite.engine import SQLiteStore
+from pathfleet.system.alerts.deliver import Letter, NotDelivered
+from pathfleet.system.alerts.delivery_process import delivered
+from pathfleet.system.process.state_file import StateFile
+from tests.cluster.senders import Alerts
 from tests.core.fabric.san import Fault, San
 from tests.truth.timelapse import beside
 

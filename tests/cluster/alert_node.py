@@ -6,20 +6,20 @@ import asyncio
 import time
 from functools import cache
 
-from pathfleet.cluster._alerts import deliveries
-from pathfleet.cluster._view.live import Live
-from pathfleet.cluster.alerts import Alerts
-from pathfleet.core._alerts import record, routes
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._doctor import mutes
-from pathfleet.core._fabric.observation import Known, observe
-from pathfleet.core._report import failed_io, report, users
-from pathfleet.core._report import node as node_report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._report.users import GUEST, User
-from pathfleet.core._store import wire
+from pathfleet.cluster.alerts import deliveries
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.alerts import record, routes
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.doctor import mutes
+from pathfleet.core.fabric.observation import Known, observe
+from pathfleet.core.report import failed_io, report, users
+from pathfleet.core.report import node as node_report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.report.users import GUEST, User
+from pathfleet.core.wire import wire
 from pathfleet.errors import StoreUnavailable
-from pathfleet.lab._fabric import san_file
+from pathfleet.lab.fabric import san_file
+from tests.cluster.senders import Alerts
 from tests.core.fabric.san import Fault, San
 from tests.fakes import Memory, MemoryStore
 

@@ -9,9 +9,9 @@ import socket
 import subprocess
 from pathlib import Path
 
-from pathfleet.cluster._etcd.member_files import Machine
+from pathfleet.cluster.etcd.member_files import Machine
 from pathfleet.errors import StoreError
-from pathfleet.system._services.etcd_service import EtcdService
+from pathfleet.system.services.etcd_service import EtcdService
 from tests.patience import block_until
 
 _START_SECONDS = 30.0

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from pathfleet.store._common.guest_files import read_below
+from pathfleet.store.common.guest_files import read_below
 from tests.cluster.hosts import San, opened
 from tests.fakes import MemoryStore
 

@@ -7,19 +7,19 @@ from pathlib import Path
 import httpx2
 
 from pathfleet import library, member
-from pathfleet.agent._history import recorder
-from pathfleet.agent._report import loop
-from pathfleet.api._client import relay
-from pathfleet.cluster._alerts import sender
-from pathfleet.cluster._view import holders, scaled_live
-from pathfleet.cluster._view.scaled_live import Pace
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.clock import Clock
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.sysfs_tree import Tree
+from pathfleet.agent.history import recorder
+from pathfleet.agent.report import loop
+from pathfleet.api.client import relay
+from pathfleet.cluster.alerts import sender
+from pathfleet.cluster.view import holders, scaled_live
+from pathfleet.cluster.view.scaled_live import Pace
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.clock import Clock
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host.sysfs_tree import Tree
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
-from pathfleet.system._services.sd_notify import Notifier
+from pathfleet.system.services.sd_notify import Notifier
 from tests.api.site import running
 from tests.patience import until
 from tests.ports import free_ports
@@ -110,7 +110,7 @@ async def large_cluster(tmp_path, monkeypatch):
             monkeypatch.setattr(module, name, value)
     async with AsyncExitStack() as stack:
         made = Cluster(stack, tmp_path)
-        monkeypatch.setattr("pathfleet.system._alerts.deliver.deliver", made.deliver)
+        monkeypatch.setattr("pathfleet.system.alerts.deliver.deliver", made.deliver)
         for context in (made.store, made.san.running(), made.peers.running()):
             await stack.enter_async_context(context)
         yield made

@@ -7,17 +7,17 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from pathfleet.cluster._client.node_tasks import Step
-from pathfleet.core._config.effects import Setup
-from pathfleet.core._config.map_names import Seen
-from pathfleet.core._report.node_luns import ExpectedLun
-from pathfleet.core._storage import tasks
-from pathfleet.core._storage.proxmox_tasks import ChangeProxmox, Ended, EndTrial, TrySettings, Unlist
-from pathfleet.core._storage.tasks import Holder, MapUse, PathSeen, Task
-from pathfleet.core._storage.volumes import Disk, Group, LogicalVolume, map_path
+from pathfleet.cluster.client.node_tasks import Step
+from pathfleet.core.config.effects import Setup
+from pathfleet.core.config.map_names import Seen
+from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.storage import tasks
+from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, Ended, EndTrial, TrySettings, Unlist
+from pathfleet.core.storage.tasks import Holder, MapUse, PathSeen, Task
+from pathfleet.core.storage.volumes import Disk, Group, LogicalVolume, map_path
 from pathfleet.errors import Busy, NotFound, PathfleetError
 from pathfleet.store import File
-from pathfleet.system._services import pvesh
+from pathfleet.system.services import pvesh
 from tests.fakes import Memory, MemoryStore
 from tests.proxmox.pvesh import Pvesh
 

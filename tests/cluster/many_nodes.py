@@ -6,15 +6,15 @@ import time
 
 from msgspec.structs import replace
 
-from pathfleet.cluster._doctor import diagnosis as doctor
-from pathfleet.cluster._view.live import Live
-from pathfleet.core._alerts import routes
-from pathfleet.core._doctor import local
-from pathfleet.core._facts.node_facts import NodeFacts
-from pathfleet.core._report import examination, node, report
-from pathfleet.core._report.node import NodeInfo, Versions
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store import wire
+from pathfleet.cluster.doctor import diagnosis as doctor
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.alerts import routes
+from pathfleet.core.doctor import local
+from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.report import examination, node, report
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.wire import wire
 from pathfleet.store import File
 from tests.core.examined import SIZE, WWID, facts
 from tests.fakes import Memory, MemoryStore

@@ -9,17 +9,17 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import TypeVar
 
-from pathfleet.cluster._client.node_tasks import Step
-from pathfleet.cluster._platform.proxmox_change import Timing
-from pathfleet.core._report.node_luns import ExpectedLun
-from pathfleet.core._storage.tasks import Holders, MapUse, ReadSetup, Task
+from pathfleet.cluster.client.node_tasks import Step
+from pathfleet.cluster.platform.proxmox_change import Timing
+from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.storage.tasks import Holders, MapUse, ReadSetup, Task
 from pathfleet.errors import Unreachable
-from pathfleet.executor._config.naming import read_setup
-from pathfleet.executor._config.verify import Watch
-from pathfleet.executor._platform.proxmox import ProxmoxWork
-from pathfleet.system._maps.dropins import TRIAL, Files
-from pathfleet.system._maps.wwids import Wwids
-from pathfleet.system._services.pvesh import Pvesh
+from pathfleet.executor.config.naming import read_setup
+from pathfleet.executor.config.verify import Watch
+from pathfleet.executor.platform.proxmox import ProxmoxWork
+from pathfleet.system.maps.dropins import TRIAL, Files
+from pathfleet.system.maps.wwids import Wwids
+from pathfleet.system.services.pvesh import Pvesh
 from tests.cluster.hosts import Told
 from tests.executor.apply_bench import FAST, Host, lab
 from tests.fakes import Memory, MemoryStore

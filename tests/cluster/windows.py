@@ -2,11 +2,11 @@
 
 from contextlib import suppress
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._fabric import maintenance
-from pathfleet.cluster._fabric.window_start import Start
-from pathfleet.core._change.plan import Dangerous
-from pathfleet.core._change.window_start import Work
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.fabric import maintenance
+from pathfleet.cluster.fabric.window_start import Start
+from pathfleet.core.text.plan import Dangerous
+from pathfleet.core.view.window_start import Work
 
 
 async def start_window(store, live, *parts, seconds=7200, force=False, no_guests=False, dry_run=False, **checks):

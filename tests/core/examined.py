@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from pathfleet.core._config.rollout.applied import Applied
-from pathfleet.core._doctor.findings import Examined, Finding
-from pathfleet.core._doctor.rules import BY_CODE, RULES
-from pathfleet.core._facts.node_facts import Disk, Holder, Lvm, LvmDevice, LvmGroup, MapFacts, NodeFacts
-from pathfleet.core._maps.health import health_of
-from pathfleet.core._matrix.column import Column, Published
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.node import PublishedNodeInfo, Versions
-from pathfleet.core._report.report import MapReport, Report
-from pathfleet.core._view.view import View
+from pathfleet.core.config.rollout.applied import Applied
+from pathfleet.core.doctor.findings import Examined, Finding
+from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.facts.node_facts import Disk, Holder, Lvm, LvmDevice, LvmGroup, MapFacts, NodeFacts
+from pathfleet.core.maps.health import health_of
+from pathfleet.core.matrix.column import Column, Published
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.node import PublishedNodeInfo, Versions
+from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.view.view import View
 
 NOW = 1_800_000_000
 WWID = "36001405aaaaaaaaaaaaaaaaaaaaaaaaa"

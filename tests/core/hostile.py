@@ -9,8 +9,8 @@ from array import array
 
 import msgspec
 
-from pathfleet.core._store import wire
-from pathfleet.core._store.wire import Content
+from pathfleet.core.wire import wire
+from pathfleet.core.wire.wire import Content
 
 LUNS = 1_200_000
 _WIDTH = 32_000

@@ -8,18 +8,18 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from pathfleet.core._config.configuration import combined_digest
-from pathfleet.core._config.render import DropIns, Wanted
-from pathfleet.executor._config.apply import Applier
-from pathfleet.executor._config.verify import Timing, Watch
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.clock import Clock
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.node import Node
-from pathfleet.system._maps.dropins import Files
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._maps.wwids import Wwids
-from pathfleet.system._process.atomic_files import Disk
+from pathfleet.core.config.configuration import combined_digest
+from pathfleet.core.config.render import DropIns, Wanted
+from pathfleet.executor.config.apply import Applier
+from pathfleet.executor.config.verify import Timing, Watch
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.clock import Clock
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host.node import Node
+from pathfleet.system.maps.dropins import Files
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.maps.wwids import Wwids
+from pathfleet.system.process.atomic_files import Disk
 from tests.lab.bench import SMALL
 
 #: 0.11.1 crashes on `polling_interval 0`, and hangs on an invalid number.

@@ -2,11 +2,11 @@
 
 from contextlib import asynccontextmanager
 
-from pathfleet.executor._storage.map_tasks import MapWork
-from pathfleet.system._disks.lun_devices import Lun
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._process.program import Ended
-from pathfleet.system._storage.lvm import LVM
+from pathfleet.executor.storage.map_tasks import MapWork
+from pathfleet.system.disks.lun_devices import Lun
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.process.program import Ended
+from pathfleet.system.storage.lvm import LVM
 from tests.fakes import FakeDaemon
 from tests.replies import group, map_, path, reply
 from tests.system.lvm_tools import Tools, report

@@ -21,22 +21,22 @@ from typing import Any
 import httpx2
 import pytest
 
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._report import report
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.clock import Clock
-from pathfleet.lab._fabric.faults import inflict, relieve
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.node import Node
-from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.lab._maps.commands import Commands
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.report import report
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.clock import Clock
+from pathfleet.lab.fabric.faults import inflict, relieve
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host.node import Node
+from pathfleet.lab.host.sysfs_tree import Tree
+from pathfleet.lab.maps.commands import Commands
 from tests.patience import until
 from tests.ports import free_ports
 
 SECONDS = float(os.environ.get("PATHFLEET_FAULT_SECONDS", "1"))
 #: The agent with a shorter poll interval.
-AGENT = "from pathfleet import cli; from pathfleet.agent import loop; loop.POLL_SECONDS = 1.0; cli.main()"
+AGENT = "from pathfleet import cli; from pathfleet.agent.report import loop; loop.POLL_SECONDS = 1.0; cli.main()"
 #: Only a failure takes this long, even on a busy machine.
 SETTLED_SECONDS = 90
 SAN = """

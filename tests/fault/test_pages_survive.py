@@ -8,12 +8,12 @@ from contextlib import AsyncExitStack, closing
 
 import pytest
 
-from pathfleet.core._alerts import record, routes
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.clock import Clock
-from pathfleet.lab._fabric.faults import inflict, relieve
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.sysfs_tree import Tree
+from pathfleet.core.alerts import record, routes
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.clock import Clock
+from pathfleet.lab.fabric.faults import inflict, relieve
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host.sysfs_tree import Tree
 from pathfleet.store import open_store
 from tests.patience import until
 from tests.ports import free_ports
@@ -28,11 +28,11 @@ PROGRAM = """
 import pathlib, sys, time
 offset, real_time = pathlib.Path(sys.argv.pop(1)), time.time
 time.time = lambda: real_time() + int(offset.read_text())
-from pathfleet.core._alerts import state
+from pathfleet.core.alerts import state
 state.OVER_SECONDS = 10
-from pathfleet.core._alerts import conditions
+from pathfleet.core.alerts import conditions
 conditions._FINDING_SECONDS = 5
-from pathfleet.agent._report import loop
+from pathfleet.agent.report import loop
 loop.POLL_SECONDS = 1.0
 from pathfleet import cli
 cli.main()

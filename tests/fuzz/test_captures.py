@@ -6,9 +6,9 @@ import msgspec
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.capture._sources import sources
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.capture.sources import sources
 from tests.capture import damage
 from tests.capture.hosts import archive, codes
 from tests.capture.reports import sos, supportconfig

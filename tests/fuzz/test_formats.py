@@ -5,14 +5,14 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._config import configuration
-from pathfleet.core._config.language.effective import settings as settings_of
-from pathfleet.core._config.language.ere import why_refused
-from pathfleet.core._config.language.lint import lint
-from pathfleet.core._config.language.pattern_search import Searcher
-from pathfleet.core._config.language.syntax import parse, render
-from pathfleet.core._store import sections
-from pathfleet.lab._maps import configuration as daemon
+from pathfleet.core.config import configuration
+from pathfleet.core.config.language.effective import settings as settings_of
+from pathfleet.core.config.language.ere import why_refused
+from pathfleet.core.config.language.lint import lint
+from pathfleet.core.config.language.pattern_search import Searcher
+from pathfleet.core.config.language.syntax import parse, render
+from pathfleet.core.wire import sections
+from pathfleet.lab.maps import configuration as daemon
 from tests.core.config.texts import flat, hostile, nearly_right, without_places
 
 _SECTION_CONFIG = st.lists(

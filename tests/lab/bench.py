@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from pathlib import Path
 
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, Verdict, judge
-from pathfleet.core._maps.maps import Map
-from pathfleet.lab._fabric import faults, san_file
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._maps.commands import Commands
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, Verdict, judge
+from pathfleet.core.maps.maps import Map
+from pathfleet.lab.fabric import faults, san_file
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.maps.commands import Commands
 
 #: Two hosts, two fabrics, and an array with two controllers and a port of each in each fabric: four paths per LUN.
 SMALL = """

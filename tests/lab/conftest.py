@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.clock import Clock
-from pathfleet.lab._fabric.san import San
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.clock import Clock
+from pathfleet.lab.fabric.san import San
 from tests.lab.bench import SMALL
 
 

@@ -6,11 +6,11 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from pathfleet.core._report import nvme, report
+from pathfleet.core.report import nvme, report
 from pathfleet.errors import StoreError
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.lab.bench import SMALL
 from tests.patience import until
 

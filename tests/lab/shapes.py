@@ -1,10 +1,10 @@
 """SANs of the shapes that real sites have."""
 
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.topology import Topology
-from pathfleet.lab._host.connections import interface_name
-from pathfleet.lab._host.kernel import Kernel
-from pathfleet.system._process.addresses import Interface
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.topology import Topology
+from pathfleet.lab.host.connections import interface_name
+from pathfleet.lab.host.kernel import Kernel
+from pathfleet.system.process.addresses import Interface
 
 TWO = '{ name = "a", fabric = "a" }, { name = "b", fabric = "b" }'
 ISCSI = ', transport = "iscsi"'

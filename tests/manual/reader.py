@@ -17,9 +17,9 @@ from pathlib import Path
 import pytest
 from aiosmtpd.smtp import SMTP
 
-from pathfleet.cli._terminal import render
-from pathfleet.system._alerts.deliver import Letter, NotDelivered
-from pathfleet.system._alerts.delivery_process import delivered
+from pathfleet.cli.terminal import render
+from pathfleet.system.alerts.deliver import Letter, NotDelivered
+from pathfleet.system.alerts.delivery_process import delivered
 from tests.manual.pages import matches, steps
 from tests.truth import timelapse
 
@@ -162,7 +162,7 @@ async def mailbox(patch):
 
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
         import_module("apprise.plugins.email.base")
-    patch.setattr("pathfleet.system._alerts.deliver.deliver", deliver)
+    patch.setattr("pathfleet.system.alerts.deliver.deliver", deliver)
     box = Mailbox()
     serving = asyncio.get_running_loop().create_server(lambda: SMTP(box, hostname="localhost"), "127.0.0.1", 0)
     async with await serving as server:

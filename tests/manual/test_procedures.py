@@ -17,10 +17,10 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cli._terminal import render
-from pathfleet.core._report import node as node_report
-from pathfleet.lab._fabric import san_file
-from pathfleet.store._sqlite import engine as sqlite
+from pathfleet.cli.terminal import render
+from pathfleet.core.report import node as node_report
+from pathfleet.lab.fabric import san_file
+from pathfleet.store.sqlite import engine as sqlite
 from tests.capture import hosts
 from tests.cli.commands import Ran, run_beside
 from tests.cli.shell import Shell, needs_etcd

@@ -5,10 +5,10 @@ from collections import Counter
 
 import pytest
 
-from pathfleet.cluster._config import importing
-from pathfleet.core._config import drift, render
-from pathfleet.core._report import node
-from pathfleet.core._store import wire
+from pathfleet.cluster.config import importing
+from pathfleet.core.config import drift, render
+from pathfleet.core.report import node
+from pathfleet.core.wire import wire
 from tests.fakes import Memory, MemoryStore
 from tests.meaning import cases, real
 

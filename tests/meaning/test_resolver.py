@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from pathfleet.core._config.language.effective import Model, Resolver, layered, merged, of_text
+from pathfleet.core.config.language.effective import Model, Resolver, layered, merged, of_text
 from tests.meaning import real
 
 ONTAP, LIO = Model("NETAPP", "LUN C-Mode", "9800"), Model("LIO-ORG", "disk", "4.0")

@@ -10,7 +10,6 @@ import pytest
 
 from pathfleet.cli import COMMANDS
 from pathfleet.settings import Settings, load
-from tests.upgrade.records import RELEASES, recorded
 
 PACKAGING = Path(__file__).parents[2] / "packaging"
 LIBRARY = "usr/lib/pathfleet"
@@ -35,27 +34,6 @@ def test_the_command_runs_with_the_packaged_dependencies_alone(unpacked: Path) -
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
     assert (ran.returncode, ran.stderr) == (0, "")
     assert "Show the health of every LUN" in ran.stdout
-
-
-def released_modules(release):
-    """Return the names of the modules of a release."""
-    return [module for module in recorded(release, "python.txt") if ":" not in module]
-
-
-def test_moved_modules_keep_their_released_names(unpacked: Path) -> None:
-    """The package holds the installed wheel, so this covers both."""
-    names = {name for release in RELEASES for name in released_modules(release)}
-    resolve = "print(len([*map(importlib.import_module, input().split())]))"
-    code = f"import importlib, sys; sys.path.insert(0, sys.argv[1]); {resolve}"
-    command = [sys.executable, "-ISB", "-c", code, unpacked / LIBRARY]
-    assert subprocess.check_output(command, input=" ".join(names), text=True) == f"{len(names)}\n"
-
-
-def test_type_checkers_find_moved_modules(unpacked: Path) -> None:
-    for module in released_modules(RELEASES[-1]):
-        place = unpacked / LIBRARY / module.replace(".", "/")
-        files = (place.with_suffix(".py"), place / "__init__.py", place.with_suffix(".pyi"), place / "__init__.pyi")
-        assert sum(each.exists() for each in files) == 1, module
 
 
 def test_the_package_has_compiled_code_for_each_python_that_it_accepts(package: Path, unpacked: Path) -> None:

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._boot.reboots import SYSTEM_STATE, is_system_stopping
+from pathfleet.agent.boot.reboots import SYSTEM_STATE, is_system_stopping
 from pathfleet.settings import load
-from pathfleet.system._maps.dropins import Files
+from pathfleet.system.maps.dropins import Files
 from tests import hostile
 
 PACKAGING = Path(__file__).parents[2] / "packaging"

@@ -11,8 +11,8 @@ from contextlib import asynccontextmanager
 import httpx2
 import pytest
 
-from pathfleet.lab._fabric import faults, san_file
-from pathfleet.lab._fabric.san import San
+from pathfleet.lab.fabric import faults, san_file
+from pathfleet.lab.fabric.san import San
 from pathfleet.store import open_store
 from tests.executor.apply_bench import FRAGILE
 from tests.packaging.building import released_package

@@ -20,23 +20,23 @@ from pathlib import Path
 from typing import Any
 
 from pathfleet import cli
-from pathfleet.core._storage import storagecfg
+from pathfleet.core.storage import storagecfg
 from pathfleet.errors import StoreError
-from pathfleet.executor._platform.proxmox import ProxmoxWork
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._host.node import Node
-from pathfleet.lab._storage import executor
-from pathfleet.lab._storage.lvm import guest_name
+from pathfleet.executor.platform.proxmox import ProxmoxWork
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.host.node import Node
+from pathfleet.lab.storage import executor
+from pathfleet.lab.storage.lvm import guest_name
 from pathfleet.store import open_store
-from pathfleet.store._common.guest_files import read_below
-from pathfleet.store._common.pveproxy import Pveproxy
-from pathfleet.store._sqlite import engine as sqlite
-from pathfleet.store._sqlite.engine import SQLiteStore
-from pathfleet.system._alerts.proxmox import Notifications
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._process.program import Ended
-from pathfleet.system._services.pvesh import Pvesh
+from pathfleet.store.common.guest_files import read_below
+from pathfleet.store.common.pveproxy import Pveproxy
+from pathfleet.store.sqlite import engine as sqlite
+from pathfleet.store.sqlite.engine import SQLiteStore
+from pathfleet.system.alerts.proxmox import Notifications
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.process.program import Ended
+from pathfleet.system.services.pvesh import Pvesh
 from tests.proxmox import CYCLE_SECONDS, ha, notify, pvesh
 from tests.proxmox.node import Pvestatd
 from tests.proxmox.pveproxy import Proxy

@@ -11,11 +11,11 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pathfleet.core._store import sections
+from pathfleet.core.wire import sections
 from pathfleet.store import Store, change_file, open_store
 
 if TYPE_CHECKING:
-    from pathfleet.lab._storage.lvm import Groups
+    from pathfleet.lab.storage.lvm import Groups
 
 QUEUE, STATUS = "ha/crm_commands", "ha/manager_status"
 #: VM 104 has no rule, so HA may choose the node of the demo that never reports.

@@ -10,7 +10,7 @@ from typing import Any
 
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.store import Store
-from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system.maps.multipathd import Multipathd
 from tests.proxmox import sections, status
 from tests.proxmox.pvesh import ENTRIES, OVERRIDES, STORAGES, entries_in
 from tests.proxmox.sections import Sections

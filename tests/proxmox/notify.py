@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from pathfleet.system._process.program import Ended
+from pathfleet.system.process.program import Ended
 
 TEMPLATES = Path(__file__).parents[2] / "packaging/proxmox"
 #: The output for a target in each state. The exit code is 0 for all.

@@ -14,8 +14,8 @@ from contextlib import asynccontextmanager, closing, suppress
 from pathlib import Path
 from urllib.parse import parse_qs, quote, unquote, urlsplit
 
-from pathfleet.store._common.pveproxy import Pveproxy
-from pathfleet.system._process.certificates import self_signed
+from pathfleet.store.common.pveproxy import Pveproxy
+from pathfleet.system.process.certificates import self_signed
 
 #: Privileges with their flag `propagate`.
 AUDITOR = dict.fromkeys(("Sys.Audit", "VM.Audit", "Datastore.Audit"), 1)

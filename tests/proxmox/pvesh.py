@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 
 from pathfleet.errors import LockBusy
 from pathfleet.store import File, Store
-from pathfleet.system._process.program import Ended
+from pathfleet.system.process.program import Ended
 from tests.proxmox import sections
 
 ENTRIES, OVERRIDES, STORAGES = "multipath.cfg", "multipath-overrides.conf", "storage.cfg"
@@ -87,7 +87,7 @@ class BadParameter(ApiError):
 
 
 class Pvesh:
-    """Runs the command on a store's files, as `system._process.program.Runner`. `calls` are the commands in order.
+    """Runs the command on a store's files, as `system.process.program.Runner`. `calls` are the commands in order.
 
     `lock_seconds`: how long it waits for a lock.
     """

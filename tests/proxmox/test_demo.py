@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._view import live
-from pathfleet.core._matrix.matrix import Document, State
-from pathfleet.core._storage.proxmox_tasks import Notify
-from pathfleet.lab._fabric import san_file
-from pathfleet.store._sqlite import engine as sqlite
-from pathfleet.system._services.executor import Executor
+from pathfleet.cluster.view import live
+from pathfleet.core.matrix.matrix import Document, State
+from pathfleet.core.storage.proxmox_tasks import Notify
+from pathfleet.lab.fabric import san_file
+from pathfleet.store.sqlite import engine as sqlite
+from pathfleet.system.services.executor import Executor
 from tests.patience import BUSY_SECONDS
 from tests.proxmox import demo
 

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._platform.ha import with_reminder
-from pathfleet.lab._fabric.faults import inflict, relieve
-from pathfleet.lab._storage.lvm import Groups, Tools, guest_name
+from pathfleet.cluster.platform.ha import with_reminder
+from pathfleet.lab.fabric.faults import inflict, relieve
+from pathfleet.lab.storage.lvm import Groups, Tools, guest_name
 from pathfleet.store import change_file
-from pathfleet.store._common.guest_files import read_below
-from pathfleet.system._process import program
+from pathfleet.store.common.guest_files import read_below
+from pathfleet.system.process import program
 from tests.cluster.windows import end_window
 from tests.fakes import MemoryStore
 from tests.proxmox import ha

@@ -8,13 +8,13 @@ from contextlib import suppress
 
 import pytest
 
-from pathfleet.core._platform import proxmox_rules
-from pathfleet.core._storage import storagecfg
-from pathfleet.core._storage.proxmox_tasks import ChangeProxmox
+from pathfleet.core.config import proxmox_rules
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.storage.proxmox_tasks import ChangeProxmox
 from pathfleet.errors import BadValue, Busy, NotFound, Refused
 from pathfleet.store import File
-from pathfleet.system._process.program import Ended
-from pathfleet.system._services import pvesh
+from pathfleet.system.process.program import Ended
+from pathfleet.system.services import pvesh
 from tests.fakes import MemoryStore
 from tests.proxmox.pvesh import OVERRIDES, STORAGES, Pvesh
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._doctor.rules import RULES
+from pathfleet.core.doctor.rules import RULES
 from tests.remedies.printed import commands_in, form_of, forms
 from tests.remedies.table import InGuest, Own, rows
 

@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Protocol
 
 from pathfleet.store import Store
-from pathfleet.store._etcd.engine import EtcdStore
-from pathfleet.store._etcd.url import Address
-from pathfleet.store._pmxcfs.engine import PREFIXES, PmxcfsStore
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.etcd.engine import EtcdStore
+from pathfleet.store.etcd.url import Address
+from pathfleet.store.pmxcfs.engine import PREFIXES, PmxcfsStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.store.etcd_servers import EtcdServers
 from tests.store.pmxcfs_cluster import Pmxcfs
 
@@ -87,7 +87,7 @@ class SQLiteCluster:
     def source(self, node: str) -> str:
         return (
             "from pathlib import Path\n"
-            "from pathfleet.store._sqlite.engine import SQLiteStore\n"
+            "from pathfleet.store.sqlite.engine import SQLiteStore\n"
             f"store = SQLiteStore(Path({str(self.path)!r}), node={node!r}, lease_seconds={self.lease_seconds})\n"
         )
 
@@ -138,8 +138,8 @@ class EtcdCluster:
 
     def source(self, node: str) -> str:
         return (
-            "from pathfleet.store._etcd.engine import EtcdStore\n"
-            "from pathfleet.store._etcd.url import Address\n"
+            "from pathfleet.store.etcd.engine import EtcdStore\n"
+            "from pathfleet.store.etcd.url import Address\n"
             f"address = Address({self.address.endpoints!r}, {self.address.prefix!r})\n"
             f"store = EtcdStore(address, node={node!r}, lease_seconds={self.lease_seconds})\n"
         )
@@ -209,7 +209,7 @@ class PmxcfsCluster:
         self.pmxcfs.join(node)
         return (
             "from pathlib import Path\n"
-            "from pathfleet.store._pmxcfs.engine import PmxcfsStore\n"
+            "from pathfleet.store.pmxcfs.engine import PmxcfsStore\n"
             f"store = PmxcfsStore(Path({str(self._mount)!r}), node={node!r}, service={self.pmxcfs.service(node)!r})\n"
         )
 

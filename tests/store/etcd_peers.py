@@ -6,14 +6,13 @@ import time
 from contextlib import asynccontextmanager
 
 from pathfleet import __version__
-from pathfleet.core._config.rollout import applied
-from pathfleet.core._fabric import report as fabric
-from pathfleet.core._report import node, nvme
-from pathfleet.core._store import wire
-from pathfleet.store._etcd.gateway import Gateway
-from pathfleet.store._etcd.locks import grant, new_lease
-from pathfleet.store._etcd.messages import Done, Nothing, at, putting, removing
-from pathfleet.store._etcd.url import parse
+from pathfleet.core.config.rollout import applied
+from pathfleet.core.report import fabric, node, nvme
+from pathfleet.core.wire import wire
+from pathfleet.store.etcd.gateway import Gateway
+from pathfleet.store.etcd.locks import grant, new_lease
+from pathfleet.store.etcd.messages import Done, Nothing, at, putting, removing
+from pathfleet.store.etcd.url import parse
 from tests.core.fabric.san import San
 
 _AT_ONCE = 10

@@ -2,11 +2,11 @@
 
 from contextlib import asynccontextmanager, closing
 
-from pathfleet.cluster._etcd.join_token import CLIENT
-from pathfleet.cluster._etcd.member_files import Machine, Record
+from pathfleet.cluster.etcd.join_token import CLIENT
+from pathfleet.cluster.etcd.member_files import Machine, Record
 from pathfleet.errors import StoreError
-from pathfleet.store._etcd.admin import Admin
-from pathfleet.store._etcd.url import parse
+from pathfleet.store.etcd.admin import Admin
+from pathfleet.store.etcd.url import parse
 from tests.patience import until
 from tests.store.etcd_servers import EtcdServers
 

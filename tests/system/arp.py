@@ -11,11 +11,11 @@ from contextlib import ExitStack
 from itertools import product
 from pathlib import Path
 
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.rules import BY_CODE
-from pathfleet.core._facts.node_facts import NodeFacts
-from pathfleet.system._facts import failover, failover_files
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.rules import BY_CODE
+from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.system.facts import failover, failover_files
+from pathfleet.system.maps.sysfs import Sysfs
 
 SETUP = """set -e
 mount -t sysfs sysfs /sys && mount -t tmpfs tmpfs /run && ip netns add array

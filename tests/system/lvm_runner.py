@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from pathfleet.system._process.program import Ended
+from pathfleet.system.process.program import Ended
 
 PVS = """{"report": [{"pv": [
     {"pv_name":"/dev/sdz", "pv_uuid":"u-1", "vg_name":"vg", "pv_duplicate":"0"},

@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from pathfleet.core._storage.volumes import map_path
-from pathfleet.system._process.program import Ended, NotDone, StillRunning
+from pathfleet.core.storage.volumes import map_path
+from pathfleet.system.process.program import Ended, NotDone, StillRunning
 
 NOTHING = Ended(0, "", "")
 

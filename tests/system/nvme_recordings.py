@@ -3,9 +3,9 @@
 import json
 from pathlib import Path
 
-from pathfleet.core._maps.health import judge_all
-from pathfleet.core._maps.listing import answer_of
-from pathfleet.core._maps.maps import Daemon
+from pathfleet.core.maps.health import judge_all
+from pathfleet.core.maps.listing import answer_of
+from pathfleet.core.maps.maps import Daemon
 
 RECORDINGS = Path(__file__).parents[1] / "data/nvme"
 

@@ -1,6 +1,6 @@
 """The files in /proc and sysfs of a host with users of LUNs."""
 
-from pathfleet.system._use.users import LunUsers
+from pathfleet.system.use.users import LunUsers
 
 MAP, NAMESPACE = "36001405" + "a" * 25, "eui." + "b" * 32
 LUNS = {MAP: "dm-0", NAMESPACE: "nvme0n1"}

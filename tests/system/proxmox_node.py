@@ -5,12 +5,12 @@ from __future__ import annotations
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.record import Message
-from pathfleet.core._alerts.routes import PROXMOX, Route
-from pathfleet.core._storage import messages
-from pathfleet.core._storage.proxmox_tasks import Notified, Notify
-from pathfleet.system._alerts.deliver import deliver_with
-from pathfleet.system._alerts.proxmox import Notifications
+from pathfleet.core.alerts.record import Message
+from pathfleet.core.alerts.routes import PROXMOX, Route
+from pathfleet.core.storage import messages
+from pathfleet.core.storage.proxmox_tasks import Notified, Notify
+from pathfleet.system.alerts.deliver import deliver_with
+from pathfleet.system.alerts.proxmox import Notifications
 from tests.proxmox import notify
 
 MESSAGE = Message("<1@x>", "begin", "error", 1, "Switch 1 is down", "Größe & <more>\n", ("pve",))

@@ -17,10 +17,10 @@ from pathlib import Path
 
 from aiosmtpd.smtp import Envelope
 
-from pathfleet.core._alerts.record import Message
-from pathfleet.core._alerts.routes import Route
-from pathfleet.system._alerts.deliver import Letter, Result
-from pathfleet.system._alerts.delivery_process import delivered
+from pathfleet.core.alerts.record import Message
+from pathfleet.core.alerts.routes import Route
+from pathfleet.system.alerts.deliver import Letter, Result
+from pathfleet.system.alerts.delivery_process import delivered
 
 MESSAGE = Message("<2@x>", "end", "error", 1_800_000_000, "Resolved: Switch\n1", "It wörks.\n", ("ops",), "<1@x>")
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pathfleet.system._disks.lun_devices import Lun
+from pathfleet.system.disks.lun_devices import Lun
 
 
 class Node:

@@ -19,10 +19,10 @@ from pathlib import Path
 import click.testing
 import pytest
 
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict, relieve
-from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict, relieve
+from pathfleet.system.maps.multipathd import Multipathd
 from tests.cli.commands import run
 from tests.truth import timelapse
 

@@ -7,14 +7,14 @@ from collections import Counter
 
 from msgspec.structs import replace
 
-from pathfleet.api._metrics.metrics import Cluster, Scrape
-from pathfleet.cli._view.one_line import CRITICAL, OK
-from pathfleet.cli._view.overview import Choice, overview
-from pathfleet.core._alerts.conditions import of_problems
-from pathfleet.core._doctor.problems import of_matches, run
-from pathfleet.core._doctor.rules import BY_CODE, RULES
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.api.metrics.metrics import Cluster, Scrape
+from pathfleet.cli.view.one_line import CRITICAL, OK
+from pathfleet.cli.view.overview import Choice, overview
+from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.doctor.diagnosis import of_matches, run
+from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.snapshot import Snapshot
 
 #: As in docs/audit.md: this advice is only an info in an audit.
 _HARMLESS = ("version-spread", "nvme-iopolicy-differs")

@@ -5,15 +5,15 @@ from __future__ import annotations
 import io
 from pathlib import Path
 
-from pathfleet.capture._audit.audit import Audit, Audited
-from pathfleet.capture._bundle import bundle
-from pathfleet.capture._bundle.model import Capture
-from pathfleet.capture._sources.this_node import capture_of
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host import node as hosts
-from pathfleet.lab._host.connections import LabConnections
-from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.capture.audit.audit import Audit, Audited
+from pathfleet.capture.bundle import bundle
+from pathfleet.capture.bundle.model import Capture
+from pathfleet.capture.sources.this_node import capture_of
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host import node as hosts
+from pathfleet.lab.host.connections import LabConnections
+from pathfleet.lab.host.sysfs_tree import Tree
+from pathfleet.system.maps.sysfs import Sysfs
 
 
 def captures_of(san: San, directory: Path | None = None) -> list[Capture]:

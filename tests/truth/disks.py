@@ -4,8 +4,8 @@ import re
 import time
 from collections import defaultdict
 
-from pathfleet.lab._storage.lvm import WholeLun
-from pathfleet.lab._use.workload import Workload
+from pathfleet.lab.storage.lvm import WholeLun
+from pathfleet.lab.use.workload import Workload
 from tests.truth import hardware
 from tests.truth.guests import Guests
 from tests.truth.messages import Reader

@@ -5,11 +5,11 @@ import functools
 import tempfile
 from pathlib import Path
 
-from pathfleet.cli._view.one_line import verdict
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.cluster._view import live
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
+from pathfleet.cli.view.one_line import verdict
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.cluster.view import live
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
 from pathfleet.store import open_store
 from tests.cli.commands import run
 from tests.truth import timelapse

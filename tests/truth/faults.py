@@ -6,8 +6,8 @@ import itertools
 import random
 from collections.abc import Iterator
 
-from pathfleet.lab._fabric.faults import FAULTS
-from pathfleet.lab._fabric.san import Applied
+from pathfleet.lab.fabric.faults import FAULTS
+from pathfleet.lab.fabric.san import Applied
 
 Case = tuple[Applied, ...]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass
 
-from pathfleet.lab._storage.lvm import Groups, Tools, Volume
+from pathfleet.lab.storage.lvm import Groups, Tools, Volume
 from tests.truth import hardware
 
 #: The longest time for which a transport holds the I/O of a plain disk: `replacement_timeout` of iSCSI.

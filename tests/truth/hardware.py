@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import defaultdict
 from types import SimpleNamespace
 
-from pathfleet.lab._fabric.fabric import Access, Change
-from pathfleet.lab._fabric.faults import relieve
-from pathfleet.lab._host.connections import pair_of
+from pathfleet.lab.fabric.fabric import Access, Change
+from pathfleet.lab.fabric.faults import relieve
+from pathfleet.lab.host.connections import pair_of
 
 
 def repair(san, fault, name, value=""):

@@ -28,8 +28,8 @@ from random import Random
 
 import msgspec
 
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import PARTS, inflict
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import PARTS, inflict
 from tests.truth import hardware, procedures, removals, timelapse
 from tests.truth.deadlines import cases, report
 from tests.truth.disks import MovingGuests, ReaderOfGuests

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
-from pathfleet.cli._view.one_line import CRITICAL, OK, WARNING, verdict
-from pathfleet.lab._fabric.fabric import Access
+from pathfleet.cli.view.one_line import CRITICAL, OK, WARNING, verdict
+from pathfleet.lab.fabric.fabric import Access
 from tests.truth import hardware
 from tests.truth.agreement import as_upgraded, audit_disagreements, cells_of, disagreements
 from tests.truth.captured import audit_of, captures_of

@@ -18,11 +18,11 @@ from string import ascii_lowercase
 #: The modules that word problems, causes, reasons and alerts.
 _MARKED = (
     *(f"core._{package}.*" for package in ("alerts", "doctor", "fabric", "matrix", "problems")),
-    *("core._view.view", "core._view.summary", "core._view.lun_status", "core._text.words", "core._maps.glossary"),
-    *("capture._audit.audit", "capture._audit.problems", "cluster._alerts.*", "cluster._doctor.diagnosis"),
+    *("core.view.view", "core.view.summary", "core.view.lun_status", "core.text.words", "core.maps.glossary"),
+    *("capture.audit.audit", "capture.audit.problems", "cluster.alerts.*", "cluster.doctor.diagnosis"),
 )
 #: The adapters read sentences of older releases, so no value of this one may need them. The others have only keys.
-_UNMARKED = ("*.older*", "core._fabric.model.grouping", "core._fabric.model.arrays")
+_UNMARKED = ("*.older*", "core.fabric.model.grouping", "core.fabric.model.arrays")
 #: A block of Unicode that has only letters, and the number of alphabets that fit into it.
 _FIRST_SIGN, _ALPHABETS = 0x20000, 1640
 _LETTERS = {_FIRST_SIGN + number: letter for number, letter in enumerate(ascii_lowercase * _ALPHABETS)}

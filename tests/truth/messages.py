@@ -12,12 +12,12 @@ import time
 from collections import Counter
 from dataclasses import dataclass, field
 
-from pathfleet.cluster._alerts import routes
-from pathfleet.cluster._alerts.store_failure import Elsewhere
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster.alerts import Alerts
-from pathfleet.core._alerts.routes import Route
-from pathfleet.system._alerts.deliver import NotDelivered
+from pathfleet.cluster.alerts import routes
+from pathfleet.cluster.alerts.store_failure import Elsewhere
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.core.alerts.routes import Route
+from pathfleet.system.alerts.deliver import NotDelivered
+from tests.cluster.senders import Alerts
 from tests.fakes import MemoryStore
 from tests.system.receivers import any_url
 from tests.truth import hardware

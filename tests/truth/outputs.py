@@ -19,17 +19,17 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.api._client.client import Client
-from pathfleet.api._metrics.metrics import Cluster, Scrape
-from pathfleet.capture._bundle import bundle
-from pathfleet.capture._bundle.model import Doubt
-from pathfleet.cli._client.peers import Peers
-from pathfleet.core._alerts.conditions import of_problems
-from pathfleet.core._fabric.windows import Window
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.api.client.client import Client
+from pathfleet.api.metrics.metrics import Cluster, Scrape
+from pathfleet.capture.bundle import bundle
+from pathfleet.capture.bundle.model import Doubt
+from pathfleet.cli.client.peers import Peers
+from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.fabric.windows import Window
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import Unreachable
-from pathfleet.lab._fabric import san_file
+from pathfleet.lab.fabric import san_file
 from tests.truth import procedures, timelapse
 from tests.truth.admin import without_threads
 from tests.truth.captured import captures_of

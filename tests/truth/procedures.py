@@ -9,10 +9,10 @@ from random import Random
 
 from msgspec.structs import force_setattr
 
-from pathfleet.cluster._fabric import notes
-from pathfleet.lab._fabric import identity
-from pathfleet.lab._fabric.faults import PARTS, inflict
-from pathfleet.lab._storage.lvm import Groups, Tools
+from pathfleet.cluster.fabric import notes
+from pathfleet.lab.fabric import identity
+from pathfleet.lab.fabric.faults import PARTS, inflict
+from pathfleet.lab.storage.lvm import Groups, Tools
 from tests.fakes import MemoryStore
 from tests.truth import hardware
 from tests.truth.planned import Judge, Trouble, Work

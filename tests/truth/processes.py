@@ -8,10 +8,10 @@ import time
 from collections import Counter, defaultdict
 from itertools import count
 
-from pathfleet.core._storage.tasks import OpenDevices, OpenDisk, Opener
-from pathfleet.lab._host.nvme import Head
-from pathfleet.lab._storage.lvm import guest_name
-from pathfleet.system._use.users import LunUsers
+from pathfleet.core.storage.tasks import OpenDevices, OpenDisk, Opener
+from pathfleet.lab.host.nvme import Head
+from pathfleet.lab.storage.lvm import guest_name
+from pathfleet.system.use.users import LunUsers
 
 
 class Processes:

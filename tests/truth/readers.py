@@ -12,9 +12,9 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from pathfleet.api._client.client import Client
+from pathfleet.api.client.client import Client
 from pathfleet.errors import PathfleetError
-from pathfleet.lab._demo.demo import Demo
+from pathfleet.lab.demo.demo import Demo
 from tests.cli.commands import Ran, run
 from tests.truth.timelapse import beside
 

@@ -3,8 +3,8 @@
 import asyncio
 from collections import defaultdict
 
-from pathfleet.cluster._alerts import routes
-from pathfleet.system._alerts.deliver import NotDelivered, Result
+from pathfleet.cluster.alerts import routes
+from pathfleet.system.alerts.deliver import NotDelivered, Result
 
 PAGER, CHAT = "json://127.0.0.1:1", "json://127.0.0.1:2"
 

@@ -7,10 +7,10 @@ import time
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.agent._use import publisher
-from pathfleet.core._alerts.conditions import of_problems
-from pathfleet.core._alerts.until_0_6.former import RELEASES, Former
-from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.agent.use import publisher
+from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.alerts.until_0_6.former import RELEASES, Former
+from pathfleet.core.facts.node_facts import NodeFacts
 from tests.truth.guests import keeps_harm
 from tests.truth.messages import Reader
 from tests.truth.stepped import Stepped

@@ -14,13 +14,13 @@ from functools import cached_property
 
 import pytest
 
-from pathfleet.api._client.client import Client
-from pathfleet.cli._client.peers import Peers
-from pathfleet.cluster._config import drift
-from pathfleet.lab._host.node import facts_of
-from pathfleet.lab._storage import executor
+from pathfleet.api.client.client import Client
+from pathfleet.cli.client.peers import Peers
+from pathfleet.cluster.config import drift
+from pathfleet.lab.host.node import facts_of
+from pathfleet.lab.storage import executor
 from pathfleet.settings import Settings
-from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system.maps.multipathd import Multipathd
 from tests.truth import hardware
 from tests.truth.admin import without_threads
 from tests.truth.messages import FAILED_SECONDS

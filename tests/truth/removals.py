@@ -14,17 +14,17 @@ from importlib import import_module
 
 import pytest
 
-from pathfleet.cli._client.peers import Peers
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.core._config import configuration
-from pathfleet.core._report.users import GUEST, User, Users, guest
-from pathfleet.core._storage import storagecfg, tasks
+from pathfleet.cli.client.peers import Peers
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.core.config import configuration
+from pathfleet.core.report.users import GUEST, User, Users, guest
+from pathfleet.core.storage import storagecfg, tasks
 from pathfleet.errors import StoreError, Unreachable
-from pathfleet.lab._fabric.faults import inflict
-from pathfleet.lab._host.node import facts_of
-from pathfleet.lab._storage import executor
-from pathfleet.lab._storage.lvm import Groups, Tools, Volume, guest_name
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.lab.fabric.faults import inflict
+from pathfleet.lab.host.node import facts_of
+from pathfleet.lab.storage import executor
+from pathfleet.lab.storage.lvm import Groups, Tools, Volume, guest_name
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.fakes import MemoryStore
 from tests.truth import hardware
 from tests.truth.admin import without_threads
@@ -32,7 +32,7 @@ from tests.truth.excuses import Excuse
 from tests.truth.remedies import follower_of
 from tests.truth.shell import Shell
 
-for _name in ("_doctor.accept", "_storage.storage"):  # before the time is simulated
+for _name in ("doctor.accept", "storage.storage"):  # before the time is simulated
     import_module(f"pathfleet.cli.{_name}")
 
 COUNTED = (

@@ -14,9 +14,9 @@ from multiprocessing import get_context
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.decision import follow
-from pathfleet.core._alerts.record import Record
-from pathfleet.core._alerts.until_0_6 import mixed
+from pathfleet.core.alerts.decision import follow
+from pathfleet.core.alerts.record import Record
+from pathfleet.core.alerts.until_0_6 import mixed
 from tests.truth import histories
 
 

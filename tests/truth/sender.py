@@ -4,13 +4,13 @@ import time
 
 from msgspec.structs import replace
 
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.core._alerts.conditions import heir
-from pathfleet.core._alerts.decision import Now, follow
-from pathfleet.core._alerts.record import Record
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._report.users import GUEST, MOUNT, User, Users
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.core.alerts.conditions import heir
+from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.record import Record
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.report.users import GUEST, MOUNT, User, Users
+from pathfleet.lab.fabric.faults import inflict, relieve
 
 MAIL = {"mail": Route("json://mail.example.com")}
 ROUTES = MAIL | {"pager": Route("json://pager.example.com", only_errors=True)}

@@ -19,11 +19,11 @@ from queue import SimpleQueue
 import pytest
 
 from pathfleet.cli import main
-from pathfleet.cli._client.peers import Peers
-from pathfleet.cluster._fabric.maintenance import end_expired
-from pathfleet.core._storage.tasks import AllOpeners, UsersByLun
+from pathfleet.cli.client.peers import Peers
+from pathfleet.cluster.fabric.maintenance import end_expired
+from pathfleet.core.storage.tasks import AllOpeners, UsersByLun
 from pathfleet.errors import PathfleetError
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.fakes import MemoryStore
 
 #: The ticks after a change in the lab: at once, after the path checkers, and after the quiet time of `end`.
@@ -33,11 +33,11 @@ _IDLE_SECONDS = 1210
 
 # a module that is imported in simulated time would keep the clock of that run in the defaults of its functions
 for _name in (
-    "cli._fabric.fabric",
-    "cli._fabric.maintenance",
-    "cli._fabric.name",
-    "cli._store.store",
-    "cluster._storage.in_use",
+    "cli.fabric.fabric",
+    "cli.fabric.maintenance",
+    "cli.fabric.name",
+    "cli.store.store",
+    "cluster.storage.in_use",
 ):
     import_module(f"pathfleet.{_name}")
 

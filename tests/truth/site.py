@@ -5,12 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._fabric import maintenance, notes
-from pathfleet.core._fabric.answers import edits
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.fabric import maintenance, notes
+from pathfleet.core.fabric.answers import edits
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.cluster.windows import end_window, start_window
 from tests.fakes import MemoryStore
 from tests.truth import timelapse

@@ -7,26 +7,26 @@ import time
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 
-from pathfleet.agent._doctor.examination import Examiner, context
-from pathfleet.agent._logs.watch import LogWatch
-from pathfleet.agent._maps.on_demand import OnDemand
-from pathfleet.agent._report.loop import Agent
-from pathfleet.agent._use import publisher
-from pathfleet.cluster._view.live import Live
-from pathfleet.cluster._view.scaled_live import Pace, ScaledLive
-from pathfleet.core._doctor import mutes
-from pathfleet.core._logs.journal import entry_of
-from pathfleet.core._logs.tally import Tally
-from pathfleet.core._problems.outputs import NO_TARGET
-from pathfleet.core._report.users import Users
+from pathfleet.agent.doctor.examination import Examiner, context
+from pathfleet.agent.logs.watch import LogWatch
+from pathfleet.agent.maps.on_demand import OnDemand
+from pathfleet.agent.report.loop import Agent
+from pathfleet.agent.use import publisher
+from pathfleet.cluster.view.live import Live
+from pathfleet.cluster.view.scaled_live import Pace, ScaledLive
+from pathfleet.core.doctor import mutes
+from pathfleet.core.doctor.problems.outputs import NO_TARGET
+from pathfleet.core.logs.journal import entry_of
+from pathfleet.core.logs.tally import Tally
+from pathfleet.core.report.users import Users
 from pathfleet.errors import StoreError
-from pathfleet.lab._demo.demo import collector_of
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.node import facts_of
+from pathfleet.lab.demo.demo import collector_of
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host.node import facts_of
 from pathfleet.store import File
-from pathfleet.system._maps.multipathd import DEADLINE_SECONDS
-from pathfleet.system._maps.uevents import LOST
-from pathfleet.system._services.sd_notify import Notifier
+from pathfleet.system.maps.multipathd import DEADLINE_SECONDS
+from pathfleet.system.maps.uevents import LOST
+from pathfleet.system.services.sd_notify import Notifier
 from tests.fakes import Memory, MemoryStore
 
 #: Agents read one after the other here, so one that waits for its hung multipathd would delay all.
@@ -39,7 +39,7 @@ _NO_TARGET_NEEDED = mutes.Mute(
 class Stepped:
     """A SAN, the real agent of each running host, and `live`, which follows their store.
 
-    `users` returns the users of a host's LUNs, as `lab._storage.lvm.Tools.users` does. Without it, none are published.
+    `users` returns the users of a host's LUNs, as `lab.storage.lvm.Tools.users` does. Without it, none are published.
     `on_reading` is awaited whenever `live` has the new reports.
     """
 

@@ -6,9 +6,9 @@ import time
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._doctor.accepting import plan
-from pathfleet.core._doctor.problems import problems
-from pathfleet.core._report.users import GUEST, PROGRAM, User, Users
+from pathfleet.core.doctor.accepting import plan
+from pathfleet.core.doctor.diagnosis import problems
+from pathfleet.core.report.users import GUEST, PROGRAM, User, Users
 from tests.truth.admin import rehearse, site
 from tests.truth.receivers import add_pager
 from tests.truth.sender import QUEUES

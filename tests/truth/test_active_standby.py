@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from pathfleet.lab._fabric.fabric import Access, Fabric
+from pathfleet.lab.fabric.fabric import Access, Fabric
 from tests.truth.admin import NVME, rehearse
 
 pytestmark = pytest.mark.system

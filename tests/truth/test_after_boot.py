@@ -5,8 +5,8 @@ import json
 
 import pytest
 
-from pathfleet.core._report.boot import BOOT_SECONDS
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.core.report.boot import BOOT_SECONDS
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.truth.examined import in_demo
 
 SAN = """

@@ -5,8 +5,8 @@ import time
 
 import pytest
 
-from pathfleet.cluster._alerts.node_sender import OwnAlerts
-from pathfleet.core._report.failed_io import SHOWN_SECONDS
+from pathfleet.cluster.alerts.node_sender import OwnAlerts
+from pathfleet.core.report.failed_io import SHOWN_SECONDS
 from tests.truth.admin import rehearse, site
 from tests.truth.receivers import PAGER, add_pager
 

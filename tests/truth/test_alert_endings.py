@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.truth import admin as admins
 from tests.truth.accepting import accepts
 from tests.truth.receivers import CHAT

@@ -5,10 +5,10 @@ import time
 
 from msgspec.structs import replace
 
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.core._alerts.decision import follow
-from pathfleet.core._alerts.record import Record
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.core.alerts.decision import follow
+from pathfleet.core.alerts.record import Record
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.truth.sender import now
 from tests.truth.site import ISCSI, in_lab
 

@@ -12,25 +12,25 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent._maps.device_names import DeviceNames, _current
-from pathfleet.api._client.client import Client
-from pathfleet.cli._lookup.describe import show
-from pathfleet.core._fabric.notes import port_name
-from pathfleet.core._logs.binding import device_number
-from pathfleet.core._lookup.answer import NameMatch, NameMatches, NodeDevice
-from pathfleet.core._lookup.names import read_name
-from pathfleet.core._maps.health import Facts
-from pathfleet.core._maps.listing import MapRow
-from pathfleet.core._maps.maps import Daemon, Map, PathGroup
-from pathfleet.core._maps.maps import Path as MapPath
-from pathfleet.core._maps.ports import Port
-from pathfleet.core._report.snapshot import Snapshot
-from pathfleet.core._report.users import GUEST, MOUNT, User
+from pathfleet.agent.maps.device_names import DeviceNames, _current
+from pathfleet.api.client.client import Client
+from pathfleet.cli.lookup.describe import show
+from pathfleet.core.logs.binding import device_number
+from pathfleet.core.lookup.answer import NameMatch, NameMatches, NodeDevice
+from pathfleet.core.lookup.names import read_name
+from pathfleet.core.maps.health import Facts
+from pathfleet.core.maps.listing import MapRow
+from pathfleet.core.maps.maps import Daemon, Map, PathGroup
+from pathfleet.core.maps.maps import Path as MapPath
+from pathfleet.core.maps.ports import Port
+from pathfleet.core.report.notes import port_name
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.users import GUEST, MOUNT, User
 from pathfleet.errors import NotFound
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric.faults import inflict
-from pathfleet.lab._storage.lvm import Tools
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric.faults import inflict
+from pathfleet.lab.storage.lvm import Tools
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.cli.commands import run
 from tests.truth import timelapse
 from tests.truth.site import FC, ISCSI, NVME, topology
@@ -152,7 +152,7 @@ def test_the_search_has_the_device_of_each_node_that_it_asked(array, monkeypatch
             assert (await search(demo, line)).matches == (nic,), line
         assert [match.node for match in (await search(demo, lun.device)).matches] == ["pve1", "pve2", "pve3"]
         assert "pve1 hba0 (fabric A): up" in await output(demo, f"status {path.ports[0].label.split()[1]}")
-        monkeypatch.setattr("pathfleet.cluster._lookup.search._LIMIT", 2)
+        monkeypatch.setattr("pathfleet.cluster.lookup.search._LIMIT", 2)
         answer = await search(demo, lun.device)
         assert (len(answer.matches), len(answer.unasked)) == (2, 1)
 
@@ -162,7 +162,7 @@ def test_the_search_has_the_device_of_each_node_that_it_asked(array, monkeypatch
 def test_tables_on_a_terminal_name_the_hba_port(monkeypatch):
     async def work(demo):
         assert "host-port:pve1/0x" in await output(demo, "top --once")
-        monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 200)
+        monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 200)
         assert "pve1 host1 " in await output(demo, "top --once")
         for line in "top --once --paths", "maps dm-0":
             assert "host1 (21:" in await output(demo, line)
@@ -188,7 +188,7 @@ def test_a_log_line_leads_to_the_latency_before_a_failure(monkeypatch):
         short_id = json.loads(await command("status -o json"))["problems"][0]["short-id"]
         assert re.search(f"(?s)VM 102.*pve2 host1.*  {short_id}  .*remedy", await command(f"status {short_id}"))
         assert "down" not in await command("top pve2/host1 --once")
-        monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 200)
+        monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 200)
         assert re.search("pve2 host1 .* down", await command("top pve2/host1 --once"))
         assert "single point of failure" in await command("node pve2")
 

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from pathfleet.lab._host.node import LabSysfs
-from pathfleet.lab._maps.replies import Replies
+from pathfleet.lab.host.node import LabSysfs
+from pathfleet.lab.maps.replies import Replies
 from tests.truth.admin import rehearse
 from tests.truth.receivers import PAGER, add_pager
 

@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.cluster._view import live
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.cluster.view import live
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.store import open_store
 from tests.truth import timelapse
 from tests.truth.captured import captures_of

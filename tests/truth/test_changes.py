@@ -7,22 +7,22 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._client.node_tasks import InUse, Stopped
-from pathfleet.cluster._config import config_files, effects, revert
-from pathfleet.cluster._platform import proxmox_change
-from pathfleet.cluster._storage.bad_time import cautions
-from pathfleet.cluster._storage.grow import grow
-from pathfleet.cluster._storage.retire import retire
-from pathfleet.core._config.rollout import map_changes
-from pathfleet.core._fabric import windows
-from pathfleet.core._text.typed_names import in_order
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client.node_tasks import InUse, Stopped
+from pathfleet.cluster.config import config_files, effects, revert
+from pathfleet.cluster.platform import proxmox_change
+from pathfleet.cluster.storage.bad_time import cautions
+from pathfleet.cluster.storage.grow import grow
+from pathfleet.cluster.storage.retire import retire
+from pathfleet.core.config.rollout import map_changes
+from pathfleet.core.fabric import windows
+from pathfleet.core.text.typed_names import in_order
 from pathfleet.errors import CannotTell, StoreUnavailable, Unreachable
-from pathfleet.executor._config.planned_losses import PlannedLosses
-from pathfleet.executor._config.verify import Failed, Watch
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict
-from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.executor.config.planned_losses import PlannedLosses
+from pathfleet.executor.config.verify import Failed, Watch
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
+from pathfleet.system.maps.multipathd import Multipathd
 from tests.cluster.hosts import Host, San, Told
 from tests.cluster.windows import start_window
 from tests.fakes import MemoryStore

@@ -15,14 +15,14 @@ import httpx2
 import msgspec
 import pytest
 
-from pathfleet.api._server import openapi
-from pathfleet.api._server.server import OPERATIONS
+from pathfleet.api.server import openapi
+from pathfleet.api.server.server import OPERATIONS
 from pathfleet.cli import pathfleet
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._store import store_files
-from pathfleet.core._change.plan import ChangePlan
-from pathfleet.core._doctor import mutes
-from pathfleet.core._fabric import windows
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.store import store_files
+from pathfleet.core.doctor import mutes
+from pathfleet.core.fabric import windows
+from pathfleet.core.text.plan import ChangePlan
 from pathfleet.settings import load
 from pathfleet.store import open_store
 from tests.truth import timelapse

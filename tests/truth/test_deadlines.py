@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from pathfleet.core._alerts.record import Item, Message
+from pathfleet.core.alerts.record import Item, Message
 from tests.store.needs import require_etcd
 from tests.truth.deadlines import cases, judge
 from tests.truth.deadlines.fleet import Received

@@ -2,13 +2,13 @@
 
 import json
 
-from pathfleet.agent._doctor.examination import PERIOD_SECONDS
-from pathfleet.agent._doctor.identities import TURN_SECONDS
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.cluster._view import live
-from pathfleet.core._report import examination
-from pathfleet.core._report.boot import BOOT_SECONDS
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.agent.doctor.examination import PERIOD_SECONDS
+from pathfleet.agent.doctor.identities import TURN_SECONDS
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.cluster.view import live
+from pathfleet.core.report import examination
+from pathfleet.core.report.boot import BOOT_SECONDS
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.truth.captured import audit_of
 from tests.truth.examined import LUNS, SAN, in_demo
 

@@ -13,10 +13,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cli._view.one_line import CRITICAL, WARNING
-from pathfleet.core._alerts.record import Item
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.cli.view.one_line import CRITICAL, WARNING
+from pathfleet.core.alerts.record import Item
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
 from tests.truth import hardware, histories, timelapse
 from tests.truth.excuses import Excuse
 from tests.truth.guests import Guests

@@ -7,10 +7,10 @@ import asyncio
 import httpx2
 import pytest
 
-from pathfleet.core._alerts.routes import PROXMOX
-from pathfleet.core._problems.outputs import NO_TARGET
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.store._sqlite import engine as sqlite
+from pathfleet.core.alerts.routes import PROXMOX
+from pathfleet.core.doctor.problems.outputs import NO_TARGET
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.store.sqlite import engine as sqlite
 from tests.truth.admin import FC, rehearse, site
 from tests.truth.receivers import CHAT
 

@@ -2,10 +2,10 @@
 
 import time
 
-from pathfleet.cluster._view.known_node import last_ports
-from pathfleet.core._report.users import GUEST, User, Users
-from pathfleet.core._view.guest_table import GuestFilter, guest_table
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.cluster.view.known_node import last_ports
+from pathfleet.core.report.users import GUEST, User, Users
+from pathfleet.core.view.guest_table import GuestFilter, guest_table
+from pathfleet.lab.fabric.faults import inflict
 from tests.truth.sender import QUEUES, Reader
 from tests.truth.site import FC, in_lab
 

@@ -7,16 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.cluster._view import live
-from pathfleet.core._fabric import notes
-from pathfleet.core._guests import configs
-from pathfleet.core._guests.located import Located
-from pathfleet.core._guests.stopped import Stopped
-from pathfleet.core._report import node, users
-from pathfleet.core._storage import storagecfg
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.cluster.view import live
+from pathfleet.core.report import node, notes, users
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.use.guests import configs
+from pathfleet.core.use.guests.located import Located
+from pathfleet.core.use.guests.stopped import Stopped
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric.faults import inflict
 from pathfleet.store import open_store
 from tests.cli.commands import run
 from tests.core.fabric.san import Fault
@@ -134,7 +133,7 @@ async def test_a_name_is_no_command_in_a_remedy(site):
 async def test_too_many_outages_are_not_delayed_by_the_search_for_other_nodes(site):
     await _runs(site, "VM db")
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("pathfleet.core._fabric.answers.guest_moves._MOST_COMPARISONS", 2)
+        patch.setattr("pathfleet.core.fabric.answers.guest_moves._MOST_COMPARISONS", 2)
         await site.breaks("pve1-hba0", "pve1-hba1")
         (cause,) = site.live.document().causes
     assert [user.name for user in cause.users] == ["VM db"]

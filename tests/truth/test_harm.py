@@ -2,12 +2,11 @@
 
 import time
 
-from pathfleet.core._alerts.text.length import shortened_to
-from pathfleet.core._fabric import notes
-from pathfleet.core._fabric.answers import edits
-from pathfleet.core._report import failed_io
-from pathfleet.core._report.users import Users
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.core.alerts.text.length import shortened_to
+from pathfleet.core.fabric.answers import edits
+from pathfleet.core.report import failed_io, notes
+from pathfleet.core.report.users import Users
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.truth.sender import FAILS, QUEUES, RUNS_OUT, Reader, users_on
 from tests.truth.site import FC, ISCSI, NVME, in_lab
 

@@ -4,15 +4,15 @@ import time
 
 from msgspec.structs import replace
 
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.core._doctor.mutes import FOREVER
-from pathfleet.core._doctor.problems import acceptance, problems
-from pathfleet.core._maps.health import Flag
-from pathfleet.core._report import node
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.users import GUEST, User, Users
-from pathfleet.core._store import wire
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.core.doctor.diagnosis import acceptance, problems
+from pathfleet.core.doctor.mutes import FOREVER
+from pathfleet.core.maps.health import Flag
+from pathfleet.core.report import node
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.users import GUEST, User, Users
+from pathfleet.core.wire import wire
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.fakes import MemoryStore
 from tests.truth.sender import QUEUES
 from tests.truth.site import FC, ISCSI, NVME, in_lab

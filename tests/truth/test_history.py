@@ -9,11 +9,11 @@ from pathlib import Path
 
 import msgspec
 
-from pathfleet.core._fabric.causes.document import CausesDocument
-from pathfleet.core._history.changes import Entry, History
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.core.history.changes import Entry, History
+from pathfleet.core.matrix.causes import CausesDocument
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.cli.commands import run
 from tests.truth import timelapse
 from tests.truth.timelapse import beside

@@ -7,17 +7,17 @@ import time
 
 import pytest
 
-from pathfleet.cli._load import sentence
-from pathfleet.cli._terminal import render
-from pathfleet.core._doctor.impacts import impacts, queue_of
-from pathfleet.core._load.document import LoadDiagnosis
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._maps.maps import Map
-from pathfleet.core._maps.nvme import Namespace
-from pathfleet.core._report import detail, nvme, users
-from pathfleet.core._report.users import MOUNT, User, Users
-from pathfleet.core._view.lun_status import lun_status
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.cli.load import sentence
+from pathfleet.cli.terminal import render
+from pathfleet.core.doctor.impacts import impacts, queue_of
+from pathfleet.core.load.document import LoadDiagnosis
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.maps.maps import Map
+from pathfleet.core.maps.nvme import Namespace
+from pathfleet.core.report import detail, nvme, users
+from pathfleet.core.report.users import MOUNT, User, Users
+from pathfleet.core.view.lun_status import lun_status
+from pathfleet.lab.fabric.faults import inflict
 from tests.truth import admin
 from tests.truth.site import FC, ISCSI, NVME, in_lab
 

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pathfleet.core._config import configuration
+from pathfleet.core.config import configuration
 from tests.proxmox.demo import reporter
 from tests.truth.admin import FC, site
 from tests.truth.storages import SECOND, write

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from pathfleet import member
-from pathfleet.cli._terminal import render
+from pathfleet.cli.terminal import render
 from tests.api.site import delivered
 from tests.truth.admin import rehearse, site
 from tests.truth.receivers import accept_any_url

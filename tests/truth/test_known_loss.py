@@ -5,9 +5,9 @@ import json
 
 import pytest
 
-from pathfleet.cluster._view import live
-from pathfleet.core._fabric import report
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.cluster.view import live
+from pathfleet.core.report import fabric as report
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.fakes import MemoryStore
 from tests.truth import admin
 from tests.truth.site import FC, ISCSI, in_lab

@@ -5,23 +5,23 @@ import json
 
 import pytest
 
-from pathfleet.agent._fabric.connections import _number
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._storage import lun_list
-from pathfleet.core._doctor.mute_subjects import meant
-from pathfleet.core._fabric.notes import NO_NOTES, port_name
-from pathfleet.core._fabric.report import FabricReport, numbers_of, numbers_text
-from pathfleet.core._maps.maps import Map, Path, PathGroup
-from pathfleet.core._maps.ports import Port
-from pathfleet.core._matrix import change
-from pathfleet.core._matrix.labels import Clues, clues_of, labels
-from pathfleet.core._matrix.matrix import LunHead, State
-from pathfleet.core._problems.port_names import with_port_names
-from pathfleet.core._report import node, users
+from pathfleet.agent.fabric.connections import _number
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.storage import lun_list
+from pathfleet.core.doctor.mute_subjects import meant
+from pathfleet.core.doctor.problems.port_names import with_port_names
+from pathfleet.core.maps.maps import Map, Path, PathGroup
+from pathfleet.core.maps.ports import Port
+from pathfleet.core.matrix import change
+from pathfleet.core.matrix.labels import Clues, clues_of, labels
+from pathfleet.core.matrix.matrix import LunHead, State
+from pathfleet.core.report import node, users
+from pathfleet.core.report.fabric import FabricReport, numbers_of, numbers_text
+from pathfleet.core.report.notes import NO_NOTES, port_name
 from pathfleet.errors import BadRequest, NotFound
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
 from tests.fakes import MemoryStore
 from tests.truth import admin as rehearsal
 from tests.truth import timelapse

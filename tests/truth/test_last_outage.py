@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pathfleet.cli._terminal import render
+from pathfleet.cli.terminal import render
 from tests.truth.admin import rehearse, site
 
 pytestmark = pytest.mark.system

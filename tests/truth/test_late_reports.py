@@ -7,17 +7,17 @@ import time
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster._alerts import routes
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster.alerts import Alerts
-from pathfleet.core._alerts import record
-from pathfleet.core._alerts.conditions import for_rules
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._fabric import report
-from pathfleet.core._fabric.causes import settling
-from pathfleet.core._report.users import GUEST, MOUNT, User, Users
-from pathfleet.lab._fabric.faults import inflict, relieve
-from pathfleet.system._alerts.deliver import NotDelivered
+from pathfleet.cluster.alerts import routes
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.core.alerts import record
+from pathfleet.core.alerts.conditions import for_rules
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.fabric.causes import settling
+from pathfleet.core.report import fabric as report
+from pathfleet.core.report.users import GUEST, MOUNT, User, Users
+from pathfleet.lab.fabric.faults import inflict, relieve
+from pathfleet.system.alerts.deliver import NotDelivered
+from tests.cluster.senders import Alerts
 from tests.fakes import MemoryStore
 from tests.system.receivers import any_url
 from tests.truth import timelapse

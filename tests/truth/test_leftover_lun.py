@@ -6,8 +6,8 @@ from random import Random
 import msgspec
 import pytest
 
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._use import plugin
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.use import plugin
 from tests.truth.deadlines.cases import Scene, simulate
 from tests.truth.deadlines.fleet import Fleet
 from tests.truth.deadlines.store import Failure

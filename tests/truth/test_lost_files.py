@@ -5,17 +5,17 @@ import asyncio
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster._store import store_files, tokens
-from pathfleet.cluster._view.live import look
-from pathfleet.core._alerts import routes
-from pathfleet.core._doctor import mutes
-from pathfleet.core._fabric import windows
-from pathfleet.core._guests import last_known
-from pathfleet.core._report import node
-from pathfleet.core._report.users import GUEST, User
-from pathfleet.core._storage import storagecfg
-from pathfleet.core._store import losses, wire
-from pathfleet.core._view import forgotten
+from pathfleet.cluster.store import store_files, tokens
+from pathfleet.cluster.view.live import look
+from pathfleet.core.alerts import routes
+from pathfleet.core.doctor import mutes
+from pathfleet.core.fabric import windows
+from pathfleet.core.report import node
+from pathfleet.core.report.users import GUEST, User
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.use.guests import last_known
+from pathfleet.core.view import forgotten
+from pathfleet.core.wire import losses, wire
 from pathfleet.settings import load
 from pathfleet.store import open_store
 from tests.truth.admin import rehearse, site

@@ -11,18 +11,19 @@ from pathlib import Path
 import pytest
 from msgspec.structs import force_setattr, replace
 
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.cluster._fabric import maintenance, notes
-from pathfleet.cluster._view import live
-from pathfleet.core._doctor import problems
-from pathfleet.core._fabric import report, windows
-from pathfleet.core._fabric.answers import edits
-from pathfleet.core._report import node, users
-from pathfleet.core._store import wire
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.cluster.fabric import maintenance, notes
+from pathfleet.cluster.view import live
+from pathfleet.core.doctor import diagnosis as problems
+from pathfleet.core.fabric import windows
+from pathfleet.core.fabric.answers import edits
+from pathfleet.core.report import fabric as report
+from pathfleet.core.report import node, users
+from pathfleet.core.wire import wire
 from pathfleet.errors import Busy, Malformed
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import identity
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import identity
+from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.store import open_store
 from tests.cli.commands import run
 from tests.cluster.windows import start_window

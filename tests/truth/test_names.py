@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.cli.commands import run
 from tests.truth import timelapse
 from tests.truth.site import ISCSI, NVME, topology

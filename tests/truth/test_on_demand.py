@@ -6,11 +6,11 @@ import time
 
 import pytest
 
-from pathfleet.api._client.client import Client
-from pathfleet.core._fabric import notes
-from pathfleet.core._fabric.answers.components import FabricDocument
-from pathfleet.core._report.users import GUEST, User, Users
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.api.client.client import Client
+from pathfleet.core.fabric.answers.components import FabricDocument
+from pathfleet.core.report import notes
+from pathfleet.core.report.users import GUEST, User, Users
+from pathfleet.lab.fabric.faults import inflict
 from tests.truth.admin import ISCSI, NVME, rehearse, site
 from tests.truth.site import in_lab
 from tests.truth.storages import SECOND, missing, write

@@ -13,18 +13,17 @@ from pathlib import Path
 import pytest
 from msgspec.structs import asdict
 
-from pathfleet.api._client.client import Client
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.cluster._view.live import look
-from pathfleet.core._doctor.rules import BY_CODE
-from pathfleet.core._fabric import notes
-from pathfleet.core._fabric.answers.lookup import find_lun
-from pathfleet.core._fabric.notes import port_name
-from pathfleet.core._report import node, report, users
-from pathfleet.core._view.lun_status import is_of_other_protocol, lun_status
+from pathfleet.api.client.client import Client
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.cluster.view.live import look
+from pathfleet.core.doctor.rules import BY_CODE
+from pathfleet.core.fabric.answers.lookup import find_lun
+from pathfleet.core.report import node, notes, report, users
+from pathfleet.core.report.notes import port_name
+from pathfleet.core.view.lun_status import is_of_other_protocol, lun_status
 from pathfleet.errors import BadRequest, NotFound
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.store import open_store
 from tests.cli.commands import run
 from tests.truth import timelapse
@@ -186,7 +185,7 @@ sys.stdout.buffer.write(notes.encode(edits.unnamed(san, "left")))
 
 @pytest.mark.parametrize("array", [FC, NVME], ids=["fc", "nvme"])
 def test_the_commands_show_a_lun_by_its_name_and_the_ports_of_parts(array, monkeypatch):
-    monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda err=False: None if err else 80)
+    monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda err=False: None if err else 80)
     with tempfile.TemporaryDirectory() as directory:
         timelapse.run(_commands(Demo.prepared(topology(array), Path(directory))))
 

@@ -50,7 +50,7 @@ def test_a_node_loses_its_last_port_while_a_switch_is_down(monkeypatch):
         text = (await admin.types("history")).out
         assert "no path: 3 LUNs on pve2, used by VM 102 (mail); notified pager at " in text
         assert "suspended I/O: vm1 on pve3" in (await admin.types("history --lun vm1")).out
-        monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 80)
+        monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 80)
         assert admin.wwid("vm1") not in (await admin.types("history")).out
         assert f"for 3 min\n{' ' * 21}failed I/O: 2 LUNs on pve2" in (await admin.types("history")).out
         (of_web,) = (await admin.reads("history --guest web"))["outages"]

@@ -6,12 +6,12 @@ from functools import partial
 
 import pytest
 
-from pathfleet.agent._report.loop import Agent
-from pathfleet.agent._report.publish import Publisher
-from pathfleet.api._client.client import Client
-from pathfleet.core._alerts import record
+from pathfleet.agent.report.loop import Agent
+from pathfleet.agent.report.publish import Publisher
+from pathfleet.api.client.client import Client
+from pathfleet.core.alerts import record
 from pathfleet.errors import StoreUnavailable
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.truth.admin import rehearse, site
 from tests.truth.receivers import CHAT, PAGER, add_pager
 

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pathfleet.api._client.client import Client
+from pathfleet.api.client.client import Client
 from tests.truth.admin import rehearse, site
 
 pytestmark = pytest.mark.quick

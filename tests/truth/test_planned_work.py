@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pathfleet.system._services import executor
+from pathfleet.system.services import executor
 from tests.truth.admin import FC, ISCSI, NVME, rehearse, site
 
 pytestmark = pytest.mark.system

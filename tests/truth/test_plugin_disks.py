@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from pathfleet.lab._use import plugin
-from pathfleet.store._sqlite import engine as sqlite
+from pathfleet.lab.use import plugin
+from pathfleet.store.sqlite import engine as sqlite
 from tests.truth.admin import FC, ISCSI, NVME, rehearse, site
 from tests.truth.storages import PURE, SECOND, missing, write
 

@@ -4,9 +4,8 @@ import asyncio
 
 import pytest
 
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._storage import storagecfg
-from pathfleet.core.storage.plugins import may_attach
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.storage import storagecfg
 from tests.api.site import site as api_site
 from tests.truth.admin import FC, ISCSI, NVME, rehearse
 from tests.truth.storages import PURE, SECRET, missing, san, write
@@ -20,40 +19,6 @@ def on_site(work, transport=ISCSI):
         await work(admin)
 
     rehearse(san(transport), once_ids_are_stored)
-
-
-@pytest.mark.parametrize(
-    ("kind", "line", "model", "target", "fits"),
-    [
-        ("purestorage", "", "PURE FlashArray", "", True),
-        ("purestorage", "", "NETAPP LUN C-Mode", "", False),
-        ("purestorage", "", "LIO-ORG disk", "iqn.2003-01.org.example:pure", False),
-        ("truenasplugin", f"tn_target_iqn {IQN}", "TrueNAS iSCSI Disk", IQN, True),
-        ("truenasplugin", f"target_iqn {IQN}", "TrueNAS iSCSI Disk", f"{IQN}2", False),
-        ("truenasplugin", "target_iqn pve", "TrueNAS iSCSI Disk", IQN, True),
-        ("truenasplugin", "target_iqn pve", "SYNOLOGY Storage", "iqn.2000-01.com.synology:pve", False),
-        ("truenasplugin", "target_iqn pve", "TrueNAS iSCSI Disk", f"{IQN}:backup", False),
-        ("truenasplugin", "target_iqn ve", "TrueNAS iSCSI Disk", IQN, False),
-        ("dellpowerstore", "", "DellEMC PowerStore", "", True),
-        ("dellpowerstore", "", "DellEMC ME5", "", False),
-        ("dellpowervault", "", "DellEMC ME5", "", True),
-        ("dellunity", "", "DGC VRAID", "", True),
-        ("hitachiblock", "target_ports CL1-A", "HITACHI OPEN-V", "", True),
-        ("netappontap", "", "NETAPP LUN C-Mode", "", True),
-        ("netappontap", "", "NETAPP INF-01-00", "", False),
-        ("ontapnvme", "", "", "nqn.1992-08.com.netapp:sn.1:subsystem.pve", True),
-        ("synologysan", "", "SYNOLOGY Storage", "", True),
-        ("joviandss", "", "", "iqn.2025-04.proxmox.joviandss.iscsi:vm-100-0", True),
-        ("joviandss", "target_prefix iqn.2025-04.iscsi:", "", "iqn.2025-04.iscsi:vm-100-0", True),
-        ("joviandss-nfs", "", "", "iqn.2025-04.proxmox.joviandss.iscsi:vm-100-0", False),
-        ("lightbits", "", "", "nqn.2016-01.com.lightbitslabs:uuid:1", True),
-        ("drbd", "", "ACME Box", "", False),
-        ("acme", "", "ACME Box", "", True),
-        ("acme", "", "PURE FlashArray", "", False),
-    ],
-)
-def test_the_released_function_still_guesses_the_array_of_a_plugin(kind, line, model, target, fits):
-    assert may_attach(storagecfg.parse(f"{kind}: san\n\t{line}\n").storages["san"], model, [target]) == fits
 
 
 @pytest.mark.parametrize("transport", [FC, ISCSI, NVME], ids=["fc", "iscsi", "nvme"])

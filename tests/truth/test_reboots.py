@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster._view.live import Live
-from pathfleet.core._boot.facts import AUTOSTARTED, NOT_STARTED
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._host import node as lab_node
-from pathfleet.store._sqlite import engine as sqlite
-from pathfleet.system._boot.libvirt import Source
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.facts.boot.facts import AUTOSTARTED, NOT_STARTED
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.host import node as lab_node
+from pathfleet.store.sqlite import engine as sqlite
+from pathfleet.system.boot.libvirt import Source
 from tests.truth import admin, timelapse
 from tests.truth.deadlines.fleet import Fleet
 from tests.truth.deadlines.store import Failure

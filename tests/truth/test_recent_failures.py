@@ -4,8 +4,8 @@ import time
 
 from msgspec.structs import replace
 
-from pathfleet.cluster._view.live import look
-from pathfleet.core._fabric.answers.recent_failures import recent_failures
+from pathfleet.cluster.view.live import look
+from pathfleet.core.fabric.answers.recent_failures import recent_failures
 from pathfleet.store import open_store
 from tests.truth.accepting import in_lab
 

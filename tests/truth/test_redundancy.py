@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pathfleet.core._report.boot import BOOT_SECONDS
+from pathfleet.core.report.boot import BOOT_SECONDS
 from tests.truth.admin import FC, ISCSI, NVME, rehearse
 
 pytestmark = pytest.mark.system

@@ -7,12 +7,12 @@ import time
 import msgspec
 import pytest
 
-from pathfleet.agent._history import continuation, faults
-from pathfleet.core._alerts.deliveries import of_message
-from pathfleet.core._history.changes import Copy
-from pathfleet.core._history.episodes import Episodes
-from pathfleet.core._history.faults import Wanted
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.agent.history import continuation, faults
+from pathfleet.core.alerts.deliveries import of_message
+from pathfleet.core.history.changes import Copy
+from pathfleet.core.history.episodes import Episodes
+from pathfleet.core.history.faults import Wanted
+from pathfleet.lab.fabric.faults import inflict
 from pathfleet.library import maps_of
 from pathfleet.settings import load
 from tests.agent.outages import empty

@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 
 from pathfleet import core
-from pathfleet.api._client.client import Client
-from pathfleet.core._doctor.rules import RULES
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.api.client.client import Client
+from pathfleet.core.doctor.rules import RULES
+from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.store import open_store
 from tests.patience import until
 from tests.proxmox import demo as proxmox
@@ -549,8 +549,8 @@ def of_rules():
 def in_source():
     """Yield the commands in the texts of rules and causes, including those that are only built for a match."""
     directory = Path(core.__file__).parent
-    causes = (*directory.glob("_fabric/causes/*.py"), *directory.glob("_fabric/maintenance/*.py"))
-    for file in (*directory.glob("_doctor/rules/**/*.py"), *causes):
+    causes = (*directory.glob("fabric/causes/*.py"), *directory.glob("fabric/maintenance/*.py"))
+    for file in (*directory.glob("doctor/rules/**/*.py"), *causes):
         tree = ast.parse(file.read_text())
         for node in ast.walk(tree):
             if isinstance(node, ast.JoinedStr):

@@ -8,11 +8,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from pathfleet.api._client import roll_call
-from pathfleet.cluster._fabric.window_start import RollCall
-from pathfleet.core._fabric.impact.answer import Impact
-from pathfleet.core._matrix.column import Column, Published
-from pathfleet.core._report.node import PublishedNodeInfo, Versions
+from pathfleet.api.client import roll_call
+from pathfleet.cluster.fabric.window_start import RollCall
+from pathfleet.core.fabric.impact.answer import Impact
+from pathfleet.core.matrix.column import Column, Published
+from pathfleet.core.report.node import PublishedNodeInfo, Versions
 from tests.cluster.windows import start_window
 from tests.fakes import MemoryStore
 from tests.truth import timelapse

@@ -5,10 +5,10 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from pathfleet.cluster._config import rollout_state
-from pathfleet.core._config.configuration import FILE, OVERRIDES_FILE
-from pathfleet.executor._config.verify import Watch
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.cluster.config import rollout_state
+from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
+from pathfleet.executor.config.verify import Watch
+from pathfleet.lab.fabric.faults import inflict
 from tests.truth import admin
 from tests.truth.timelapse import in_simulated_time
 from tests.truth.two_hosts import output, running
@@ -97,7 +97,7 @@ async def test_a_lost_port_of_namespaces_does_not_excuse_a_harmful_change(tmp_pa
 @in_simulated_time
 async def test_retries_end(tmp_path, monkeypatch, faults, is_harmful):
     if not is_harmful:
-        monkeypatch.setattr("pathfleet.executor._config.retries.QUIET_SECONDS", (60,))
+        monkeypatch.setattr("pathfleet.executor.config.retries.QUIET_SECONDS", (60,))
     async with rolling_out(tmp_path, faults=faults, is_harmful=is_harmful) as (fleet, attempts):
         await fleet.admin.repairs(PORT, wait=130)
         async with fleet.open_store() as store:

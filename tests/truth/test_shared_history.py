@@ -8,9 +8,9 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet import member
-from pathfleet.agent._history.recorder import Recorder
+from pathfleet.agent.history.recorder import Recorder
 from pathfleet.errors import StoreUnavailable
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.api.site import delivered
 from tests.truth.admin import rehearse, site
 from tests.truth.receivers import accept_any_url

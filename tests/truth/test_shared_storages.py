@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pathfleet.lab._storage.lvm import Volume
+from pathfleet.lab.storage.lvm import Volume
 from tests.truth.admin import FC, NVME, rehearse, site
 from tests.truth.storages import PURE, SHARED_LVM, removes_in_order, write
 

@@ -8,10 +8,10 @@ from collections import Counter
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cli._terminal import render
-from pathfleet.core._text.words import listed
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.cli.terminal import render
+from pathfleet.core.text.words import listed
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
 from tests.lab import shapes
 from tests.truth import admin, hardware, timelapse
 from tests.truth.stepped import stepped

@@ -7,20 +7,20 @@ from contextlib import contextmanager, redirect_stdout
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent._report.without_store import OwnReport
-from pathfleet.cli._maps.maps import print_map, print_maps
-from pathfleet.cluster._alerts.node_view import OwnView
-from pathfleet.cluster._view.known_node import known_of
-from pathfleet.core._doctor import local
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.traits import traits_of
-from pathfleet.core._facts.node_facts import Disk, MapFacts, NodeFacts
-from pathfleet.core._report import examination
-from pathfleet.core._report.users import GUEST, User, Users
-from pathfleet.core._view.guest_table import GuestFilter, guest_table
-from pathfleet.lab._fabric.faults import inflict
-from pathfleet.lab._host.node import facts_of
-from pathfleet.system._facts.examine import signs
+from pathfleet.agent.report.without_store import OwnReport
+from pathfleet.cli.maps.maps import print_map, print_maps
+from pathfleet.cluster.alerts.node_view import OwnView
+from pathfleet.cluster.view.known_node import known_of
+from pathfleet.core.doctor import local
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.traits import traits_of
+from pathfleet.core.facts.node_facts import Disk, MapFacts, NodeFacts
+from pathfleet.core.report import examination
+from pathfleet.core.report.users import GUEST, User, Users
+from pathfleet.core.view.guest_table import GuestFilter, guest_table
+from pathfleet.lab.fabric.faults import inflict
+from pathfleet.lab.host.node import facts_of
+from pathfleet.system.facts.examine import signs
 from tests.truth.site import FC, ISCSI, in_lab, named
 
 pytestmark = pytest.mark.quick
@@ -171,7 +171,7 @@ def test_a_size_that_becomes_zero_is_a_reason_to_examine(tmp_path):
 
 
 def test_many_disks_take_turns_and_one_change_shows_all(tmp_path, monkeypatch):
-    monkeypatch.setattr("pathfleet.system._disks.sizeless._DISKS_PER_POLL", 2)
+    monkeypatch.setattr("pathfleet.system.disks.sizeless._DISKS_PER_POLL", 2)
     sizes = [tmp_path / f"sys/block/sd{letter}/size" for letter in "abcde"]
     for size in sizes:
         size.parent.mkdir(parents=True)

@@ -4,12 +4,12 @@ import shutil
 
 import pytest
 
-from pathfleet.core._alerts.decision import follow
-from pathfleet.core._alerts.record import Record
-from pathfleet.core._doctor.rules.current.last_report import lost_by_last_report
-from pathfleet.core._fabric.measured import Measured
+from pathfleet.core.alerts.decision import follow
+from pathfleet.core.alerts.record import Record
+from pathfleet.core.doctor.rules.current.last_report import lost_by_last_report
+from pathfleet.core.fabric.measured import Measured
 from pathfleet.errors import Busy
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.truth.sender import now, users_on
 from tests.truth.site import FC, ISCSI, NVME, in_lab
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.lab._demo import demo
+from pathfleet.lab.demo import demo
 from tests.truth import faults, timelapse
 from tests.truth.faults import Case
 from tests.truth.rehearsal import rehearsal

@@ -4,13 +4,13 @@ import time
 
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.decision import follow
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._history.episodes import Episodes
-from pathfleet.core._report.users import GUEST, RESUMED, User, Users
-from pathfleet.core._view.guest_status import find_guests
-from pathfleet.core._view.guest_table import GuestFilter, guest_table
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.core.alerts.decision import follow
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.history.episodes import Episodes
+from pathfleet.core.report.users import GUEST, RESUMED, User, Users
+from pathfleet.core.view.guest_status import find_guests
+from pathfleet.core.view.guest_table import GuestFilter, guest_table
+from pathfleet.lab.fabric.faults import inflict
 from tests.truth.sender import FAILS, QUEUES, Reader, now
 from tests.truth.site import FC, in_lab
 

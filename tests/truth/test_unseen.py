@@ -4,8 +4,8 @@ import asyncio
 import json
 from pathlib import Path
 
-from pathfleet.core._alerts import routes
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.core.alerts import routes
+from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.settings import load
 from pathfleet.store import open_store
 from tests.cli.commands import run

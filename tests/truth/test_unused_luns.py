@@ -5,7 +5,7 @@ from importlib.resources import files
 
 import pytest
 
-from pathfleet.lab._use import plugin
+from pathfleet.lab.use import plugin
 from tests.truth.admin import FC, ISCSI, NVME, rehearse
 from tests.truth.receivers import CHAT
 from tests.truth.storages import write

@@ -8,18 +8,18 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.cluster._client.node_tasks import InUse
-from pathfleet.cluster._storage import guard
-from pathfleet.cluster._view import live
-from pathfleet.core._guests.usage import Target
-from pathfleet.core._report import node, users
-from pathfleet.core._storage.tasks import MapUse, PathSeen
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.cluster.client.node_tasks import InUse
+from pathfleet.cluster.storage import guard
+from pathfleet.cluster.view import live
+from pathfleet.core.report import node, users
+from pathfleet.core.storage.tasks import MapUse, PathSeen
+from pathfleet.core.use.guests.usage import Target
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
 from pathfleet.store import change_file, open_store
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import run
 from tests.cluster.windows import start_window
 from tests.truth import admin as admins

@@ -22,7 +22,7 @@ from typing import Any, TypeVar
 
 import pytest
 
-from pathfleet.system._process import deadlines
+from pathfleet.system.process import deadlines
 
 T = TypeVar("T")
 

@@ -3,7 +3,7 @@
 import asyncio
 from contextlib import asynccontextmanager
 
-from pathfleet.lab._fabric import san_file
+from pathfleet.lab.fabric import san_file
 from tests.truth import admin
 from tests.truth.deadlines.fleet import Fleet
 

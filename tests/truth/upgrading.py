@@ -1,6 +1,6 @@
 """A cluster of Proxmox VE whose nodes get version 9.3 during a test."""
 
-from pathfleet.store._sqlite import engine as sqlite
+from pathfleet.store.sqlite import engine as sqlite
 from tests.proxmox import demo as proxmox
 from tests.truth.admin import rehearse
 

@@ -1,6 +1,6 @@
 """The demo's SAN with a guest."""
 
-from pathfleet.core._report import node, users
+from pathfleet.core.report import node, users
 from tests.core.fabric import san
 from tests.core.fabric.san import stored
 from tests.fakes import MemoryStore

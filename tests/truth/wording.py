@@ -20,10 +20,10 @@ from pathlib import Path
 import pytest
 from tools.compare_outputs import differences
 
-from pathfleet.cluster._fabric import notes
-from pathfleet.core._fabric.answers import edits
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._storage import lvm
+from pathfleet.cluster.fabric import notes
+from pathfleet.core.fabric.answers import edits
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.storage import lvm
 from tests.fakes import MemoryStore
 from tests.truth.markers import unmarked
 from tests.truth.outputs import Recorded, outputs_of

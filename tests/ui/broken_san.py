@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 
 from playwright.async_api import Locator, Page
 
-from pathfleet.lab._fabric import san_file
+from pathfleet.lab.fabric import san_file
 from tests.api.site import Site, site
 from tests.core.fabric.san import Fault, San
 from tests.fakes import Memory, MemoryStore, add_route

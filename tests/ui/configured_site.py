@@ -8,11 +8,11 @@ from dataclasses import replace
 import pytest
 from playwright.async_api import Page, expect
 
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._config import configuration
-from pathfleet.core._config.drift import Effective
-from pathfleet.core._facts.node_facts import Disk
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.config import configuration
+from pathfleet.core.config.drift import Effective
+from pathfleet.core.facts.node_facts import Disk
 from pathfleet.store import File
 from tests.api.site import Site, site
 from tests.ui import scene

@@ -16,8 +16,8 @@ import httpx2
 import pytest
 from playwright.async_api import Page
 
-from pathfleet.cluster._alerts import deliveries
-from pathfleet.core._alerts.record import Record
+from pathfleet.cluster.alerts import deliveries
+from pathfleet.core.alerts.record import Record
 from tests.agent import outages
 from tests.api.site import Site, site
 from tests.patience import until

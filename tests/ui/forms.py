@@ -6,7 +6,7 @@ import asyncio
 import time
 from typing import Any
 
-from pathfleet.lab._fabric import san_file
+from pathfleet.lab.fabric import san_file
 from tests.ui.walk import (
     CLUSTER,
     Button,

@@ -11,7 +11,7 @@ from axe_playwright_python.async_playwright import Axe
 from axe_playwright_python.base import AxeResults
 from playwright.async_api import Locator, Page, Request, expect
 
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster.store.tokens import Role
 from tests.api.site import Site
 
 CHROMIUM = shutil.which("chromium-headless-shell") or shutil.which("chromium")

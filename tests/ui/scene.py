@@ -6,14 +6,14 @@ import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from pathfleet.core._config.rollout import applied
-from pathfleet.core._maps.listing import Answer
-from pathfleet.core._report import detail, node, report
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.node import NodeInfo, Versions
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store import wire
-from pathfleet.core._store.wire import Content
+from pathfleet.core.config.rollout import applied
+from pathfleet.core.maps.listing import Answer
+from pathfleet.core.report import detail, node, report
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.wire import wire
+from pathfleet.core.wire.wire import Content
 from pathfleet.store import VALUE_LIMIT
 from tests.api.site import answer
 from tests.fakes import Memory, MemoryStore

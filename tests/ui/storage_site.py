@@ -8,9 +8,9 @@ from pathlib import Path
 
 from playwright.async_api import Locator, Page
 
-from pathfleet.executor._server.service import TaskSocket
+from pathfleet.executor.server.service import TaskSocket
 from pathfleet.store import File
-from pathfleet.system._services import executor as client
+from pathfleet.system.services import executor as client
 from tests.api.executors import Node
 from tests.api.site import Site, site
 from tests.cluster.hosts import WWID, San, goes_down

@@ -8,11 +8,11 @@ from functools import partial
 import pytest
 from playwright.async_api import Page, expect
 
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._alerts import routes
-from pathfleet.core._alerts.routes import Route
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.alerts import routes
+from pathfleet.core.alerts.routes import Route
 from pathfleet.store import change_file
-from pathfleet.system._alerts.deliver import deliver_with
+from pathfleet.system.alerts.deliver import deliver_with
 from tests.api.site import Site, Speech, site
 from tests.system.proxmox_node import Node
 from tests.ui.pages import accessible, cancel_dialog, picture, signed_in

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from playwright.async_api import Locator, Page, expect
 
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster.store.tokens import Role
 from tests.core.fabric.san import TOPOLOGIES, Fault
 from tests.patience import until
 from tests.ui.broken_san import LARGE, broken, causes

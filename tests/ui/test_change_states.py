@@ -7,7 +7,7 @@ import asyncio
 import pytest
 from playwright.async_api import Locator, Page, Route, expect
 
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster.store.tokens import Role
 from tests.api.site import Site
 from tests.ui.configured_site import as_admin, change_defaults, here, save, stored
 from tests.ui.pages import accessible, is_change, picture, signed_in

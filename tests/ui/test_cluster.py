@@ -8,11 +8,11 @@ import msgspec
 import pytest
 from playwright.async_api import Locator, Page, Route, expect
 
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._report import report
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.node_luns import ExpectedLun
-from pathfleet.core._store import wire
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.report import report
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.wire import wire
 from pathfleet.store import VALUE_LIMIT
 from tests.api.site import Had, Site, site
 from tests.fakes import MemoryStore

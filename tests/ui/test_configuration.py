@@ -6,10 +6,10 @@ from dataclasses import replace
 
 from playwright.async_api import Page, Route, expect
 
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._config import configuration
-from pathfleet.core._report.detail import MapDetail
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.config import configuration
+from pathfleet.core.report.detail import MapDetail
 from pathfleet.store import File
 from tests.api.site import Site, site
 from tests.ui import scene

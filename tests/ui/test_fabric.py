@@ -10,10 +10,10 @@ from collections.abc import AsyncIterator
 import pytest
 from playwright.async_api import Page, expect
 
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._fabric.report import KEY
-from pathfleet.core._report import users
-from pathfleet.lab._fabric import san_file
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.report import users
+from pathfleet.core.report.fabric import KEY
+from pathfleet.lab.fabric import san_file
 from tests.api.site import Site, site
 from tests.core.fabric.san import TOPOLOGIES, Fault, San, published, stored, topology
 from tests.fakes import MemoryStore

@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Locator, Page, Route, expect
 
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._config import configuration
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.config import configuration
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.store import File
 from tests.api.site import Site, site
 from tests.cluster.hosts import GIB, Host, San

@@ -9,16 +9,16 @@ import time
 import pytest
 from playwright.async_api import Locator, Page, expect
 
-from pathfleet.agent._history import faults
-from pathfleet.cluster._alerts import deliveries
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._config.author import written_by
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._alerts.record import Record
-from pathfleet.core._config import configuration
-from pathfleet.core._doctor.problems import short_id_of
-from pathfleet.core._fabric import windows
-from pathfleet.core._history.changes import Query
+from pathfleet.agent.history import faults
+from pathfleet.cluster.alerts import deliveries
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.config.author import written_by
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.alerts.record import Record
+from pathfleet.core.config import configuration
+from pathfleet.core.doctor.diagnosis import short_id_of
+from pathfleet.core.fabric import windows
+from pathfleet.core.history.changes import Query
 from tests.agent import outages
 from tests.api.site import Site, site
 from tests.ui import scene

@@ -4,7 +4,7 @@ import json
 
 from playwright.async_api import expect
 
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.lab.fabric.faults import inflict
 from tests.cli.commands import run_beside
 from tests.lab.demos import running
 from tests.ui.pages import accessible, accessible_in_both_themes, fits, picture

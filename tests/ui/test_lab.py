@@ -7,7 +7,7 @@ import re
 import pytest
 from playwright.async_api import Page, Route, expect
 
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster.store.tokens import Role
 from tests.api.site import Site
 from tests.ui.pages import accessible, picture, signed_in
 from tests.ui.running_demo import SOON_MS, Running, all_are, opened

@@ -5,14 +5,14 @@ import time
 
 from playwright.async_api import expect
 
-from pathfleet.agent._load.recorder import NAME
-from pathfleet.agent._traffic.sample_file import write_file
-from pathfleet.core._load.flows import Flow, Io
-from pathfleet.core._load.rings import LoadRings, Point
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict
-from pathfleet.lab._site.past_loads import past_day
+from pathfleet.agent.load.recorder import NAME
+from pathfleet.agent.traffic.sample_file import write_file
+from pathfleet.core.load.flows import Flow, Io
+from pathfleet.core.load.rings import LoadRings, Point
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
+from pathfleet.lab.site.past_loads import past_day
 from tests.lab.demos import ALIASED
 from tests.ui.pages import accessible, accessible_in_both_themes, fits, picture
 
@@ -20,8 +20,8 @@ LAPTOP = {"width": 1366, "height": 768}
 
 
 def prepared(tmp_path, monkeypatch):
-    monkeypatch.setattr("pathfleet.agent._report.loop.FIRST_SAMPLES_SECONDS", ())
-    monkeypatch.setattr("pathfleet.agent._report.loop.INTERVAL", 0.4)
+    monkeypatch.setattr("pathfleet.agent.report.loop.FIRST_SAMPLES_SECONDS", ())
+    monkeypatch.setattr("pathfleet.agent.report.loop.INTERVAL", 0.4)
     return Demo.prepared(san_file.load(ALIASED), tmp_path)
 
 

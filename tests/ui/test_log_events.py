@@ -4,10 +4,10 @@ import time
 
 from playwright.async_api import expect
 
-from pathfleet.core._logs.events import Event
-from pathfleet.core._report import failed_io
-from pathfleet.core._report.users import GUEST, User
-from pathfleet.core._store import wire
+from pathfleet.core.report import failed_io
+from pathfleet.core.report.log_events import Event
+from pathfleet.core.report.users import GUEST, User
+from pathfleet.core.wire import wire
 from tests.api.site import site
 from tests.ui import scene
 from tests.ui.pages import picture, signed_in

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 from playwright.async_api import Page, Route, expect
 
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._fabric.notes import port_name
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.report.notes import port_name
 from tests.api.site import Site, site
 from tests.core.fabric.san import Fault, San, stored, topology
 from tests.fakes import MemoryStore

@@ -6,13 +6,13 @@ import time
 from playwright.async_api import expect
 
 from pathfleet import __version__
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.cluster._view import live
-from pathfleet.core._boot.outlook import Fault, NextBoot, Outcome
-from pathfleet.core._platform.ha import Manager
-from pathfleet.core._report import examination, node, users
-from pathfleet.core._report.examination import Examination, marks
-from pathfleet.core._store.wire import stamp
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.cluster.view import live
+from pathfleet.core.fabric.ha.manager import Manager
+from pathfleet.core.facts.boot.outlook import Fault, NextBoot, Outcome
+from pathfleet.core.report import examination, node, users
+from pathfleet.core.report.examination import Examination, marks
+from pathfleet.core.wire.wire import stamp
 from tests.api.site import site
 from tests.core.fabric import san
 from tests.core.fabric.san import stored
@@ -106,7 +106,7 @@ async def test_the_end_of_a_window_says_that_the_mode_of_ha_stays_on(page, monke
         status = b'{"node_request": {"pve2": {"maintenance": 1}}}'
         return Manager({"ha/resources.cfg": b"vm: 100\n", "ha/manager_status": status})
 
-    monkeypatch.setattr("pathfleet.cluster._platform.ha.manager", manager)
+    monkeypatch.setattr("pathfleet.cluster.platform.ha.manager", manager)
     async with site(name="pve1", memory=await stored()) as served:
         await signed_in(page, served, "#/fabric?part=node:pve2", token=served.tokens[Role.OPERATOR])
         await submit(page, "Start maintenance", "Go ahead without these checks", Reason="kernel")

@@ -5,10 +5,10 @@ import time
 from msgspec.structs import replace
 from playwright.async_api import expect
 
-from pathfleet.core._logs.events import Event
-from pathfleet.core._report import failed_io
-from pathfleet.core._report.users import GUEST, User
-from pathfleet.core._store import wire
+from pathfleet.core.report import failed_io
+from pathfleet.core.report.log_events import Event
+from pathfleet.core.report.users import GUEST, User
+from pathfleet.core.wire import wire
 from tests.api.site import site
 from tests.core.fabric.san import stored
 from tests.ui import scene

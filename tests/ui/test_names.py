@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, expect
 
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._config import configuration, renames
-from pathfleet.executor._config.follow import Follower
-from pathfleet.lab._storage.executor import counter
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.config import configuration, renames
+from pathfleet.executor.config.follow import Follower
+from pathfleet.lab.storage.executor import counter
 from tests.api.site import Site, site
 from tests.executor.apply_bench import FRAGILE, Host, lab, wwid
 from tests.fakes import Memory, MemoryStore

@@ -7,7 +7,7 @@ import re
 
 from playwright.async_api import Page, Route, expect
 
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster.store.tokens import Role
 from tests.api.site import Site, answer, site
 from tests.core.fabric.san import TOPOLOGIES, Fault
 from tests.fakes import add_route

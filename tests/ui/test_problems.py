@@ -10,14 +10,14 @@ from datetime import datetime, timedelta
 import pytest
 from playwright.async_api import Locator, Page, expect
 
-from pathfleet.cli._doctor.problem_lines import problem_lines
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._doctor import diagnosis
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._alerts import routes
-from pathfleet.core._doctor.mutes import FOREVER, Affected, Mute
-from pathfleet.core._facts.node_facts import Disk, NodeFacts, Unexamined
-from pathfleet.core._maps.maps import Daemon
+from pathfleet.cli.doctor.problem_lines import problem_lines
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.doctor import diagnosis
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.alerts import routes
+from pathfleet.core.doctor.mutes import FOREVER, Affected, Mute
+from pathfleet.core.facts.node_facts import Disk, NodeFacts, Unexamined
+from pathfleet.core.maps.maps import Daemon
 from tests.api.site import Site, site
 from tests.core.examined import map_
 from tests.fakes import MemoryStore, add_route

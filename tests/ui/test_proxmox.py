@@ -7,7 +7,7 @@ from urllib.parse import parse_qs, urlsplit
 
 from playwright.async_api import Page, expect
 
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster.store.tokens import Role
 from pathfleet.store import File
 from tests import proxmox
 from tests.api.site import site

@@ -10,8 +10,8 @@ from contextlib import closing
 import pytest
 from playwright.async_api import Page, expect
 
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.system._alerts.deliver import deliver
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.system.alerts.deliver import deliver
 from tests.api import site as sites
 from tests.ui.pages import go, signed_in
 

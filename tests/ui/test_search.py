@@ -4,8 +4,8 @@ import re
 
 from playwright.async_api import expect
 
-from pathfleet.core._storage.luns import file
-from pathfleet.lab._fabric import san_file
+from pathfleet.core.storage import lun_file as file
+from pathfleet.lab.fabric import san_file
 from pathfleet.store import open_store
 from tests.ui.pages import accessible_in_both_themes, fits, picture
 from tests.ui.running_demo import all_are, opened

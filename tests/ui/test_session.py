@@ -4,7 +4,7 @@ from pathlib import Path
 
 from playwright.async_api import Page, Route, expect
 
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster.store.tokens import Role
 from tests.api.beside_proxmox import beside
 from tests.api.site import Site
 from tests.proxmox.pveproxy import Proxy

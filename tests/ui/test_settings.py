@@ -9,8 +9,8 @@ import pytest
 from aiosmtpd.smtp import SMTP, AuthResult
 from playwright.async_api import expect
 
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._alerts import routes
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.alerts import routes
 from tests.system import receivers
 from tests.ui.pages import accessible, fits, picture, plan, signed_in
 

@@ -9,9 +9,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.api._server import openapi
-from pathfleet.api._server.server import OPERATIONS
-from pathfleet.core._maps.health import WORST_FIRST
+from pathfleet.api.server import openapi
+from pathfleet.api.server.server import OPERATIONS
+from pathfleet.core.maps.health import WORST_FIRST
 
 UI = Path(__file__).parents[2] / "ui"
 COMPONENTS = sorted((UI / "src").rglob("*.svelte"))

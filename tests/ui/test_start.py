@@ -8,12 +8,12 @@ from functools import partial
 import pytest
 from playwright.async_api import Page, expect
 
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._fabric import notes
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._config import configuration
-from pathfleet.core._fabric.answers.edits import named
-from pathfleet.core._facts.node_facts import ConfFile, NodeFacts, Unexamined
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.fabric import notes
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.config import configuration
+from pathfleet.core.fabric.answers.edits import named
+from pathfleet.core.facts.node_facts import ConfFile, NodeFacts, Unexamined
 from tests.api.site import LUN1, LUN2, Site, site
 from tests.core.fabric.san import Fault, stored
 from tests.patience import until

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 from playwright.async_api import Locator, Page, Route, expect
 
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._storage import storages
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._storage import tasks
-from pathfleet.core._storage.tasks import Holder, MapUse, Task
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.storage import storages
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.storage import tasks
+from pathfleet.core.storage.tasks import Holder, MapUse, Task
 from pathfleet.errors import CannotTell
 from tests.api.site import Site
 from tests.cluster.guests import WithGuests

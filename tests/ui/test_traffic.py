@@ -5,13 +5,13 @@ import time
 
 from playwright.async_api import expect
 
-from pathfleet.agent._traffic.recorder import write_samples
-from pathfleet.core._fabric.notes import port_name
-from pathfleet.core._traffic.rates import Rates
-from pathfleet.core._traffic.rings import Rings
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.agent.traffic.recorder import write_samples
+from pathfleet.core.load.traffic.rates import Rates
+from pathfleet.core.load.traffic.rings import Rings
+from pathfleet.core.report.notes import port_name
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
 from tests.cli.commands import run_beside
 from tests.lab.demos import ALIASED, running, until_all
 from tests.patience import until
@@ -19,8 +19,8 @@ from tests.ui.pages import accessible, accessible_in_both_themes, fits, picture
 
 
 async def test_a_slow_port_shows_everywhere(page, tmp_path, monkeypatch):
-    monkeypatch.setattr("pathfleet.agent._report.loop.FIRST_SAMPLES_SECONDS", ())
-    monkeypatch.setattr("pathfleet.agent._report.loop.INTERVAL", 0.4)
+    monkeypatch.setattr("pathfleet.agent.report.loop.FIRST_SAMPLES_SECONDS", ())
+    monkeypatch.setattr("pathfleet.agent.report.loop.INTERVAL", 0.4)
     async with running(tmp_path) as demo:
 
         async def command(*words):
@@ -69,10 +69,10 @@ async def test_a_slow_port_shows_everywhere(page, tmp_path, monkeypatch):
 
 
 async def test_a_stall_marks_its_port_and_nodes_in_the_picture(page, tmp_path, monkeypatch):
-    monkeypatch.setattr("pathfleet.agent._report.loop.FIRST_SAMPLES_SECONDS", ())
-    monkeypatch.setattr("pathfleet.agent._report.loop.INTERVAL", 0.4)
-    monkeypatch.setattr("pathfleet.core._traffic.standstill.STALL_SECONDS", 0)
-    monkeypatch.setattr("pathfleet.core._traffic.standstill._MARGIN", 0)
+    monkeypatch.setattr("pathfleet.agent.report.loop.FIRST_SAMPLES_SECONDS", ())
+    monkeypatch.setattr("pathfleet.agent.report.loop.INTERVAL", 0.4)
+    monkeypatch.setattr("pathfleet.core.load.traffic.standstill.STALL_SECONDS", 0)
+    monkeypatch.setattr("pathfleet.core.load.traffic.standstill._MARGIN", 0)
     async with running(tmp_path) as demo:
         inflict(demo.san, "drop", "array1-ct0-p0")
         await page.goto(f"{demo.address('pve1')}/#/?once={demo.link.secret}")
@@ -82,9 +82,9 @@ async def test_a_stall_marks_its_port_and_nodes_in_the_picture(page, tmp_path, m
 
 
 async def test_charts_show_the_latency_of_an_hba_before_it_failed(page, tmp_path, monkeypatch):
-    monkeypatch.setattr("pathfleet.agent._report.loop.FIRST_SAMPLES_SECONDS", ())
-    monkeypatch.setattr("pathfleet.agent._report.loop.INTERVAL", 0.4)
-    monkeypatch.setattr("pathfleet.api._traffic.history._NODES_LIMIT", 1)
+    monkeypatch.setattr("pathfleet.agent.report.loop.FIRST_SAMPLES_SECONDS", ())
+    monkeypatch.setattr("pathfleet.agent.report.loop.INTERVAL", 0.4)
+    monkeypatch.setattr("pathfleet.api.traffic.history._NODES_LIMIT", 1)
     demo = Demo.prepared(san_file.load(ALIASED), tmp_path)
     nexus = demo.san.fabric.through("pve2-hba0")[0]
     rings, now = Rings(), int(time.time())

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Page, expect
 
-from pathfleet.agent._report import loop
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import faults, san_file
+from pathfleet.agent.report import loop
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import faults, san_file
 from tests.truth.topology import san
 
 

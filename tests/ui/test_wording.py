@@ -7,10 +7,10 @@ import time
 
 from playwright.async_api import Page, Route, expect
 
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._config import configuration
-from pathfleet.core._config.rollout import applied
-from pathfleet.core._store import wire
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.config import configuration
+from pathfleet.core.config.rollout import applied
+from pathfleet.core.wire import wire
 from pathfleet.store import File
 from tests.api.site import site
 from tests.fakes import MemoryStore

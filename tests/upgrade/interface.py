@@ -17,8 +17,8 @@ import msgspec
 
 import pathfleet
 from pathfleet import cli, errors
-from pathfleet.api import openapi
-from pathfleet.api.server import OPERATIONS
+from pathfleet.api.server import openapi
+from pathfleet.api.server.server import OPERATIONS
 from pathfleet.settings import Settings
 
 #: Marks what a caller must supply. Such a word may go, but no subject may gain one.

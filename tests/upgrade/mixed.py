@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._alerts import routes
-from pathfleet.core._doctor import mutes
-from pathfleet.lab._fabric.faults import inflict, relieve
-from pathfleet.lab._fabric.san import San
+from pathfleet.core.alerts import routes
+from pathfleet.core.doctor import mutes
+from pathfleet.lab.fabric.faults import inflict, relieve
+from pathfleet.lab.fabric.san import San
 from pathfleet.store import File
 from tests.fakes import Memory
 from tests.truth import timelapse

@@ -15,8 +15,8 @@ from typing import Any
 
 import pytest
 
-from pathfleet.lab._host.node import Node
-from pathfleet.lab._host.sysfs_tree import Tree
+from pathfleet.lab.host.node import Node
+from pathfleet.lab.host.sysfs_tree import Tree
 from tests.cli.commands import Ran, spawn
 from tests.ports import free_ports
 from tests.vm.image import lock

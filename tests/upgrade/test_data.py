@@ -6,25 +6,24 @@ from contextlib import closing
 
 import pytest
 
-from pathfleet.agent._history import faults
-from pathfleet.agent._history import tables as history_tables
-from pathfleet.agent._maps.baseline import Baseline
-from pathfleet.agent._maps.known_maps import KnownMaps
-from pathfleet.cli._config.apply import follower_of
-from pathfleet.cluster._view import live
-from pathfleet.core._alerts import record, routes
-from pathfleet.core._config.rollout import applied, stages
-from pathfleet.core._fabric import report as fabric
-from pathfleet.core._fabric.observation import Memory
-from pathfleet.core._history.changes import Query
-from pathfleet.core._history.faults import Wanted
-from pathfleet.core._report import node
+from pathfleet.agent.history import faults
+from pathfleet.agent.history import tables as history_tables
+from pathfleet.agent.maps.baseline import Baseline
+from pathfleet.agent.maps.known_maps import KnownMaps
+from pathfleet.cli.config.apply import follower_of
+from pathfleet.cluster.view import live
+from pathfleet.core.alerts import record, routes
+from pathfleet.core.config.rollout import applied, stages
+from pathfleet.core.fabric.observation import Memory
+from pathfleet.core.history.changes import Query
+from pathfleet.core.history.faults import Wanted
+from pathfleet.core.report import fabric, node
 from pathfleet.settings import load
 from pathfleet.store import open_store
-from pathfleet.store._sqlite.database import SQLiteFile
-from pathfleet.system._maps.dropins import Files
-from pathfleet.system._maps.wwids import Wwids
-from pathfleet.system._process.state_file import StateFile
+from pathfleet.store.sqlite.database import SQLiteFile
+from pathfleet.system.maps.dropins import Files
+from pathfleet.system.maps.wwids import Wwids
+from pathfleet.system.process.state_file import StateFile
 from tests.upgrade import session
 from tests.upgrade.records import RELEASES, assert_whole, read, unpacked
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from pathfleet.core._report import examination
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.san import San
+from pathfleet.core.report import examination
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.san import San
 from pathfleet.store import open_store
 from tests.patience import PROCESS_SECONDS, until
 from tests.upgrade.previous import Member

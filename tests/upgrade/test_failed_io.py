@@ -4,11 +4,11 @@ import time
 
 import pytest
 
-from pathfleet.agent._use import publisher
-from pathfleet.core._doctor.mutes import FOREVER
-from pathfleet.core._doctor.problems import acceptance
-from pathfleet.core._report.users import GUEST, User, Users
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.agent.use import publisher
+from pathfleet.core.doctor.diagnosis import acceptance
+from pathfleet.core.doctor.mutes import FOREVER
+from pathfleet.core.report.users import GUEST, User, Users
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.truth.site import FC
 from tests.upgrade.mixed import run
 

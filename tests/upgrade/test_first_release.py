@@ -8,11 +8,11 @@ from functools import partial
 
 import pytest
 
-from pathfleet.agent._maps.baseline import Baseline
-from pathfleet.cluster._doctor.diagnosis import look
-from pathfleet.core._doctor.mutes import FORMER_CODES, Mute
-from pathfleet.core._matrix.expectation import Expected
-from pathfleet.core._report.report import MapReport
+from pathfleet.agent.maps.baseline import Baseline
+from pathfleet.cluster.doctor.diagnosis import look
+from pathfleet.core.doctor.mutes import FORMER_CODES, Mute
+from pathfleet.core.matrix.expectation import Expected
+from pathfleet.core.report.report import MapReport
 from pathfleet.store import open_store
 from tests import hostile
 from tests.cli.commands import run, run_beside

@@ -6,9 +6,9 @@ import sys
 
 import msgspec
 
-from pathfleet.agent._history import continuation, faults, gaps
-from pathfleet.core._history.changes import Copy
-from pathfleet.core._history.faults import Wanted
+from pathfleet.agent.history import continuation, faults, gaps
+from pathfleet.core.history.changes import Copy
+from pathfleet.core.history.faults import Wanted
 from tests.agent.gaps import assert_complete, failures_of, write
 from tests.agent.outages import DAY, empty, night, opened
 from tests.upgrade import previous, released

@@ -6,26 +6,26 @@ from contextlib import closing
 import msgspec
 import pytest
 
-from pathfleet.agent._fabric import storage_ports
-from pathfleet.agent._history import gaps
-from pathfleet.agent._history.own_outages import OwnEpisodes
-from pathfleet.agent._maps import pathless
-from pathfleet.agent._traffic import kept_verdicts
-from pathfleet.capture._bundle.model import Stop
-from pathfleet.cluster._alerts.node_state import OwnState
-from pathfleet.core._boot.facts import Login
-from pathfleet.core._fabric.report import FabricReport, Initiator
-from pathfleet.core._history import own_outages
-from pathfleet.core._matrix import published
-from pathfleet.core._report import failed_io, outages
-from pathfleet.core._report.detail import Detail
-from pathfleet.core._report.examination import EMPTY, RETIRED
-from pathfleet.core._report.users import FileSystem
-from pathfleet.core._traffic.rings import Rings
-from pathfleet.executor._config import leftovers
+from pathfleet.agent.fabric import storage_ports
+from pathfleet.agent.history import gaps
+from pathfleet.agent.history.own_outages import OwnEpisodes
+from pathfleet.agent.maps import pathless
+from pathfleet.agent.traffic import kept_verdicts
+from pathfleet.capture.bundle.model import Stop
+from pathfleet.cluster.alerts.node_state import OwnState
+from pathfleet.core.facts.boot.facts import Login
+from pathfleet.core.history import own_outages
+from pathfleet.core.load.traffic.rings import Rings
+from pathfleet.core.matrix import published
+from pathfleet.core.report import failed_io, outages
+from pathfleet.core.report.detail import Detail
+from pathfleet.core.report.examination import EMPTY, RETIRED
+from pathfleet.core.report.fabric import FabricReport, Initiator
+from pathfleet.core.report.users import FileSystem
+from pathfleet.executor.config import leftovers
 from pathfleet.store import open_store
-from pathfleet.system._maps.dropins import Files
-from pathfleet.system._process.state_file import StateFile
+from pathfleet.system.maps.dropins import Files
+from pathfleet.system.process.state_file import StateFile
 from tests.upgrade import troubles
 from tests.upgrade.records import RELEASES, assert_whole, read, unpacked
 

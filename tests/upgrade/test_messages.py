@@ -5,16 +5,16 @@ import time
 
 import pytest
 
-from pathfleet.core._alerts import record
-from pathfleet.core._alerts.conditions import FIRST_RELEASES
-from pathfleet.core._alerts.until_0_6.beside_previous import NEW_CODES
-from pathfleet.core._doctor.mutes import FOREVER
-from pathfleet.core._doctor.problems import acceptance
-from pathfleet.core._doctor.rules import BY_CODE
-from pathfleet.core._fabric.measured import Measured
-from pathfleet.core._storage.luns import file as storage_luns
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.core.alerts import record
+from pathfleet.core.alerts.conditions import FIRST_RELEASES
+from pathfleet.core.alerts.until_0_6.beside_previous import NEW_CODES
+from pathfleet.core.doctor.diagnosis import acceptance
+from pathfleet.core.doctor.mutes import FOREVER
+from pathfleet.core.doctor.rules import BY_CODE
+from pathfleet.core.fabric.measured import Measured
+from pathfleet.core.storage import lun_file as storage_luns
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
 from pathfleet.store import File
 from tests.upgrade.mixed import beside, kinds, run, upgrade
 from tests.upgrade.released import old

@@ -5,10 +5,10 @@ import time
 
 import pytest
 
-from pathfleet.core._alerts import deliveries, record
-from pathfleet.core._doctor import mutes
-from pathfleet.core._doctor.problems import acceptance
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.core.alerts import deliveries, record
+from pathfleet.core.doctor import mutes
+from pathfleet.core.doctor.diagnosis import acceptance
+from pathfleet.lab.fabric.faults import inflict, relieve
 from tests.truth.site import FC, ISCSI, NVME
 from tests.upgrade import released
 from tests.upgrade.mixed import ORDERS, beside, kinds, run, upgrade

@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import record
-from pathfleet.core._fabric import notes
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.core.alerts import record
+from pathfleet.core.report import notes
+from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.store import File
 from tests.truth.site import FC, ISCSI
 from tests.upgrade.mixed import ORDERS, beside, kinds, run, upgrade

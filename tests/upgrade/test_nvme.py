@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from pathfleet.lab._fabric import faults, san_file
-from pathfleet.lab._fabric.san import San
+from pathfleet.lab.fabric import faults, san_file
+from pathfleet.lab.fabric.san import San
 from pathfleet.store import open_store
 from tests.patience import PROCESS_SECONDS, until
 from tests.upgrade.previous import Member

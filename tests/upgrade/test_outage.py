@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from pathfleet.lab._use.workload import Workload
+from pathfleet.lab.use.workload import Workload
 from tests.truth.deadlines.cases import Scene, _topology, simulate
 from tests.truth.deadlines.fleet import Fleet
 from tests.upgrade import released

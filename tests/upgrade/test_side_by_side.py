@@ -15,13 +15,13 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from pathfleet.core._config.configuration import FILE, combined_digest
-from pathfleet.core._report import report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store import wire
-from pathfleet.lab._fabric import faults, san_file
-from pathfleet.lab._fabric.clock import Clock
-from pathfleet.lab._fabric.san import San
+from pathfleet.core.config.configuration import FILE, combined_digest
+from pathfleet.core.report import report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.wire import wire
+from pathfleet.lab.fabric import faults, san_file
+from pathfleet.lab.fabric.clock import Clock
+from pathfleet.lab.fabric.san import San
 from pathfleet.store import open_store
 from tests.cli.commands import spawn
 from tests.executor.apply_bench import FRAGILE, lab, wwid

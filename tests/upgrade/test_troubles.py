@@ -8,23 +8,23 @@ from contextlib import closing
 
 import pytest
 
-from pathfleet.agent._fabric import sessions
-from pathfleet.agent._history import faults
-from pathfleet.agent._io_errors import failed_io
-from pathfleet.agent._maps import known_maps, namespaces
-from pathfleet.capture._bundle import bundle
-from pathfleet.cluster._platform import ha
-from pathfleet.cluster._store.store_files import FORMS
-from pathfleet.core._doctor.lvm_scan import Scan
-from pathfleet.core._fabric.observation import Memory
-from pathfleet.core._history.faults import Outage, Wanted
-from pathfleet.core._matrix import published
-from pathfleet.core._report import etcd
+from pathfleet.agent.fabric import sessions
+from pathfleet.agent.history import faults
+from pathfleet.agent.io_errors import failed_io
+from pathfleet.agent.maps import known_maps, namespaces
+from pathfleet.capture.bundle import bundle
+from pathfleet.cluster.platform import ha
+from pathfleet.cluster.store.store_files import FORMS
+from pathfleet.core.doctor.lvm_scan import Scan
+from pathfleet.core.fabric.observation import Memory
+from pathfleet.core.history.faults import Outage, Wanted
+from pathfleet.core.matrix import published
+from pathfleet.core.report import etcd
 from pathfleet.decoding import decoded
-from pathfleet.lab._fabric import san_file
+from pathfleet.lab.fabric import san_file
 from pathfleet.store import open_store
-from pathfleet.system._maps.dropins import Files
-from pathfleet.system._process.state_file import StateFile
+from pathfleet.system.maps.dropins import Files
+from pathfleet.system.process.state_file import StateFile
 from tests.upgrade import session, troubles
 from tests.upgrade.records import RELEASES, assert_whole, read, unpacked
 

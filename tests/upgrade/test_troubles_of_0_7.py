@@ -5,25 +5,25 @@ import json
 import msgspec
 import pytest
 
-from pathfleet.agent._boot import reboots
-from pathfleet.agent._io_errors import failed_io
-from pathfleet.agent._maps import known_maps
-from pathfleet.agent._storage import plugin_disks
-from pathfleet.agent._use import last_users
-from pathfleet.cluster._alerts.node_state import OwnState
-from pathfleet.core._alerts.record import Alert, Message
-from pathfleet.core._boot.facts import BootFacts
-from pathfleet.core._config.rollout.stages import Roll
-from pathfleet.core._fabric.observation import Memory
-from pathfleet.core._fabric.report import FabricReport
-from pathfleet.core._logs.events import Event
-from pathfleet.core._matrix import published
-from pathfleet.core._report import report, users
-from pathfleet.core._report.examination import Examination
-from pathfleet.core._report.node import NodeInfo
-from pathfleet.core._storage.luns import file as storage_luns
+from pathfleet.agent.boot import reboots
+from pathfleet.agent.io_errors import failed_io
+from pathfleet.agent.maps import known_maps
+from pathfleet.agent.storage import plugin_disks
+from pathfleet.agent.use import last_users
+from pathfleet.cluster.alerts.node_state import OwnState
+from pathfleet.core.alerts.record import Alert, Message
+from pathfleet.core.config.rollout.stages import Roll
+from pathfleet.core.fabric.observation import Memory
+from pathfleet.core.facts.boot.facts import BootFacts
+from pathfleet.core.matrix import published
+from pathfleet.core.report import report, users
+from pathfleet.core.report.examination import Examination
+from pathfleet.core.report.fabric import FabricReport
+from pathfleet.core.report.log_events import Event
+from pathfleet.core.report.node import NodeInfo
+from pathfleet.core.storage import lun_file as storage_luns
 from pathfleet.store import open_store
-from pathfleet.system._process.state_file import StateFile
+from pathfleet.system.process.state_file import StateFile
 from tests.upgrade import troubles
 from tests.upgrade.records import RELEASES, assert_whole, read, unpacked
 

@@ -5,13 +5,13 @@ import time
 import msgspec
 import pytest
 
-from pathfleet.core._doctor import mutes
-from pathfleet.core._doctor.findings import PARTS
-from pathfleet.core._doctor.rules import RULES
-from pathfleet.core._fabric.report import Initiator
-from pathfleet.core._facts.node_facts import ConfFile, Disk, LvmDevice
-from pathfleet.lab._fabric.faults import inflict, relieve
-from pathfleet.lab._host import connections
+from pathfleet.core.doctor import mutes
+from pathfleet.core.doctor.findings import PARTS
+from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.facts.node_facts import ConfFile, Disk, LvmDevice
+from pathfleet.core.report.fabric import Initiator
+from pathfleet.lab.fabric.faults import inflict, relieve
+from pathfleet.lab.host import connections
 from pathfleet.store import File
 from tests.core.doctor.clusters import VOLUME
 from tests.core.examined import SIZE, disk, facts, lvm

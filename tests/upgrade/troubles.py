@@ -8,20 +8,20 @@ from contextlib import closing
 
 import msgspec
 
-from pathfleet.agent._history import gaps
-from pathfleet.agent._storage import plugin_disks
-from pathfleet.cluster._platform import ha
-from pathfleet.core._load.rings import LoadRings
-from pathfleet.core._matrix import published
-from pathfleet.core._report import etcd
-from pathfleet.core._report.plugin_disks import PluginDisk
-from pathfleet.core._storage import unfinished_work
-from pathfleet.core._storage.luns import file as storage_luns
-from pathfleet.core._store import wire
-from pathfleet.core._traffic.rings import Rings
+from pathfleet.agent.history import gaps
+from pathfleet.agent.storage import plugin_disks
+from pathfleet.cluster.platform import ha
+from pathfleet.core.load.rings import LoadRings
+from pathfleet.core.load.traffic.rings import Rings
+from pathfleet.core.matrix import published
+from pathfleet.core.report import etcd
+from pathfleet.core.report.plugin_disks import PluginDisk
+from pathfleet.core.storage import lun_file as storage_luns
+from pathfleet.core.storage import unfinished_work
+from pathfleet.core.wire import wire
 from pathfleet.store import open_store
-from pathfleet.system._maps.dropins import Files
-from pathfleet.system._process.state_file import StateFile
+from pathfleet.system.maps.dropins import Files
+from pathfleet.system.process.state_file import StateFile
 
 SAN = """
 name = "troubled"

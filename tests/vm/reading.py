@@ -3,8 +3,8 @@
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, Verdict, flags, judge
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, Verdict, flags, judge
 from pathfleet.errors import CannotTell
 from tests.patience import block_until
 from tests.vm.guest import target

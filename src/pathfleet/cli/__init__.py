@@ -22,7 +22,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from pathfleet.__about__ import __version__
-from pathfleet.cli._terminal import crash, second_process
+from pathfleet.cli.terminal import crash, second_process
 from pathfleet.errors import BadRequest, CannotTell, NotRunning, PathfleetError, SettingsError, StoreUnavailable
 
 _EXIT_UNKNOWN = 3
@@ -86,34 +86,34 @@ _FULL_LIST = "`man pathfleet` and the manual's reference/cli.md list all command
 #: `pathfleet NAME` is the function NAME in the module NAME of this folder. Only the command that runs is imported,
 #: because imports take most of its time.
 _FOLDERS = {
-    "accept": "_doctor",
-    "agent": "_services",
-    "alerts": "_alerts",
-    "audit": "_audit",
-    "baseline": "_maps",
-    "bundle": "_audit",
-    "causes": "_fabric",
-    "cluster": "_etcd",
-    "completion": "_terminal",
-    "config": "_config",
-    "demo": "_lab",
-    "doctor": "_doctor",
-    "events": "_view",
-    "executor": "_services",
-    "fabric": "_fabric",
-    "history": "_history",
-    "impact": "_fabric",
-    "inspect": "_audit",
-    "lab": "_lab",
-    "maintenance": "_fabric",
-    "maps": "_maps",
-    "name": "_fabric",
-    "node": "_view",
-    "status": "_view",
-    "storage": "_storage",
-    "store": "_store",
-    "token": "_store",
-    "top": "_traffic",
+    "accept": "doctor",
+    "agent": "services",
+    "alerts": "alerts",
+    "audit": "audit",
+    "baseline": "maps",
+    "bundle": "audit",
+    "causes": "fabric",
+    "cluster": "etcd",
+    "completion": "terminal",
+    "config": "config",
+    "demo": "lab",
+    "doctor": "doctor",
+    "events": "view",
+    "executor": "services",
+    "fabric": "fabric",
+    "history": "history",
+    "impact": "fabric",
+    "inspect": "audit",
+    "lab": "lab",
+    "maintenance": "fabric",
+    "maps": "maps",
+    "name": "fabric",
+    "node": "view",
+    "status": "view",
+    "storage": "storage",
+    "store": "store",
+    "token": "store",
+    "top": "traffic",
 }
 
 #: What a group without a subcommand runs on a terminal. A script gets the usage and 64 for the missing word.
@@ -287,7 +287,7 @@ def _run(called: _Called) -> int:
 
 def _not_text(error: UnicodeEncodeError) -> int:
     """Report the argument that caused an error. They are not checked earlier, because a file name has any bytes."""
-    from pathfleet.cli._terminal.arguments import is_text  # noqa: PLC0415 - only failures need it
+    from pathfleet.cli.terminal.arguments import is_text  # noqa: PLC0415 - only failures need it
 
     for argument in sys.argv[1:]:
         if not is_text(argument):
@@ -313,7 +313,7 @@ def _exit_code(error: PathfleetError) -> int:
 
 def _complain(text: str) -> None:
     """Print an error, wrapped for a terminal, without control characters that a device or a node may have sent."""
-    from pathfleet.cli._terminal.render import say  # noqa: PLC0415 - only failures need it
+    from pathfleet.cli.terminal.render import say  # noqa: PLC0415 - only failures need it
 
     for line in text.split("\n"):
         say(line, err=True)

@@ -1,4 +1,4 @@
-"""The cluster store: open the configured engine, and change its files. `_common/contract.py` describes a store."""
+"""The cluster store: open the configured engine, and change its files. `common/contract.py` describes a store."""
 
 from __future__ import annotations
 
@@ -11,32 +11,31 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from pathfleet._released import names_of
-from pathfleet.core._store import losses
+from pathfleet.core.wire import losses
 from pathfleet.errors import Conflict, SettingsError
-from pathfleet.store._common.contract import FILE_LIMIT as FILE_LIMIT
-from pathfleet.store._common.contract import LEASE_SECONDS as LEASE_SECONDS
-from pathfleet.store._common.contract import ONLINE_SECONDS as ONLINE_SECONDS
-from pathfleet.store._common.contract import PROXMOX_REPORTER as PROXMOX_REPORTER
-from pathfleet.store._common.contract import VALUE_LIMIT as VALUE_LIMIT
-from pathfleet.store._common.contract import Change as Change
-from pathfleet.store._common.contract import File as File
-from pathfleet.store._common.contract import Member as Member
-from pathfleet.store._common.contract import Members as Members
-from pathfleet.store._common.contract import Store as Store
-from pathfleet.store._common.contract import checked_content as checked_content
-from pathfleet.store._common.contract import checked_file as checked_file
-from pathfleet.store._common.contract import checked_key as checked_key
-from pathfleet.store._common.contract import checked_value as checked_value
-from pathfleet.store._common.contract import conflict as conflict
-from pathfleet.store._common.contract import no_quorum as no_quorum
-from pathfleet.store._common.contract import not_a_member as not_a_member
-from pathfleet.store._common.contract import still_online as still_online
-from pathfleet.store._common.contract import within_lease as within_lease
+from pathfleet.store.common.contract import FILE_LIMIT as FILE_LIMIT
+from pathfleet.store.common.contract import LEASE_SECONDS as LEASE_SECONDS
+from pathfleet.store.common.contract import ONLINE_SECONDS as ONLINE_SECONDS
+from pathfleet.store.common.contract import PROXMOX_REPORTER as PROXMOX_REPORTER
+from pathfleet.store.common.contract import VALUE_LIMIT as VALUE_LIMIT
+from pathfleet.store.common.contract import Change as Change
+from pathfleet.store.common.contract import File as File
+from pathfleet.store.common.contract import Member as Member
+from pathfleet.store.common.contract import Members as Members
+from pathfleet.store.common.contract import Store as Store
+from pathfleet.store.common.contract import checked_content as checked_content
+from pathfleet.store.common.contract import checked_file as checked_file
+from pathfleet.store.common.contract import checked_key as checked_key
+from pathfleet.store.common.contract import checked_value as checked_value
+from pathfleet.store.common.contract import conflict as conflict
+from pathfleet.store.common.contract import no_quorum as no_quorum
+from pathfleet.store.common.contract import not_a_member as not_a_member
+from pathfleet.store.common.contract import still_online as still_online
+from pathfleet.store.common.contract import within_lease as within_lease
 from pathfleet.stored import Form
 
 if TYPE_CHECKING:  # only the agent on Proxmox VE needs it
-    from pathfleet.store._pmxcfs.agent_engine import Do
+    from pathfleet.store.pmxcfs.agent_engine import Do
 
 log = logging.getLogger(__name__)
 
@@ -116,27 +115,23 @@ def open_store(
     scheme = url.partition(":")[0]
     match scheme:
         case "sqlite":
-            from pathfleet.store._sqlite.engine import SQLiteStore  # noqa: PLC0415 - load only the engine in use
+            from pathfleet.store.sqlite.engine import SQLiteStore  # noqa: PLC0415 - load only the engine in use
 
             return SQLiteStore.from_url(url, node=node)
         case "pmxcfs":
-            from pathfleet.store._pmxcfs.engine import POLL_SECONDS, PmxcfsStore, mount_of  # noqa: PLC0415
+            from pathfleet.store.pmxcfs.engine import POLL_SECONDS, PmxcfsStore, mount_of  # noqa: PLC0415
 
             poll_seconds = _UNHURRIED_POLL_SECONDS if is_unhurried else POLL_SECONDS
             if do is None or os.geteuid() == 0:
                 return PmxcfsStore(mount_of(url), node=node, poll_seconds=poll_seconds)
-            from pathfleet.store._pmxcfs.agent_engine import PmxcfsAgentStore  # noqa: PLC0415
+            from pathfleet.store.pmxcfs.agent_engine import PmxcfsAgentStore  # noqa: PLC0415
 
             return PmxcfsAgentStore(mount_of(url), node=node, do=do, poll_seconds=poll_seconds)
         case "etcd":
-            from pathfleet.store._etcd.engine import EtcdStore  # noqa: PLC0415
+            from pathfleet.store.etcd.engine import EtcdStore  # noqa: PLC0415
 
             return EtcdStore.from_url(url, node=node, waits=waits)
         case _:
             raise SettingsError(  # without the URL, which may contain a password
                 f"store: unknown engine {scheme!r}; use sqlite:///PATH, etcd://HOST:PORT,…/PREFIX or pmxcfs:///etc/pve"
             )
-
-
-if not TYPE_CHECKING:
-    __getattr__ = names_of(__name__)

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from pathfleet.agent._boot.clock_steps import ClockSteps
+from pathfleet.agent.boot.clock_steps import ClockSteps
 from tests.truth.timelapse import in_simulated_time
 
 

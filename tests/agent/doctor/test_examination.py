@@ -6,15 +6,15 @@ from itertools import chain, pairwise, repeat
 
 import pytest
 
-from pathfleet.agent._doctor.examination import Examiner
-from pathfleet.core._config.rollout import applied
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.second_look import confirmed
-from pathfleet.core._facts.node_facts import Disk, NodeFacts, Unexamined
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report import examination
-from pathfleet.core._report.examination import Examination, LocalMatch, marks
-from pathfleet.core._report.snapshot import Snapshot
+from pathfleet.agent.doctor.examination import Examiner
+from pathfleet.core.config.rollout import applied
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.second_look import confirmed
+from pathfleet.core.facts.node_facts import Disk, NodeFacts, Unexamined
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report import examination
+from pathfleet.core.report.examination import Examination, LocalMatch, marks
+from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import Unreachable
 from tests.core.doctor.clusters import ON_A_PATH
 from tests.fakes import Memory, MemoryStore

@@ -2,11 +2,11 @@
 
 import asyncio
 
-from pathfleet.agent._doctor.identities import TURN_SECONDS, IdentityWatch
-from pathfleet.core._storage.identity import Stray
-from pathfleet.core._storage.tasks import EVERY_PATH, CheckIdentities, Identities
+from pathfleet.agent.doctor.identities import TURN_SECONDS, IdentityWatch
+from pathfleet.core.storage.identity import Stray
+from pathfleet.core.storage.tasks import EVERY_PATH, CheckIdentities, Identities
 from pathfleet.errors import Malformed
-from pathfleet.system._maps.uevents import Uevent
+from pathfleet.system.maps.uevents import Uevent
 from tests.truth import timelapse
 
 

@@ -2,11 +2,11 @@
 
 from msgspec.structs import replace
 
-from pathfleet.agent._doctor.last_lvm_scan import LastScan
-from pathfleet.core._doctor import local
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.problems import problems
-from pathfleet.core._facts.node_facts import Holder, LvmDevice
+from pathfleet.agent.doctor.last_lvm_scan import LastScan
+from pathfleet.core.doctor import local
+from pathfleet.core.doctor.diagnosis import problems
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.facts.node_facts import Holder, LvmDevice
 from tests.core.doctor.clusters import cluster
 from tests.core.examined import NOW, OTHER, WWID, disk, facts, lvm, map_
 

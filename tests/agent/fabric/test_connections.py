@@ -7,17 +7,17 @@ from typing import Any
 
 import pytest
 
-from pathfleet.agent._fabric.connections import Connections
-from pathfleet.core._fabric.measured import Measured
-from pathfleet.core._fabric.observation import Session
-from pathfleet.core._fabric.report import DOWN, UNNAMED, UP, Initiator, Omission, Target
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, Verdict, judge
-from pathfleet.core._maps.ports import Port
-from pathfleet.core._report.report import MapReport
+from pathfleet.agent.fabric.connections import Connections
+from pathfleet.core.fabric.measured import Measured
+from pathfleet.core.fabric.observation import Session
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, Verdict, judge
+from pathfleet.core.maps.ports import Port
+from pathfleet.core.report.fabric import DOWN, UNNAMED, UP, Initiator, Omission, Target
+from pathfleet.core.report.report import MapReport
 from pathfleet.errors import SettingsError
-from pathfleet.system._fabric.connections import Connections as SysfsConnections
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system.fabric.connections import Connections as SysfsConnections
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.replies import group, map_, path, reply
 from tests.system.san import write
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from pathfleet.agent._fabric.connections import Connections
-from pathfleet.core._maps.health import Facts
-from pathfleet.system._fabric.connections import Connections as SysfsConnections
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._process.addresses import Interface
+from pathfleet.agent.fabric.connections import Connections
+from pathfleet.core.maps.health import Facts
+from pathfleet.system.fabric.connections import Connections as SysfsConnections
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.process.addresses import Interface
 from tests.system.san import write
 
 COUNT, OTHER_COUNT = "net/eth0/carrier_down_count", "net/eth1/carrier_down_count"

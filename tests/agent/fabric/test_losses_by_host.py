@@ -4,11 +4,11 @@ import shutil
 
 import pytest
 
-from pathfleet.agent._fabric.losses_by_host import LossesByHost
-from pathfleet.core._fabric.outage_log import Entry, Log
-from pathfleet.system._fabric.connections import Connections
-from pathfleet.system._fabric.iscsid import Iscsid
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.agent.fabric.losses_by_host import LossesByHost
+from pathfleet.core.fabric.outage_log import Entry, Log
+from pathfleet.system.fabric.connections import Connections
+from pathfleet.system.fabric.iscsid import Iscsid
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.system.san import write
 
 CONTROLLER = {

@@ -4,12 +4,12 @@ import threading
 
 import pytest
 
-from pathfleet.agent._fabric.node_ports import PortReader
-from pathfleet.core._fabric.node_ports import PortHardware
-from pathfleet.core._fabric.report import Initiator, PhysicalPort, Target
-from pathfleet.core._report.node import Daemon
-from pathfleet.core._report.snapshot import Snapshot
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.agent.fabric.node_ports import PortReader
+from pathfleet.core.fabric.node_ports import PortHardware
+from pathfleet.core.report.fabric import Initiator, PhysicalPort, Target
+from pathfleet.core.report.node import Daemon
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.system.maps.sysfs import Sysfs
 
 pytestmark = pytest.mark.anyio
 

@@ -5,22 +5,22 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._fabric.connections import Connections
-from pathfleet.core._fabric import report
-from pathfleet.core._fabric.causes.causes import causes
-from pathfleet.core._fabric.impact.impact import impact
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.graph import Testimony as Told
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._store.wire import stamp
-from pathfleet.lab._fabric import faults, san_file
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.node import Node
-from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.lab._maps.replies import Replies
-from pathfleet.system._fabric import connections
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.agent.fabric.connections import Connections
+from pathfleet.core.fabric.causes.causes import causes
+from pathfleet.core.fabric.impact.impact import impact
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.graph import Testimony as Told
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.report import fabric as report
+from pathfleet.core.wire.wire import stamp
+from pathfleet.lab.fabric import faults, san_file
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host.node import Node
+from pathfleet.lab.host.sysfs_tree import Tree
+from pathfleet.lab.maps.replies import Replies
+from pathfleet.system.fabric import connections
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.lab.shapes import ISCSI, SHAPES, interfaces, text
 
 

@@ -6,14 +6,14 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent._history import continuation, faults, tables
-from pathfleet.core._alerts import deliveries
-from pathfleet.core._alerts.deliveries import Deliveries
-from pathfleet.core._alerts.record import Alert, Item, Message, Record
-from pathfleet.core._fabric.causes.document import CauseEntry
-from pathfleet.core._history.changes import Change, Copy
-from pathfleet.core._history.faults import Outages, Wanted, of_episode, with_deliveries
-from pathfleet.core._history.hits import Hit
+from pathfleet.agent.history import continuation, faults, tables
+from pathfleet.core.alerts import deliveries
+from pathfleet.core.alerts.deliveries import Deliveries
+from pathfleet.core.alerts.record import Alert, Item, Message, Record
+from pathfleet.core.history.changes import Change, Copy
+from pathfleet.core.history.faults import Outages, Wanted, of_episode, with_deliveries
+from pathfleet.core.history.hits import Hit
+from pathfleet.core.matrix.causes import CauseEntry
 from tests.agent.outages import DAY, LUNS, delivery, empty, episode, night, record
 
 NOW = 200 * DAY

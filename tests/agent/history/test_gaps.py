@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from pathfleet.agent._history import continuation, faults, gaps
-from pathfleet.agent._history.peers import GapFiller
-from pathfleet.core._history.faults import Wanted
+from pathfleet.agent.history import continuation, faults, gaps
+from pathfleet.agent.history.peers import GapFiller
+from pathfleet.core.history.faults import Wanted
 from tests.agent.gaps import NOW, START, assert_complete, failures_of, write
 from tests.agent.outages import empty
 from tests.truth import timelapse

@@ -11,15 +11,15 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._history import tables
-from pathfleet.agent._history.recorder import NAME, Recorder
-from pathfleet.cluster._view.live import Live
-from pathfleet.core._fabric.causes.document import CauseEntry
-from pathfleet.core._history.changes import Change, Entry, History, Query
-from pathfleet.core._history.faults import Wanted
-from pathfleet.core._report import report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store import wire
+from pathfleet.agent.history import tables
+from pathfleet.agent.history.recorder import NAME, Recorder
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.history.changes import Change, Entry, History, Query
+from pathfleet.core.history.faults import Wanted
+from pathfleet.core.matrix.causes import CauseEntry
+from pathfleet.core.report import report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.wire import wire
 from pathfleet.errors import StoreError
 from tests.agent.outages import empty
 from tests.core.fabric.san import Fault, San, topology

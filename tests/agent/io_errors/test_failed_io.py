@@ -4,12 +4,12 @@ import asyncio
 
 import pytest
 
-from pathfleet.agent._io_errors.failed_io import Failures
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._report.snapshot import Snapshot
-from pathfleet.core._report.users import GROUP, MOUNT, User, Users
-from pathfleet.system._maps.uevents import Uevent
+from pathfleet.agent.io_errors.failed_io import Failures
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.users import GROUP, MOUNT, User, Users
+from pathfleet.system.maps.uevents import Uevent
 from tests.agent.readings import reading
 
 USERS = Users(users=(User(MOUNT, "/srv", frozenset("a")),))

@@ -6,23 +6,23 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent._history import faults
-from pathfleet.agent._io_errors import errors_watch
-from pathfleet.agent._io_errors.failed_io import Failures
-from pathfleet.cli._doctor.problem_lines import io_errors
-from pathfleet.core._doctor import mutes
-from pathfleet.core._doctor.accepting import plan
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.problems import named, problems
-from pathfleet.core._guests.located import Located
-from pathfleet.core._history.episodes import Episodes
-from pathfleet.core._history.faults import Wanted
-from pathfleet.core._logs.events import Event
-from pathfleet.core._report import failed_io
-from pathfleet.core._report.users import GUEST, MOUNT, POOL, FileSystem, User, Users
-from pathfleet.core._store import wire
-from pathfleet.core._view.guest_table import _Failures
-from pathfleet.core._view.view import View
+from pathfleet.agent.history import faults
+from pathfleet.agent.io_errors import errors_watch
+from pathfleet.agent.io_errors.failed_io import Failures
+from pathfleet.cli.doctor.problem_lines import io_errors
+from pathfleet.core.doctor import mutes
+from pathfleet.core.doctor.accepting import plan
+from pathfleet.core.doctor.diagnosis import named, problems
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.history.episodes import Episodes
+from pathfleet.core.history.faults import Wanted
+from pathfleet.core.report import failed_io
+from pathfleet.core.report.log_events import Event
+from pathfleet.core.report.users import GUEST, MOUNT, POOL, FileSystem, User, Users
+from pathfleet.core.use.guests.located import Located
+from pathfleet.core.view.guest_table import _Failures
+from pathfleet.core.view.view import View
+from pathfleet.core.wire import wire
 from tests.agent.outages import empty
 from tests.agent.readings import reading
 from tests.core.examined import column

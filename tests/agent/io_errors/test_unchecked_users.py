@@ -4,12 +4,12 @@ import asyncio
 
 import pytest
 
-from pathfleet.agent._io_errors.failed_io import Failures
-from pathfleet.agent._io_errors.unchecked_users import UncheckedUsers
-from pathfleet.core._report import failed_io
-from pathfleet.core._report.failed_io import FailedIo, Unchecked
-from pathfleet.core._report.users import GROUP, GUEST, MOUNT, RESUMED, User, Users
-from pathfleet.core._store import wire
+from pathfleet.agent.io_errors.failed_io import Failures
+from pathfleet.agent.io_errors.unchecked_users import UncheckedUsers
+from pathfleet.core.report import failed_io
+from pathfleet.core.report.failed_io import FailedIo, Unchecked
+from pathfleet.core.report.users import GROUP, GUEST, MOUNT, RESUMED, User, Users
+from pathfleet.core.wire import wire
 from tests.agent.readings import reading
 from tests.system.processes import LUNS, host
 

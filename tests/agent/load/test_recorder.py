@@ -4,10 +4,10 @@ from collections import Counter
 
 import pytest
 
-from pathfleet.agent._load.recorder import NAME, LoadRecorder
-from pathfleet.agent._traffic.path_samples import PathSamples
-from pathfleet.core._fabric.measured import Measured
-from pathfleet.core._report.users import GuestDisk, Users
+from pathfleet.agent.load.recorder import NAME, LoadRecorder
+from pathfleet.agent.traffic.path_samples import PathSamples
+from pathfleet.core.fabric.measured import Measured
+from pathfleet.core.report.users import GuestDisk, Users
 from pathfleet.errors import CannotTell
 from tests.lab.bench import SMALL, Bench
 
@@ -73,7 +73,7 @@ def test_maps_and_volumes_without_io_are_not_read(host):
 
 
 def test_a_volume_on_luns_that_take_turns_is_idle(host, monkeypatch):
-    monkeypatch.setattr("pathfleet.agent._traffic.path_samples.QUIET_PATHS", 1)
+    monkeypatch.setattr("pathfleet.agent.traffic.path_samples.QUIET_PATHS", 1)
     host.recorder.see_users(Users((), guest_disks=(GuestDisk("VM 101", "vg/a", tuple(host.paths.luns), "dm-92"),)))
     for _ in range(2 * len(host.paths.luns)):
         host.sample()

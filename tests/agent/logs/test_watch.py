@@ -7,21 +7,21 @@ from contextlib import asynccontextmanager
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent._logs.devices import Devices
-from pathfleet.agent._logs.watch import LogWatch
-from pathfleet.agent._maps.collector import Collector
-from pathfleet.core._fabric.report import Initiator, PhysicalPort
-from pathfleet.core._logs.binding import bound
-from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.repeats import minutes_of
-from pathfleet.core._logs.selection import selected
-from pathfleet.core._maps.health import Facts, judge_all
-from pathfleet.core._maps.maps import Daemon, Map
-from pathfleet.core._report import log as _log
-from pathfleet.core._report.snapshot import Snapshot
-from pathfleet.core._storage.log_task import NewEvents
+from pathfleet.agent.logs.devices import Devices
+from pathfleet.agent.logs.watch import LogWatch
+from pathfleet.agent.maps.collector import Collector
+from pathfleet.core.logs.binding import bound
+from pathfleet.core.logs.repeats import minutes_of
+from pathfleet.core.logs.selection import selected
+from pathfleet.core.maps.health import Facts, judge_all
+from pathfleet.core.maps.maps import Daemon, Map
+from pathfleet.core.report import log as _log
+from pathfleet.core.report.fabric import Initiator, PhysicalPort
+from pathfleet.core.report.log_events import Event
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.storage.log_task import NewEvents
 from pathfleet.errors import Malformed, Unreachable
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.fakes import MemoryStore
 from tests.truth.timelapse import in_simulated_time
 

@@ -8,10 +8,10 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from pathfleet.agent._maps.baseline import Baseline, counts
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._maps.ports import Port
+from pathfleet.agent.maps.baseline import Baseline, counts
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.maps.ports import Port
 from pathfleet.errors import SettingsError
 from tests.replies import group, map_, path, reply
 

@@ -7,19 +7,19 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._fabric.connections import Connections
-from pathfleet.agent._maps.baseline import Baseline
-from pathfleet.agent._maps.collector import Collector
-from pathfleet.agent._maps.known_maps import KnownMaps
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.dmstatus import KernelPath
-from pathfleet.core._maps.health import Flag, Health, flags
-from pathfleet.core._maps.maps import Daemon, Map
+from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.maps.baseline import Baseline
+from pathfleet.agent.maps.collector import Collector
+from pathfleet.agent.maps.known_maps import KnownMaps
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.dmstatus import KernelPath
+from pathfleet.core.maps.health import Flag, Health, flags
+from pathfleet.core.maps.maps import Daemon, Map
 from pathfleet.errors import CannotTell, NotRunning
-from pathfleet.system._fabric.connections import Connections as SysfsConnections
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._maps.uevents import Uevent
+from pathfleet.system.fabric.connections import Connections as SysfsConnections
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.uevents import Uevent
 from tests.agent.readings import TWO, WWID, Told
 from tests.fakes import FakeDaemon, says
 from tests.replies import group, help_text, map_, path, reply
@@ -237,7 +237,7 @@ class TestTheBaseline:
         collecting = collector(Told(TWO), tmp_path, baseline=baseline)
         await collecting.collect()
         monkeypatch.setattr(baseline, "read", disk_responds.wait)
-        monkeypatch.setattr("pathfleet.agent._maps.collector._BASELINE_SECONDS", 0)
+        monkeypatch.setattr("pathfleet.agent.maps.collector._BASELINE_SECONDS", 0)
         try:
             assert (await collecting.collect()).facts.baseline == {WWID: 4}
         finally:

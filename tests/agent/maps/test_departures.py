@@ -2,10 +2,10 @@
 
 import pytest
 
-from pathfleet.agent._maps.departures import Departures
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._maps.maps import Map, Path, PathGroup
-from pathfleet.system._maps.uevents import LOST, Uevent
+from pathfleet.agent.maps.departures import Departures
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.maps.maps import Map, Path, PathGroup
+from pathfleet.system.maps.uevents import LOST, Uevent
 
 
 @pytest.mark.parametrize(("listens", "state", "event", "is_intact"), [

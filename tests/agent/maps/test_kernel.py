@@ -5,14 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._maps import kernel as kernel_module
-from pathfleet.agent._maps.kernel import Kernel
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.dmstatus import KernelPath
-from pathfleet.core._maps.health import KernelMap, judge
-from pathfleet.core._maps.listing import answer_of
+from pathfleet.agent.maps import kernel as kernel_module
+from pathfleet.agent.maps.kernel import Kernel
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.dmstatus import KernelPath
+from pathfleet.core.maps.health import KernelMap, judge
+from pathfleet.core.maps.listing import answer_of
 from pathfleet.errors import CannotTell
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.replies import group, map_, path, reply
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"

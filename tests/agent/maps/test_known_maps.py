@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._maps.health import Verdict
-from pathfleet.core._report.report import MapReport
+from pathfleet.core.maps.health import Verdict
+from pathfleet.core.report.report import MapReport
 from pathfleet.errors import CannotTell
-from pathfleet.system._maps.uevents import LOST, Uevent
-from pathfleet.system._process import state_file
+from pathfleet.system.maps.uevents import LOST, Uevent
+from pathfleet.system.process import state_file
 from tests.agent.known_maps import HEALTHY, MAP_GOES, OTHER, WWID, Node, seen
 from tests.replies import group, map_, path
 

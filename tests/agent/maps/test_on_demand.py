@@ -5,16 +5,16 @@ import shutil
 
 import pytest
 
-from pathfleet.agent._maps.baseline import Baseline
-from pathfleet.agent._maps.collector import Collector
-from pathfleet.agent._maps.known_maps import KnownMaps
-from pathfleet.agent._maps.on_demand import OnDemand
-from pathfleet.core._fabric.notes import Notes
-from pathfleet.core._matrix.leaving import Demand
+from pathfleet.agent.maps.baseline import Baseline
+from pathfleet.agent.maps.collector import Collector
+from pathfleet.agent.maps.known_maps import KnownMaps
+from pathfleet.agent.maps.on_demand import OnDemand
+from pathfleet.core.matrix.leaving import Demand
+from pathfleet.core.report.notes import Notes
 from pathfleet.errors import NotInstalled
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._maps.uevents import Uevent
-from pathfleet.system._use.users import LunUsers
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.uevents import Uevent
+from pathfleet.system.use.users import LunUsers
 from tests.agent.known_maps import HEALTHY, MAP_GOES, Node
 from tests.agent.known_maps import WWID as MAP
 from tests.agent.readings import Told

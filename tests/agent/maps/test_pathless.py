@@ -4,13 +4,13 @@ import asyncio
 
 import pytest
 
-from pathfleet.agent._maps.pathless import PathlessMaps
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report.snapshot import Snapshot
-from pathfleet.core._storage.tasks import PathCounts
+from pathfleet.agent.maps.pathless import PathlessMaps
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.storage.tasks import PathCounts
 from pathfleet.errors import Malformed, Refused, Unreachable
-from pathfleet.system._maps.sysfs import MapDevice
-from pathfleet.system._maps.uevents import LOST, Uevent
+from pathfleet.system.maps.sysfs import MapDevice
+from pathfleet.system.maps.uevents import LOST, Uevent
 from tests.truth import timelapse
 
 DEVICES = {"one": "dm-1", "two": "dm-2"}

@@ -9,18 +9,18 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._maps.collector import Snapshot
-from pathfleet.agent._report.publish import Publisher
-from pathfleet.agent._use import publisher as users
-from pathfleet.cluster._view import live
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._matrix import column
-from pathfleet.core._report import proxmox, report
-from pathfleet.core._report.node import NodeInfo, Versions
-from pathfleet.core._report.report import KEY, OWN_KEY
-from pathfleet.core._report.users import Users
+from pathfleet.agent.maps.collector import Snapshot
+from pathfleet.agent.report.publish import Publisher
+from pathfleet.agent.use import publisher as users
+from pathfleet.cluster.view import live
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.matrix import column
+from pathfleet.core.report import proxmox, report
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.report import KEY, OWN_KEY
+from pathfleet.core.report.users import Users
 from pathfleet.errors import StoreUnavailable
-from pathfleet.store._pmxcfs.engine import PmxcfsStore
+from pathfleet.store.pmxcfs.engine import PmxcfsStore
 from tests.agent.readings import many
 from tests.fakes import MemoryStore
 from tests.proxmox import CYCLE_SECONDS, Reporter

@@ -13,18 +13,18 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._maps.collector import Collector
-from pathfleet.agent._report import loop as agent_loop
-from pathfleet.agent._report.loop import Agent
-from pathfleet.cluster._view import live
+from pathfleet.agent.maps.collector import Collector
+from pathfleet.agent.report import loop as agent_loop
+from pathfleet.agent.report.loop import Agent
+from pathfleet.cluster.view import live
 from pathfleet.errors import CannotTell, StoreUnavailable
 from pathfleet.store import Store
-from pathfleet.store._sqlite.engine import SQLiteStore
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._maps.uevents import Uevent
-from pathfleet.system._process import supervise
-from pathfleet.system._services.sd_notify import Notifier
+from pathfleet.store.sqlite.engine import SQLiteStore
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.uevents import Uevent
+from pathfleet.system.process import supervise
+from pathfleet.system.services.sd_notify import Notifier
 from tests.agent.node import BAD, GOOD, WWID, Node
 from tests.fakes import FakeDaemon, MemoryStore
 

@@ -11,15 +11,15 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._maps.collector import Collector
-from pathfleet.agent._report import loop
-from pathfleet.agent._report.loop import Agent
+from pathfleet.agent.maps.collector import Collector
+from pathfleet.agent.report import loop
+from pathfleet.agent.report.loop import Agent
 from pathfleet.errors import StoreError
-from pathfleet.store._etcd.engine import EtcdStore
-from pathfleet.store._etcd.url import Address
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._process import supervise
-from pathfleet.system._services.sd_notify import Notifier
+from pathfleet.store.etcd.engine import EtcdStore
+from pathfleet.store.etcd.url import Address
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.process import supervise
+from pathfleet.system.services.sd_notify import Notifier
 from tests.agent.node import BAD, GOOD, Node
 from tests.patience import until
 from tests.store import etcd_servers

@@ -9,17 +9,17 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pathfleet.agent._maps.collector import Snapshot
-from pathfleet.agent._report.publish import Publisher
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._matrix import column
-from pathfleet.core._matrix.column import Published
-from pathfleet.core._report import report, users
-from pathfleet.core._report.node import NodeInfo, Versions
+from pathfleet.agent.maps.collector import Snapshot
+from pathfleet.agent.report.publish import Publisher
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.matrix import column
+from pathfleet.core.matrix.column import Published
+from pathfleet.core.report import report, users
+from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.errors import StoreError, StoreUnavailable, ValueTooBig
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.agent.readings import many, seen
 from tests.fakes import MemoryStore
 from tests.replies import group, map_, path, reply

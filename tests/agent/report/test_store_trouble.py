@@ -11,16 +11,16 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._maps.collector import Collector
-from pathfleet.agent._report import loop as agent_loop
-from pathfleet.agent._report.loop import Agent
-from pathfleet.cluster._view import live
-from pathfleet.cluster._view.live import Live
+from pathfleet.agent.maps.collector import Collector
+from pathfleet.agent.report import loop as agent_loop
+from pathfleet.agent.report.loop import Agent
+from pathfleet.cluster.view import live
+from pathfleet.cluster.view.live import Live
 from pathfleet.store import Store
-from pathfleet.store._pmxcfs.engine import PmxcfsStore
-from pathfleet.store._sqlite.engine import SQLiteStore
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._services.sd_notify import Notifier
+from pathfleet.store.pmxcfs.engine import PmxcfsStore
+from pathfleet.store.sqlite.engine import SQLiteStore
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.services.sd_notify import Notifier
 from tests import proxmox
 from tests.agent.node import Node
 from tests.fakes import MemoryStore

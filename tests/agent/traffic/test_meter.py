@@ -2,25 +2,25 @@
 
 import pytest
 
-from pathfleet.agent._fabric.connections import Connections
-from pathfleet.agent._maps.baseline import Baseline
-from pathfleet.agent._maps.collector import Collector
-from pathfleet.agent._traffic.kept_verdicts import ImpairedFile
-from pathfleet.agent._traffic.meter import Traffic
-from pathfleet.core._fabric import report
-from pathfleet.core._fabric.causes import entries, watch
-from pathfleet.core._fabric.causes.successor import successor
-from pathfleet.core._fabric.impact.impact import impact
-from pathfleet.core._fabric.measured import Measured
-from pathfleet.core._fabric.model import graph as graphs
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.naming import UNPLACED, Names
-from pathfleet.core._store.wire import stamp
-from pathfleet.core._traffic.document import combined
+from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.maps.baseline import Baseline
+from pathfleet.agent.maps.collector import Collector
+from pathfleet.agent.traffic.kept_verdicts import ImpairedFile
+from pathfleet.agent.traffic.meter import Traffic
+from pathfleet.core.fabric.causes import entries, watch
+from pathfleet.core.fabric.causes.successor import successor
+from pathfleet.core.fabric.impact.impact import impact
+from pathfleet.core.fabric.measured import Measured
+from pathfleet.core.fabric.model import graph as graphs
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import UNPLACED, Names
+from pathfleet.core.load.traffic.document import combined
+from pathfleet.core.report import fabric as report
+from pathfleet.core.wire.wire import stamp
 from pathfleet.errors import CannotTell
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._host.connections import LabConnections
-from pathfleet.lab._host.traffic import LabCounters
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.host.connections import LabConnections
+from pathfleet.lab.host.traffic import LabCounters
 from tests.lab.bench import SMALL, Bench
 
 
@@ -225,7 +225,7 @@ async def test_a_changing_load_and_a_busy_array_cause_no_write():
 
 
 async def test_quiet_luns_take_turns_and_new_io_is_found(monkeypatch):
-    monkeypatch.setattr("pathfleet.agent._traffic.path_samples.QUIET_PATHS", 4)
+    monkeypatch.setattr("pathfleet.agent.traffic.path_samples.QUIET_PATHS", 4)
     cluster = Cluster()
     for lun in cluster.san.fabric.luns:
         cluster.inflict("unused", lun)

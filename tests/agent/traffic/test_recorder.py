@@ -6,11 +6,11 @@ import zlib
 
 import pytest
 
-from pathfleet.agent._traffic.recorder import NAME, IoRecorder
-from pathfleet.core._fabric.model.parts import Connection
-from pathfleet.core._traffic.history import SCALES, merged, port_ids
-from pathfleet.core._traffic.rates import IDLE, Rates
-from pathfleet.core._traffic.rings import Rings
+from pathfleet.agent.traffic.recorder import NAME, IoRecorder
+from pathfleet.core.fabric.model.parts import Connection
+from pathfleet.core.load.traffic.history import SCALES, merged, port_ids
+from pathfleet.core.load.traffic.rates import IDLE, Rates
+from pathfleet.core.load.traffic.rings import Rings
 from tests.patience import until
 
 NOW = 1_800_000_000
@@ -66,7 +66,7 @@ async def test_the_file_is_written_after_a_failure_and_at_the_exit(tmp_path, mon
     async def is_written():
         return (tmp_path / NAME).exists()
 
-    monkeypatch.setattr("pathfleet.agent._traffic.sample_file._EXIT_SECONDS", 60)
+    monkeypatch.setattr("pathfleet.agent.traffic.sample_file._EXIT_SECONDS", 60)
     recorder = recorder_in(tmp_path)
     running = asyncio.create_task(recorder.run())
     recorder.add({ONE: FAST}, [TWO])

@@ -7,12 +7,12 @@ from itertools import groupby
 import msgspec
 import pytest
 
-from pathfleet.agent._traffic.path_samples import PathSamples
-from pathfleet.agent._traffic.standstill import StallEvidence, Standstill
-from pathfleet.core._maps import nvme
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._maps.maps import Map, Path, PathGroup
-from pathfleet.core._maps.ports import Port
+from pathfleet.agent.traffic.path_samples import PathSamples
+from pathfleet.agent.traffic.standstill import StallEvidence, Standstill
+from pathfleet.core.maps import nvme
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.maps.maps import Map, Path, PathGroup
+from pathfleet.core.maps.ports import Port
 
 A1, A2 = ("ha", "a1"), ("ha", "a2")
 PORTS = {disk: Port("fc", *pair) for disk, pair in {"sda": A1, "sdc": A1, "sde": A2, "sdg": A2}.items()}

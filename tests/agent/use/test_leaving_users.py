@@ -5,11 +5,11 @@ import shutil
 
 import pytest
 
-from pathfleet.agent._use.last_users import LastUsers
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._report.snapshot import Snapshot
-from pathfleet.system._maps.uevents import Uevent
+from pathfleet.agent.use.last_users import LastUsers
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.system.maps.uevents import Uevent
 from tests.system.processes import FILES, LUNS, MAP, NAMESPACE, host
 from tests.truth import timelapse
 

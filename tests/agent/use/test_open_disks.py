@@ -4,17 +4,17 @@ import asyncio
 
 import pytest
 
-from pathfleet.core._report import users
-from pathfleet.lab._demo.demo import collector_of
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.lab._storage import executor
+from pathfleet.core.report import users
+from pathfleet.lab.demo.demo import collector_of
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host.sysfs_tree import Tree
+from pathfleet.lab.storage import executor
 from pathfleet.member import Member
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._services.sd_notify import Notifier
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.services.sd_notify import Notifier
 from tests.patience import until
 from tests.system.processes import process
 

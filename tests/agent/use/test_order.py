@@ -6,21 +6,21 @@ import time
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent._report.publish import Publisher
-from pathfleet.agent._use.last_users import LastUsers
-from pathfleet.core._logs.reader import Message
-from pathfleet.core._logs.tally import Tally
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report import report, users
-from pathfleet.core._report.node import NodeInfo, Versions
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._report.snapshot import Snapshot
-from pathfleet.core._report.users import MOUNT, PROGRAM, FileSystem, User, Users
-from pathfleet.core._use.order import JOURNAL_SECONDS
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._maps.uevents import Uevent
-from pathfleet.system._use.mount_changes import ended_file_systems, superblock
-from pathfleet.system._use.scan import YOUNG_SECONDS
+from pathfleet.agent.report.publish import Publisher
+from pathfleet.agent.use.last_users import LastUsers
+from pathfleet.core.logs.reader import Message
+from pathfleet.core.logs.tally import Tally
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report import report, users
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.users import MOUNT, PROGRAM, FileSystem, User, Users
+from pathfleet.core.use.order import JOURNAL_SECONDS
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.uevents import Uevent
+from pathfleet.system.use.mount_changes import ended_file_systems, superblock
+from pathfleet.system.use.scan import YOUNG_SECONDS
 from tests.agent.readings import seen
 from tests.fakes import MemoryStore
 from tests.replies import group, map_, path, reply

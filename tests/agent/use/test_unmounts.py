@@ -9,15 +9,15 @@ from contextlib import asynccontextmanager
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent._io_errors.failure_users import FailureUsers
-from pathfleet.agent._io_errors.path_losses import Loss, PathLosses
-from pathfleet.agent._use.last_users import LastUsers
-from pathfleet.agent._use.unmounts import follow_unmounts
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report.snapshot import Snapshot
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._maps.uevents import Uevent
-from pathfleet.system._use import mount_changes
+from pathfleet.agent.io_errors.failure_users import FailureUsers
+from pathfleet.agent.io_errors.path_losses import Loss, PathLosses
+from pathfleet.agent.use.last_users import LastUsers
+from pathfleet.agent.use.unmounts import follow_unmounts
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.uevents import Uevent
+from pathfleet.system.use import mount_changes
 from tests.core.matrix.reports import MAP
 from tests.core.use.sites import SRV, VG, VM, W, having
 

@@ -7,17 +7,17 @@ from typing import Any
 
 import pytest
 
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.cluster.alerts import Alerts
-from pathfleet.core._alerts import record, routes
-from pathfleet.core._alerts.decision import Now, follow
-from pathfleet.core._config.configuration import FILE
-from pathfleet.core._report.node import NodeInfo, Versions
-from pathfleet.core._store import wire
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.alerts import record, routes
+from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.config.configuration import FILE
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.wire import wire
 from pathfleet.errors import StoreError
 from pathfleet.store import aside_name, change_file
 from tests.api.site import LUN1, Site, Speech, site
+from tests.cluster.senders import Alerts
 from tests.patience import until
 
 ROUTES = "/cluster/multipath/alerts/routes"
@@ -124,7 +124,7 @@ async def test_a_node_that_does_not_know_a_problem_neither_delays_nor_ends_its_a
 
 
 async def test_damaged_routes_are_an_alert_for_the_last_known_routes(monkeypatch):
-    monkeypatch.setattr("pathfleet.cluster._view.live._DAMAGE_SECONDS", 0.01)
+    monkeypatch.setattr("pathfleet.cluster.view.live._DAMAGE_SECONDS", 0.01)
     async with site() as here, here.connected(Role.ADMIN) as admin:
         alerts, name = here.service.alerts, "priv/pathfleet-alert-routes.json"
         await admin.post(ROUTES, json=NEW)

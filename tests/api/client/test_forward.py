@@ -13,17 +13,17 @@ from typing import Any
 
 import pytest
 
-from pathfleet.api._client import forward
-from pathfleet.cluster._doctor import diagnosis
-from pathfleet.cluster._store.tokens import secret_for
-from pathfleet.cluster._view.live import Live
-from pathfleet.core._facts.node_facts import NodeFacts
-from pathfleet.core._maps.listing import Answer
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report.node import NodeInfo
+from pathfleet.api.client import forward
+from pathfleet.cluster.doctor import diagnosis
+from pathfleet.cluster.store.tokens import secret_for
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.maps.listing import Answer
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.node import NodeInfo
 from pathfleet.errors import Unreachable
 from pathfleet.store import File
-from pathfleet.system._process import certificates
+from pathfleet.system.process import certificates
 from tests.api.site import LUN1, LUN2, SECRET, Site, Speech, answer, info, site
 from tests.fakes import Memory, MemoryStore
 from tests.patience import until

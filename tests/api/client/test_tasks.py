@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from pathfleet.cluster._store.tokens import Role, secret_for
-from pathfleet.core._storage.tasks import CreateVolume, Holders, RemoveVolume
+from pathfleet.cluster.store.tokens import Role, secret_for
+from pathfleet.core.storage.tasks import CreateVolume, Holders, RemoveVolume
 from tests.api.executors import served
 from tests.api.site import Site, site
 from tests.cluster.hosts import GIB, WWID, San

@@ -2,10 +2,10 @@ from __future__ import annotations
 
 import time
 
-from pathfleet.core._config import configuration
-from pathfleet.core._config.drift import Effective
-from pathfleet.core._config.rollout import applied
-from pathfleet.core._store import wire
+from pathfleet.core.config import configuration
+from pathfleet.core.config.drift import Effective
+from pathfleet.core.config.rollout import applied
+from pathfleet.core.wire import wire
 from pathfleet.store import File
 from tests.api.site import Site, Speech, info, site
 from tests.fakes import Memory, MemoryStore

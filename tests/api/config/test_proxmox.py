@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._platform import proxmox_change
-from pathfleet.cluster._platform.proxmox_change import Timing
-from pathfleet.core._config import configuration
+from pathfleet.cluster.platform import proxmox_change
+from pathfleet.cluster.platform.proxmox_change import Timing
+from pathfleet.core.config import configuration
 from pathfleet.store import File
 from tests.api.executors import served
 from tests.api.site import Site

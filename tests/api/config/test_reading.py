@@ -10,13 +10,13 @@ import httpx2
 import msgspec
 import pytest
 
-from pathfleet.api._config import change as config_change
-from pathfleet.api._server.openapi import document
-from pathfleet.api._server.server import OPERATIONS
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._config import configuration, properties
-from pathfleet.core._config.properties import Property
-from pathfleet.core._config.rollout import stages
+from pathfleet.api.config import change as config_change
+from pathfleet.api.server.openapi import document
+from pathfleet.api.server.server import OPERATIONS
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.config import configuration, properties
+from pathfleet.core.config.properties import Property
+from pathfleet.core.config.rollout import stages
 from pathfleet.store import File
 from tests.api.site import Site, site
 from tests.fakes import Memory

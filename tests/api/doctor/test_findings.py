@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._doctor import mutes
-from pathfleet.core._facts.node_facts import NodeFacts
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._matrix import column
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.doctor import mutes
+from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.matrix import column
 from pathfleet.store import File
 from tests.api.site import LUN1, Speech, info, site
 from tests.core.examined import facts, map_

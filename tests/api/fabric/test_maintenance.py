@@ -1,6 +1,6 @@
 """Maintenance windows through the API."""
 
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster.store.tokens import Role
 from tests.api.site import site
 from tests.core.fabric.san import stored
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from pathfleet.cluster._fabric.notes import keep_ids
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster.fabric.notes import keep_ids
+from pathfleet.cluster.store.tokens import Role
 from tests.api.site import running, site
 from tests.core.fabric.san import Fault, stored
 from tests.fakes import MemoryStore

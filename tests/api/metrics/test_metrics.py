@@ -9,20 +9,20 @@ from hypothesis import strategies as st
 from prometheus_client.openmetrics.parser import text_string_to_metric_families as open_metrics
 from prometheus_client.parser import text_string_to_metric_families as plain_text
 
-from pathfleet.api._metrics import families, metrics
-from pathfleet.core._alerts.conditions import Condition
-from pathfleet.core._alerts.overview import RouteEntry
-from pathfleet.core._alerts.record import Alert
-from pathfleet.core._config.rollout.applied import Applied
-from pathfleet.core._fabric.answers.components import ArrayPort, FabricDocument, HostPort
-from pathfleet.core._fabric.causes.document import CauseEntry
-from pathfleet.core._load.totals import DiskTotal, LunTotal, Totals
-from pathfleet.core._maps.health import Facts, KernelMap
-from pathfleet.core._maps.listing import Answer
-from pathfleet.core._matrix.matrix import AgedCell, Document, Lun, NodeRow, State
-from pathfleet.core._report.node import Versions
-from pathfleet.core._report.users import GuestDisk
-from pathfleet.core._traffic.rates import Stat
+from pathfleet.api.metrics import families, metrics
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.overview import RouteEntry
+from pathfleet.core.alerts.record import Alert
+from pathfleet.core.config.rollout.applied import Applied
+from pathfleet.core.fabric.answers.components import ArrayPort, FabricDocument, HostPort
+from pathfleet.core.load.totals import DiskTotal, LunTotal, Totals
+from pathfleet.core.load.traffic.rates import Stat
+from pathfleet.core.maps.health import Facts, KernelMap
+from pathfleet.core.maps.listing import Answer
+from pathfleet.core.matrix.causes import CauseEntry
+from pathfleet.core.matrix.matrix import AgedCell, Document, Lun, NodeRow, State
+from pathfleet.core.report.node import Versions
+from pathfleet.core.report.users import GuestDisk
 from tests.api.site import LUN1, LUN2, Speech, answer, site
 from tests.replies import group, map_, path
 

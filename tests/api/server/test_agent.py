@@ -13,8 +13,8 @@ from pathlib import Path
 
 import httpx2
 
-from pathfleet.core._report import node
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.core.report import node
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.fakes import FakeDaemon
 from tests.patience import until
 from tests.ports import free_ports

@@ -8,13 +8,13 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from pathfleet.api._metrics import metrics
-from pathfleet.api._server import auth
-from pathfleet.api._server.operation import Call, operation
-from pathfleet.cluster._store.tokens import GRACE_SECONDS, Access, Role, digest
-from pathfleet.core._report import node
-from pathfleet.core._report.node import NodeInfo, Versions
-from pathfleet.core._store import wire
+from pathfleet.api.metrics import metrics
+from pathfleet.api.server import auth
+from pathfleet.api.server.operation import Call, operation
+from pathfleet.cluster.store.tokens import GRACE_SECONDS, Access, Role, digest
+from pathfleet.core.report import node
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.wire import wire
 from pathfleet.store import Store
 from tests.api.site import Site, site
 from tests.fakes import MemoryStore

@@ -5,7 +5,7 @@ import json
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.api._server.envelope import envelope
+from pathfleet.api.server.envelope import envelope
 
 TEXT = st.text() | st.sampled_from(['":true', '{"a":true}', '\\":false', ":true,", '"', 'a":true'])
 

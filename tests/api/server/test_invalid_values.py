@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._config import configuration
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.config import configuration
 from tests.api.site import LUN1, LUN2, Speech, site
 
 DOCUMENT = json.loads((Path(__file__).parents[3] / "ui/openapi.json").read_text())

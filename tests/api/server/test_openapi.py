@@ -9,10 +9,10 @@ from typing import Annotated, Any
 import pytest
 from msgspec import Meta, Struct
 
-from pathfleet.api._server import openapi
-from pathfleet.api._server.operation import Call, operation
-from pathfleet.api._server.server import OPERATIONS
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.api.server import openapi
+from pathfleet.api.server.operation import Call, operation
+from pathfleet.api.server.server import OPERATIONS
+from pathfleet.cluster.store.tokens import Role
 from tests.api.site import site
 
 

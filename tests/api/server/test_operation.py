@@ -13,9 +13,9 @@ import pytest
 from msgspec import Meta, Struct
 from starlette.responses import Response, StreamingResponse
 
-from pathfleet.api._server.operation import Call, Handler, Method, Operation, operation
-from pathfleet.api._server.parameters import BODY_LIMIT
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.api.server.operation import Call, Handler, Method, Operation, operation
+from pathfleet.api.server.parameters import BODY_LIMIT
+from pathfleet.cluster.store.tokens import Role
 from pathfleet.errors import Conflict, NotFound, StoreUnavailable
 from tests.api.site import Site, site
 

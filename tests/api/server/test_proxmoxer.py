@@ -12,9 +12,9 @@ import pytest
 from proxmoxer import ProxmoxAPI, ResourceException  # type: ignore[import-untyped] # it has no types
 
 from pathfleet import __version__
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.cluster.store.tokens import Role
 from pathfleet.store import Member, Members
-from pathfleet.system._process import certificates
+from pathfleet.system.process import certificates
 from tests.api.site import LUN1, LUN2, Speech, site
 from tests.fakes import MemoryStore
 

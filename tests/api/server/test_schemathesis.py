@@ -17,10 +17,10 @@ from schemathesis import Case
 from schemathesis.checks import not_a_server_error
 from schemathesis.specs.openapi.checks import negative_data_rejection, positive_data_acceptance
 
-from pathfleet.agent._report.loop import ALIVE_SECONDS
-from pathfleet.api._server import auth
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._storage import storagecfg
+from pathfleet.agent.report.loop import ALIVE_SECONDS
+from pathfleet.api.server import auth
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.storage import storagecfg
 from tests.api.site import LUN1, LUN2, Site, Speech, site
 from tests.fakes import Memory, MemoryStore
 

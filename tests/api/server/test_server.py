@@ -20,11 +20,11 @@ from pathlib import Path
 import pytest
 from starlette.responses import Response, StreamingResponse
 
-from pathfleet.api._client import exchange
-from pathfleet.api._server import listener
-from pathfleet.api._server.listener import network_socket
-from pathfleet.api._server.operation import Call, operation
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.api.client import exchange
+from pathfleet.api.server import listener
+from pathfleet.api.server.listener import network_socket
+from pathfleet.api.server.operation import Call, operation
+from pathfleet.cluster.store.tokens import Role
 from pathfleet.errors import SettingsError
 from pathfleet.settings import Endpoint
 from tests.api.site import Site, site

@@ -6,10 +6,10 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from pathfleet.api._server.operation import Call, operation
-from pathfleet.api._server.session import IDLE_SECONDS, LIFE_SECONDS, PER_TOKEN, Sessions
-from pathfleet.api._server.sign_in import OPERATIONS
-from pathfleet.cluster._store.tokens import Role
+from pathfleet.api.server.operation import Call, operation
+from pathfleet.api.server.session import IDLE_SECONDS, LIFE_SECONDS, PER_TOKEN, Sessions
+from pathfleet.api.server.sign_in import OPERATIONS
+from pathfleet.cluster.store.tokens import Role
 from tests.api.site import Site, site
 
 

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.api._server import tickets
-from pathfleet.api._view import events
-from pathfleet.cluster._store import tokens
-from pathfleet.store._common.pveproxy import Pveproxy
+from pathfleet.api.server import tickets
+from pathfleet.api.view import events
+from pathfleet.cluster.store import tokens
+from pathfleet.store.common.pveproxy import Pveproxy
 from tests.api.beside_proxmox import beside
 from tests.api.site import Site
 from tests.patience import BUSY_SECONDS, until

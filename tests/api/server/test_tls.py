@@ -15,12 +15,12 @@ from typing import Any
 
 import pytest
 
-from pathfleet.api._server import server
-from pathfleet.cluster._store.tokens import digest, secret_for
-from pathfleet.core._report.node import NodeInfo, Versions
+from pathfleet.api.server import server
+from pathfleet.cluster.store.tokens import digest, secret_for
+from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.errors import SettingsError, StoreError
 from pathfleet.settings import Settings
-from pathfleet.system._process import certificates
+from pathfleet.system.process import certificates
 from tests.api.site import SECRET, Site, site
 from tests.patience import until
 

@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator
 import httpx2
 import pytest
 
-from pathfleet.api._server.application import application
-from pathfleet.api._server.web_ui import POLICY, Page
+from pathfleet.api.server.application import application
+from pathfleet.api.server.web_ui import POLICY, Page
 
 FILES = {
     "index.html": b"<!doctype html>" + b" " * 100,

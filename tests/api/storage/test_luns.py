@@ -11,12 +11,12 @@ from typing import Any
 import httpx2
 import pytest
 
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._storage.messages import Accepted
-from pathfleet.core._storage.tasks import Holder, Rescan
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.storage.messages import Accepted
+from pathfleet.core.storage.tasks import Holder, Rescan
 from pathfleet.errors import CannotTell, Unreachable
-from pathfleet.executor._server.service import Executor
+from pathfleet.executor.server.service import Executor
 from pathfleet.store import File
 from tests.api import executors
 from tests.api.executors import served

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._maps.health import Facts
-from pathfleet.core._maps.listing import Answer
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.maps.health import Facts
+from pathfleet.core.maps.listing import Answer
 from pathfleet.errors import Unreachable
 from pathfleet.store import File
 from tests.api.executors import served

@@ -3,7 +3,7 @@ from contextlib import suppress
 
 import httpx2
 
-from pathfleet.core._storage.tasks import ZeroTemporary
+from pathfleet.core.storage.tasks import ZeroTemporary
 from tests.api.executors import served
 from tests.cluster.hosts import GIB, San
 from tests.patience import until

@@ -9,12 +9,12 @@ from typing import Any, NamedTuple
 import httpx2
 import pytest
 
-from pathfleet.api._view import events
-from pathfleet.api._view.events import follow
-from pathfleet.cluster._store.tokens import Principal, Role
-from pathfleet.cluster._view.recent_changes import Journal
-from pathfleet.core._matrix.change import CellChange
-from pathfleet.core._matrix.matrix import Cell, State
+from pathfleet.api.view import events
+from pathfleet.api.view.events import follow
+from pathfleet.cluster.store.tokens import Principal, Role
+from pathfleet.cluster.view.recent_changes import Journal
+from pathfleet.core.matrix.change import CellChange
+from pathfleet.core.matrix.matrix import Cell, State
 from tests.api.site import BASE, LUN1, Site, Speech, site
 from tests.patience import until
 
@@ -124,7 +124,7 @@ async def test_clients_above_the_limit_are_rejected(monkeypatch: pytest.MonkeyPa
 async def test_a_removed_token_ends_its_streams(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("pathfleet.cluster._store.tokens.FRESH_SECONDS", 0.0)
+    monkeypatch.setattr("pathfleet.cluster.store.tokens.FRESH_SECONDS", 0.0)
     async with site() as here:
         here.live.review()
         stream = follow(
@@ -139,7 +139,7 @@ async def test_a_removed_token_ends_its_streams(
 def _of(here: Site) -> Any:
     from starlette.requests import Request
 
-    from pathfleet.api._server.operation import Call
+    from pathfleet.api.server.operation import Call
 
     scope = {
         "type": "http",

@@ -1,8 +1,8 @@
 from __future__ import annotations
 
-from pathfleet.cluster._config import record
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.cluster.config import record
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.report.node_luns import ExpectedLun
 from tests.api.site import LUN1, LUN2, Had, Speech, info, site
 from tests.fakes import Memory
 

@@ -8,9 +8,9 @@ import msgspec
 import pytest
 
 from pathfleet import __version__
-from pathfleet.core._report import detail
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._store import wire
+from pathfleet.core.report import detail
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.wire import wire
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store import File
 from tests.api.site import LUN1, LUN2, Site, Speech, site
@@ -178,7 +178,7 @@ async def test_before_the_store_was_read_there_is_no_status() -> None:
 async def test_a_failed_store_is_a_warning_in_the_status(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("pathfleet.cluster._view.live._MEMBERS_SECONDS", 0.01)
+    monkeypatch.setattr("pathfleet.cluster.view.live._MEMBERS_SECONDS", 0.01)
     async with site({"a": A}) as here:
         before = (await here.get("/cluster/multipath/status")).headers["etag"]
         here.memory.lost = True

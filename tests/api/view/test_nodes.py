@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from pathfleet.core._maps.listing import Answer
+from pathfleet.core.maps.listing import Answer
 from tests.api.site import GOOD, LUN1, LUN2, Speech, answer, site
 from tests.replies import group, map_, path
 

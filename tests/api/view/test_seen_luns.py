@@ -1,6 +1,6 @@
 from __future__ import annotations
 
-from pathfleet.core._facts.node_facts import Disk, Holder
+from pathfleet.core.facts.node_facts import Disk, Holder
 from tests.api.site import Speech, info, site
 from tests.fakes import Memory
 

@@ -6,11 +6,11 @@ import subprocess
 import msgspec
 import pytest
 
-from pathfleet.capture._sysfs.tree import Tree
-from pathfleet.core._doctor.local import examination
-from pathfleet.core._facts.node_facts import MapFacts, NodeFacts
-from pathfleet.system._facts.facts import Outputs, facts_of
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.capture.sysfs.tree import Tree
+from pathfleet.core.doctor.local import examination
+from pathfleet.core.facts.node_facts import MapFacts, NodeFacts
+from pathfleet.system.facts.facts import Outputs, facts_of
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.capture.facts import found_in, host, kept
 from tests.capture.hosts import DOWN, UP, audit_of, captured, listing, wwid
 

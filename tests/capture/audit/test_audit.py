@@ -5,7 +5,7 @@ import gzip
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture._audit.audit import Audited
+from pathfleet.capture.audit.audit import Audited
 from tests.capture.hosts import DOWN, UP, audit_of, audited, captured, codes, listing, scripted, wwid
 from tests.cli.commands import run
 

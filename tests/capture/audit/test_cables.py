@@ -7,12 +7,12 @@ import sys
 
 import pytest
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle import bundle
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.capture._sources import ssh
-from pathfleet.core._fabric.observation import Known, Session, observe
-from pathfleet.core._fabric.report import UP, Initiator, PhysicalPort, Target
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle import bundle
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.capture.sources import ssh
+from pathfleet.core.fabric.observation import Known, Session, observe
+from pathfleet.core.report.fabric import UP, Initiator, PhysicalPort, Target
 from tests.capture.hosts import captured, codes
 from tests.capture.nvme_files import controllers, to
 
@@ -130,9 +130,9 @@ done
 READ = """
 import os
 from pathlib import Path
-from pathfleet.system._fabric.connections import Connections
-from pathfleet.system._fabric.nvme import Namespaces
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system.fabric.connections import Connections
+from pathfleet.system.fabric.nvme import Namespaces
+from pathfleet.system.maps.sysfs import Sysfs
 os.setuid(65534)
 sysfs = Sysfs(Path("/run/root/sys"))
 sessions, ports = Connections(sysfs).read(), Namespaces(sysfs).read().facts.ports

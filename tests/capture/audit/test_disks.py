@@ -5,13 +5,13 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.core._alerts.conditions import of_problems
-from pathfleet.core._boot.forecast import Maps
-from pathfleet.core._doctor.rules.disks import BASELINE_FILE
-from pathfleet.core._facts.disks import Disks
-from pathfleet.core._facts.node_facts import ConfFile
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.doctor.rules.disks import BASELINE_FILE
+from pathfleet.core.fabric.state.boot_forecast import Maps
+from pathfleet.core.facts.disks import Disks
+from pathfleet.core.facts.node_facts import ConfFile
 from tests import replies
 from tests.capture.hosts import UP, audit_of, captured, listing, scripted, wwid
 from tests.cli.commands import run, run_beside

@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle import bundle
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.capture._sources import sources
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle import bundle
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.capture.sources import sources
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
 from tests.capture.hosts import captured, cells, codes, of_lab
 from tests.capture.outline import answers, outline, verdict
 from tests.lab import shapes

@@ -7,11 +7,11 @@ from functools import partial
 
 import pytest
 
-from pathfleet.system._facts.examine import signs
-from pathfleet.system._facts.facts import Outputs, facts_of
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._storage.guest_groups import opened_by_guests
-from pathfleet.system._storage.stack import mounts_below
+from pathfleet.system.facts.examine import signs
+from pathfleet.system.facts.facts import Outputs, facts_of
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.storage.guest_groups import opened_by_guests
+from pathfleet.system.storage.stack import mounts_below
 from tests.capture.facts import MAP, found_in, host, kept
 from tests.capture.hosts import audit_of, captured, wwid
 

@@ -3,16 +3,16 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.capture._logs.events import with_log
-from pathfleet.core._boot.forecast import forecast
-from pathfleet.core._boot.logins import Logins
-from pathfleet.core._doctor.findings import Match
-from pathfleet.core._doctor.rules import BY_CODE
-from pathfleet.core._logs.reader import Message, event_of
-from pathfleet.core._logs.tally import Tally
-from pathfleet.core._problems.record import records_of
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.capture.logs.events import with_log
+from pathfleet.core.doctor.findings import Match
+from pathfleet.core.doctor.problems.record import records_of
+from pathfleet.core.doctor.rules import BY_CODE
+from pathfleet.core.fabric.state.boot_forecast import forecast
+from pathfleet.core.fabric.state.boot_logins import Logins
+from pathfleet.core.logs.reader import Message, event_of
+from pathfleet.core.logs.tally import Tally
 from tests.capture.hosts import DOWN, UP, audit_of, captured, cells, listing, wwid
 
 IQN, NQN, CEPH = "iqn.2020-01.example:box", "nqn.2020-01.example:box", "Ceph bdev Controller"

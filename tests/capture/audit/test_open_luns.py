@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle.anonymize import Anonymizer
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle.anonymize import Anonymizer
 from tests.capture.facts import host
 from tests.capture.hosts import captured, wwid
 

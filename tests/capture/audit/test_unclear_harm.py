@@ -2,9 +2,9 @@
 
 import pytest
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.cli._doctor.problem_lines import event_text
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.cli.doctor.problem_lines import event_text
 from tests.capture.hosts import UP, captured, listing, wwid
 
 LISTING = "root@n1:~# multipath -ll\n" + listing(UP, UP)

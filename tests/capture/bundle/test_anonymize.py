@@ -8,19 +8,19 @@ import msgspec
 import pytest
 from msgspec import inspect
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle import bundle
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.capture._bundle.model import Capture
-from pathfleet.capture._sources import contents, sources
-from pathfleet.capture._sources.streams import Stream
-from pathfleet.capture.contents import of_stream
-from pathfleet.core._fabric.observation import Session
-from pathfleet.core._fabric.report import Initiator, Target
-from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle import bundle
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.capture.bundle.model import Capture
+from pathfleet.capture.sources import contents, sources
+from pathfleet.capture.sources.streams import Stream
+from pathfleet.core.fabric.observation import Session
+from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.report.fabric import Initiator, Target
 from tests.capture.facts import LSBLK, PVS, STOCK, host
 from tests.capture.hosts import UP, archive, captured, listing
 from tests.capture.reports import MAPS, sos, supportconfig
+from tests.capture.streams import of_stream
 from tests.capture.texts import FOREIGN, SUBSYSTEM
 
 DATA = Path(__file__).parents[2] / "data"

@@ -11,19 +11,19 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle import bundle
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.capture._sources import sources, ssh
-from pathfleet.core._boot.facts import Initramfs
-from pathfleet.core._boot.forecast import forecast
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._host.node import facts_of
-from pathfleet.lab._host.startup import SECRET, UNITS, iface_of, portal_of
-from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.system._boot import files as boot_files
-from pathfleet.system._facts import facts
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle import bundle
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.capture.sources import sources, ssh
+from pathfleet.core.fabric.state.boot_forecast import forecast
+from pathfleet.core.facts.boot.facts import Initramfs
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.host.node import facts_of
+from pathfleet.lab.host.startup import SECRET, UNITS, iface_of, portal_of
+from pathfleet.lab.host.sysfs_tree import Tree
+from pathfleet.system.boot import files as boot_files
+from pathfleet.system.facts import facts
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.capture.hosts import UP, archive, captured, listing, scripted
 from tests.lab.bench import Bench
 

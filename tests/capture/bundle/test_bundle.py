@@ -7,13 +7,13 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle import bundle
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.capture._bundle.model import Capture
-from pathfleet.capture._sources import sources
-from pathfleet.core._fabric.observation import Session
-from pathfleet.core._fabric.report import Initiator, Target
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle import bundle
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.capture.bundle.model import Capture
+from pathfleet.capture.sources import sources
+from pathfleet.core.fabric.observation import Session
+from pathfleet.core.report.fabric import Initiator, Target
 from tests.capture.hosts import UP, audited, captured, listing
 
 #: Four hosts of the lab and two texts. Never write it again.

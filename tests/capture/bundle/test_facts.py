@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture._audit.audit import Audited
+from pathfleet.capture.audit.audit import Audited
 from tests.capture.facts import LSBLK, MAP, MERGED, PVS, STOCK, found_in, host, kept, pvereport, read, sos
 from tests.capture.hosts import audit_of, captured, cells, codes, wwid
 

@@ -4,7 +4,7 @@ import json
 import os
 import subprocess
 
-from pathfleet.capture._sources import ssh
+from pathfleet.capture.sources import ssh
 
 NOW = 1_797_768_000  # 2026-12-20 12:00 UTC
 BOOTED = NOW - 86400

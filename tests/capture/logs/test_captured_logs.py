@@ -6,16 +6,16 @@ from re import _parser
 
 import pytest
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle import bundle
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.capture._bundle.facts import lacks_of
-from pathfleet.capture._logs import script_log
-from pathfleet.capture._logs.events import with_log
-from pathfleet.capture._sources import sources
-from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.kinds import KINDS
-from pathfleet.core._logs.reader import Message, event_of
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle import bundle
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.capture.bundle.facts import lacks_of
+from pathfleet.capture.logs import script_log
+from pathfleet.capture.logs.events import with_log
+from pathfleet.capture.sources import sources
+from pathfleet.core.logs.kinds import KINDS
+from pathfleet.core.logs.reader import Message, event_of
+from pathfleet.core.report.log_events import Event
 from tests.capture.facts import host
 from tests.capture.hosts import UP, archive, captured, codes, listing, wwid
 from tests.capture.logs.journals import ABORT, BOOTED, NOW, condensed

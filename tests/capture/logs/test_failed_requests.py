@@ -3,11 +3,11 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle.model import LunMount
-from pathfleet.capture._logs.events import with_log
-from pathfleet.core._logs.digest import digest
-from pathfleet.core._logs.events import Event
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle.model import LunMount
+from pathfleet.capture.logs.events import with_log
+from pathfleet.core.logs.digest import digest
+from pathfleet.core.report.log_events import Event
 from tests.capture.hosts import DOWN, UP, captured, listing, wwid
 
 NOW, DAY = 1_797_768_000, 86_400

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.core._logs.binding import device_number
+from pathfleet.core.logs.binding import device_number
 from tests.capture.hosts import DOWN, UP, audit_of, disk, listing
 from tests.capture.logs.journals import DATE, journal
 

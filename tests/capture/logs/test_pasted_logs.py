@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.capture._logs.pasted import blocks
-from pathfleet.capture._sources import contents, sources, ssh
+from pathfleet.capture.logs.pasted import blocks
+from pathfleet.capture.sources import contents, sources, ssh
 from tests.capture.hosts import UP, audit_of, audited, captured, listing, wwid
 from tests.capture.logs.journals import DATE, WRITE, journal
 from tests.cli.commands import run

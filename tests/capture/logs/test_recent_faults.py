@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._logs.events import with_log
-from pathfleet.capture._sysfs.tree import Tree
-from pathfleet.core._logs.events import Event
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.logs.events import with_log
+from pathfleet.capture.sysfs.tree import Tree
+from pathfleet.core.report.log_events import Event
 from tests.capture.hosts import UP, audit_of, captured, listing
 from tests.capture.logs.journals import DATE, NOW, WRITE, journal
 

@@ -4,11 +4,11 @@ from datetime import UTC, datetime
 
 import pytest
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.capture._logs import script_log
-from pathfleet.core._logs.binding import device_number
-from pathfleet.core._logs.repeats import minutes_of
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.capture.logs import script_log
+from pathfleet.core.logs.binding import device_number
+from pathfleet.core.logs.repeats import minutes_of
 from tests.capture.hosts import UP, audit_of, captured, disk, listing
 from tests.capture.logs.journals import BOOTED, NOW, condensed
 

@@ -6,10 +6,10 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle import bundle
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.capture._sources import sources
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle import bundle
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.capture.sources import sources
 from tests.capture.hosts import DOWN, UP, audit_of, captured, cells, codes, listing, wwid
 from tests.capture.texts import FOREIGN, HALF, SUBSYSTEM, inspected
 from tests.cli.commands import run

@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.capture._bundle.model import Output
-from pathfleet.capture._maps import topology
+from pathfleet.capture.bundle.model import Output
+from pathfleet.capture.maps import topology
 from tests.capture.damage import check, outputs
 from tests.capture.hosts import DOWN, UP, captured, listing
 

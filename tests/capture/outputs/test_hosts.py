@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._outputs import commands
-from pathfleet.capture._outputs.pieces import Budget
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict
-from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.outputs import commands
+from pathfleet.capture.outputs.pieces import Budget
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
+from pathfleet.system.maps.multipathd import Multipathd
 from tests.capture.hosts import DOWN, UP, audit_of, audited, captured, cells, listing, of_lab, scripted
 from tests.capture.runners import RUNNERS, refused, session
 from tests.lab import shapes

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from pathfleet.capture._maps import topology
+from pathfleet.capture.maps import topology
 from tests.capture.hosts import DOWN, UP, audit_of, captured, cells, listing, wwid
 from tests.capture.texts import FOREIGN, HALF, SUBSYSTEM, inspected
 

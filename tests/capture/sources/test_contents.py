@@ -2,7 +2,6 @@
 
 import bz2
 import gzip
-import io
 import json
 import lzma
 import os
@@ -13,10 +12,9 @@ from email.message import EmailMessage
 
 import pytest
 
-from pathfleet.capture._bundle import bundle
-from pathfleet.capture._sources import contents, sources, ssh
-from pathfleet.capture._sysfs import tree
-from pathfleet.capture.reports import is_report, of_archive, of_directory
+from pathfleet.capture.bundle import bundle
+from pathfleet.capture.sources import contents, sources, ssh
+from pathfleet.capture.sysfs import tree
 from pathfleet.errors import BadRequest
 from tests.capture.archives import TIME, below, read, summary, tar, unpack
 from tests.capture.hosts import DOWN, UP, audited, captured, listing
@@ -245,12 +243,6 @@ def test_too_many_captures_of_several_sources_are_refused(tmp_path, monkeypatch)
     monkeypatch.setattr(sources, "CAPTURES_LIMIT", 2)
     with pytest.raises(BadRequest, match="which is the limit"):
         sources.read([str(unpack(dict.fromkeys("abc", GOOD), tmp_path))], ssh.Ssh())
-
-
-def test_the_readers_of_release_0_3_still_work(tmp_path):
-    whole = tar(sos("a"))
-    assert is_report(unpack(sos("a"), tmp_path))
-    assert of_archive(whole[:512], io.BytesIO(whole[512:]), "x") == of_directory(tmp_path, "x")
 
 
 def nodes_of(*arguments):

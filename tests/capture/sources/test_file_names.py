@@ -5,9 +5,9 @@ from email.message import EmailMessage
 
 import pytest
 
-from pathfleet.capture._audit import changes
-from pathfleet.capture._bundle.model import Capture
-from pathfleet.capture._sources import sources
+from pathfleet.capture.audit import changes
+from pathfleet.capture.bundle.model import Capture
+from pathfleet.capture.sources import sources
 from tests.capture.archives import below, read, summary, tar, unpack
 from tests.capture.hosts import DOWN, UP, audited, listing
 from tests.cli.commands import run

@@ -6,7 +6,7 @@ from pathlib import Path
 import msgspec
 
 from pathfleet import read_captures
-from pathfleet.capture._sources import sources
+from pathfleet.capture.sources import sources
 from tests.capture.hosts import cells
 
 DATA = Path(__file__).parents[2] / "data/captures"

@@ -6,7 +6,7 @@ import tarfile
 import pytest
 
 from pathfleet import read_captures
-from pathfleet.capture._sources import streams
+from pathfleet.capture.sources import streams
 from tests.capture.hosts import DOWN, UP, archive, audited, listing
 from tests.capture.reports import MAPS, PATHS, sos, supportconfig
 

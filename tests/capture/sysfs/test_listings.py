@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle.anonymize import Anonymizer
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle.anonymize import Anonymizer
 from tests.capture.hosts import DOWN, UP, audit_of, captured, cells, codes, listing, wwid
 
 GOOD, HALF = listing(UP, UP, UP, UP), listing(UP, DOWN, UP, DOWN)

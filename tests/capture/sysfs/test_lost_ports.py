@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.core._fabric.notes import port_name
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.core.report.notes import port_name
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict
 from tests.capture.hosts import audit_of, captured, cells, codes, of_lab
 from tests.capture.outline import outline, verdict
 from tests.lab.shapes import SHAPES

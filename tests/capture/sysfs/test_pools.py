@@ -2,11 +2,11 @@
 
 import pytest
 
-from pathfleet.core._doctor.local import examination
-from pathfleet.system._disks.unmapped import UnmappedDisks
-from pathfleet.system._facts.examine import signs
-from pathfleet.system._facts.facts import Outputs, facts_of
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.core.doctor.local import examination
+from pathfleet.system.disks.unmapped import UnmappedDisks
+from pathfleet.system.facts.examine import signs
+from pathfleet.system.facts.facts import Outputs, facts_of
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.capture.facts import MAP, MERGED, found_in, host, kept, pvereport, read, sos
 from tests.capture.hosts import captured, wwid
 

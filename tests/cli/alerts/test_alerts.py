@@ -9,10 +9,10 @@ from typing import Any
 import msgspec
 import pytest
 
-from pathfleet.core._alerts import routes
-from pathfleet.core._alerts.overview import AlertEntry, Overview, RouteEntry
-from pathfleet.core._alerts.routes import Route
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.core.alerts import routes
+from pathfleet.core.alerts.overview import AlertEntry, Overview, RouteEntry
+from pathfleet.core.alerts.routes import Route
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.api.site import site
 from tests.cli.api import answering
 from tests.cli.commands import Ran, run, run_beside, spawn

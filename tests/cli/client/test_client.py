@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.api._client.client import Client
+from pathfleet.api.client.client import Client
 from pathfleet.errors import Malformed, PathfleetError, Unreachable
 from tests.cli.api import answering
 

@@ -13,24 +13,24 @@ import msgspec
 import pytest
 
 from pathfleet import library
-from pathfleet.api._client import ask, own_agent
-from pathfleet.api._client.client import Client
-from pathfleet.api._client.own_agent import SETTINGS_HEADER, OwnAgent, settings_mark
-from pathfleet.api._server.server import OPERATIONS
-from pathfleet.api._view import answers
-from pathfleet.api._view.matrix import ready
-from pathfleet.cluster._view import live
-from pathfleet.core._doctor import mutes
-from pathfleet.core._report import report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store import wire
-from pathfleet.core._view.answers import Mention, Summary
-from pathfleet.core._view.view import Status
+from pathfleet.api.client import ask, own_agent
+from pathfleet.api.client.client import Client
+from pathfleet.api.client.own_agent import SETTINGS_HEADER, OwnAgent, settings_mark
+from pathfleet.api.server.server import OPERATIONS
+from pathfleet.api.view import answers
+from pathfleet.api.view.matrix import ready
+from pathfleet.cluster.view import live
+from pathfleet.core.doctor import mutes
+from pathfleet.core.fabric.answers.messages import Mention, Summary
+from pathfleet.core.report import report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.view.view import Status
+from pathfleet.core.wire import wire
 from pathfleet.errors import StoreError, Unreachable
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.api.site import Speech, site
 from tests.cli.api import answering
 from tests.cli.commands import run_beside, spawn

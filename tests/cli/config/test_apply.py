@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._config.configuration import FILE, combined_digest
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.core.config.configuration import FILE, combined_digest
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests import hostile
 from tests.cli.commands import Ran, run_beside
 from tests.executor.apply_bench import Host, lab

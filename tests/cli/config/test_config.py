@@ -10,14 +10,14 @@ from pathlib import Path
 import pytest
 import yaml
 
-from pathfleet.cli._config import luns
-from pathfleet.cluster._storage.lun_list import LunSeen, LunsSeen, LunThere
-from pathfleet.core._config import configuration, properties
-from pathfleet.core._config.rollout import applied, stages
-from pathfleet.core._report import report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store import wire
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.cli.config import luns
+from pathfleet.cluster.storage.lun_list import LunSeen, LunsSeen, LunThere
+from pathfleet.core.config import configuration, properties
+from pathfleet.core.config.rollout import applied, stages
+from pathfleet.core.report import report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.wire import wire
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import Ran, run
 from tests.fakes import FakeDaemon
 

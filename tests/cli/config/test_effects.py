@@ -7,8 +7,8 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
 from tests.cli.commands import run_beside
 from tests.patience import until
 

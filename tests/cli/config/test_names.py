@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.executor._config.follow import Follower
-from pathfleet.lab._storage.executor import counter
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.executor.config.follow import Follower
+from pathfleet.lab.storage.executor import counter
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import Ran, run
 from tests.executor.apply_bench import FRAGILE, Host, lab, wwid
 
@@ -57,7 +57,7 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
 @pytest.fixture
 def terminal(monkeypatch):
     monkeypatch.setattr("click.testing._NamedTextIOWrapper.isatty", lambda _: True, raising=False)
-    monkeypatch.setattr("pathfleet.cli._config.rollout.WAIT_SECONDS", 0)
+    monkeypatch.setattr("pathfleet.cli.config.rollout.WAIT_SECONDS", 0)
 
 
 @pytest.mark.usefixtures("terminal")

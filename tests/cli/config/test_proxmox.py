@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._platform import proxmox_change
-from pathfleet.cluster._platform.proxmox_change import Timing
-from pathfleet.core._config import configuration
-from pathfleet.core._storage import storagecfg
-from pathfleet.executor._server.service import TaskSocket
+from pathfleet.cluster.platform import proxmox_change
+from pathfleet.cluster.platform.proxmox_change import Timing
+from pathfleet.core.config import configuration
+from pathfleet.core.storage import storagecfg
+from pathfleet.executor.server.service import TaskSocket
 from pathfleet.store import Store, open_store
 from tests.cli.commands import Ran, run_beside
 from tests.cli.executor import Node

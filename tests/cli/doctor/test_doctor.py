@@ -12,19 +12,19 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.cli import pathfleet
-from pathfleet.cli._doctor.diagnosis import _lines
-from pathfleet.cli._doctor.doctor import exit_code
-from pathfleet.cluster._doctor.diagnosis import Diagnosis, _diagnosis
-from pathfleet.core._alerts import record
-from pathfleet.core._alerts.record import Alert, Record
-from pathfleet.core._doctor.findings import Examined, Finding, on_node
-from pathfleet.core._doctor.problems import of_matches
-from pathfleet.core._doctor.rules import BY_CODE, RULES
-from pathfleet.core._facts.node_facts import Unexamined
-from pathfleet.core._report import report as reports
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store import wire
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.cli.doctor.diagnosis import _lines
+from pathfleet.cli.doctor.doctor import exit_code
+from pathfleet.cluster.doctor.diagnosis import Diagnosis, _diagnosis
+from pathfleet.core.alerts import record
+from pathfleet.core.alerts.record import Alert, Record
+from pathfleet.core.doctor.diagnosis import of_matches
+from pathfleet.core.doctor.findings import Examined, Finding, on_node
+from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.facts.node_facts import Unexamined
+from pathfleet.core.report import report as reports
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.wire import wire
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import Ran, run_beside
 from tests.core.examined import healthy
 from tests.fakes import FakeDaemon, add_route

@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 import yaml
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._etcd import join
-from pathfleet.cluster._etcd.node_setup import write_settings
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.etcd import join
+from pathfleet.cluster.etcd.node_setup import write_settings
 from pathfleet.errors import SettingsError
 from pathfleet.lab import MARKER
 from pathfleet.settings import load
-from pathfleet.store._etcd.messages import Nothing
+from pathfleet.store.etcd.messages import Nothing
 from tests.cli.commands import run_beside
 from tests.cli.shell import Shell, needs_etcd
 from tests.cluster.etcd_nodes import Node

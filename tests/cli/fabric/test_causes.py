@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.core._fabric.causes.document import CausesDocument
+from pathfleet.core.matrix.causes import CausesDocument
 from tests.cli.api import answering
 from tests.cli.published import OTHER_PORT, SWITCH, Cluster
 from tests.core.fabric.san import Fault
@@ -81,7 +81,7 @@ async def test_impact_names_what_loses_its_last_path_and_what_to_repair_first(cl
 async def test_without_a_component_impact_lists_all(cluster: Cluster, monkeypatch) -> None:
     await cluster.has()
     assert ["switch", "switch:B/2"] in [line.split() for line in (await cluster.ask("impact")).out.splitlines()]
-    monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 120)
+    monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 120)
     ran = await cluster.ask("impact")
     assert ran.code == 0
     assert ["switch:B/2", "up", "B", "ports:"] in [line.split()[:4] for line in ran.out.splitlines()]

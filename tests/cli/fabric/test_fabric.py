@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from pathfleet.core._fabric.notes import port_name
+from pathfleet.core.report.notes import port_name
 from tests.cli.published import OTHER_PORT, SWITCH, Cluster
 from tests.core.fabric.san import Fault
 
@@ -81,7 +81,7 @@ async def test_on_a_terminal_a_fault_degrades_only_its_own_hardware(tmp_path, mo
     cluster = Cluster(tmp_path)
     await cluster.has(*faults)
     assert re.search(r"fabric:B +partly", (await cluster.ask("fabric", "list")).out)
-    monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 400)
+    monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 400)
     assert re.search(r"fabric:B +up", (await cluster.ask("fabric", "list")).out)
     table = (await cluster.ask("impact")).out
     starts = {kind: f"{kind}:" for kind in expected} | {

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.published import OTHER_PORT, SWITCH, Cluster
 
 WORK = ("--for", "2h", "--reason", "firmware", "--yes")

@@ -12,12 +12,12 @@ from collections.abc import AsyncIterator
 import msgspec
 import pytest
 
-from pathfleet.cli._history import history
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._config.author import written_by
-from pathfleet.core._config import configuration, record
-from pathfleet.core._history.faults import of_episode
-from pathfleet.core._text import quantities
+from pathfleet.cli.history import history
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.config.author import written_by
+from pathfleet.core.config import configuration, record
+from pathfleet.core.history.faults import of_episode
+from pathfleet.core.text import quantities
 from tests.agent import outages
 from tests.api.site import LUN1, LUN2, Site, Speech, site
 from tests.cli.api import answering

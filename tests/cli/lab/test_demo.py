@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._traffic.recorder import IoRecorder
-from pathfleet.cli._lab.lab import default_directory
+from pathfleet.agent.traffic.recorder import IoRecorder
+from pathfleet.cli.lab.lab import default_directory
 from tests.cli.commands import run, spawn
 from tests.lab.bench import SMALL
 from tests.lab.shapes import SHAPES

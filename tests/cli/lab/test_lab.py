@@ -9,11 +9,11 @@ import pytest
 import yaml
 
 from pathfleet.lab import MARKER
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import FAULTS
-from pathfleet.lab._fabric.san import Applied
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import FAULTS
+from pathfleet.lab.fabric.san import Applied
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import Ran, offered, run, run_beside
 from tests.fakes import FakeDaemon
 from tests.lab.bench import SMALL
@@ -81,7 +81,7 @@ async def test_show_prints_the_same_data_as_json_and_yaml(tmp_path: Path, lab: D
 @pytest.mark.usefixtures("lab")
 async def test_a_terminal_shows_both_names_of_an_hba(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert "host2" not in (await ask(tmp_path, "show")).out
-    monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 80)
+    monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 80)
     assert "\npve2-hba1 (pve2/host2)  " in (await ask(tmp_path, "show")).out
 
 
@@ -238,7 +238,7 @@ async def test_import_without_multipathd_exits_with_3(tmp_path: Path) -> None:
     ids=["stopped", "deleted", "no demo"],
 )
 def test_the_settings_of_a_demo_never_lead_to_another(tmp_path, monkeypatch, files, asked):
-    monkeypatch.setattr("pathfleet.cli._lab.lab.default_directory", lambda: tmp_path / "pathfleet-demo")
+    monkeypatch.setattr("pathfleet.cli.lab.lab.default_directory", lambda: tmp_path / "pathfleet-demo")
     for name in files:
         (tmp_path / name).touch()
     ran = run("lab", "mend", "--all", config=str(tmp_path / "pve1.toml"))

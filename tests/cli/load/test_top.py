@@ -5,10 +5,10 @@ import json
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.api._load import operations
-from pathfleet.core._report import users
+from pathfleet.api.load import operations
+from pathfleet.core.report import users
 from pathfleet.errors import NotFound
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.lab.fabric.faults import inflict
 from tests.cli.commands import run_beside
 from tests.lab.demos import furnished
 from tests.patience import until
@@ -16,8 +16,8 @@ from tests.patience import until
 
 @pytest.fixture(autouse=True)
 def _quick_samples(monkeypatch):
-    monkeypatch.setattr("pathfleet.agent._report.loop.FIRST_SAMPLES_SECONDS", ())
-    monkeypatch.setattr("pathfleet.agent._report.loop.INTERVAL", 0.5)
+    monkeypatch.setattr("pathfleet.agent.report.loop.FIRST_SAMPLES_SECONDS", ())
+    monkeypatch.setattr("pathfleet.agent.report.loop.INTERVAL", 0.5)
 
 
 @pytest.mark.parametrize(
@@ -79,7 +79,7 @@ async def test_a_guest_without_room_in_the_report_is_still_measured(tmp_path, mo
         return json.dumps(value | {"cut": len(report.users) - len(others)}).encode()
 
     monkeypatch.setattr(users, "encode_report", without_room)
-    monkeypatch.setattr("pathfleet.core._guests.located.Whereabouts._configurations", {})  # as with libvirt
+    monkeypatch.setattr("pathfleet.core.use.guests.located.Whereabouts._configurations", {})  # as with libvirt
     demo = furnished(tmp_path)
     inflict(demo.san, "noisy", "vm1", "pve1")
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._report.node_luns import ExpectedLun
+from pathfleet.core.report.node_luns import ExpectedLun
 from tests.api.site import LUN1, LUN2, Had, site
 from tests.cli.commands import Ran, offered, run, run_beside
 from tests.patience import until

@@ -61,7 +61,7 @@ async def test_without_the_agent_nothing_is_promised_about_io(tmp_path: Path, mo
     (note,) = json.loads((await ask(tmp_path, "maps", "-o", "json")).out)["unchecked"]
     assert note.startswith("stalls and I/O errors are not checked")
     assert "I/O continues" not in (await ask(tmp_path, "maps", "data")).out
-    monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 120)
+    monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 120)
     assert note in (await ask(tmp_path, "maps")).err
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests import hostile
 from tests.cli.commands import Ran, spawn
 from tests.fakes import FakeDaemon, says

@@ -6,9 +6,9 @@ import re
 
 import pytest
 
-from pathfleet.cli._config.rollout import has_ended
-from pathfleet.cluster._config.drift import ClusterDrift, NodeDrift, Standing
-from pathfleet.core._config.rollout.stages import Roll
+from pathfleet.cli.config.rollout import has_ended
+from pathfleet.cluster.config.drift import ClusterDrift, NodeDrift, Standing
+from pathfleet.core.config.rollout.stages import Roll
 from tests.manual.reader import skip_pauses
 from tests.truth.admin import NVME, rehearse, site
 
@@ -59,7 +59,7 @@ def test_one_command_asks_for_the_lun_its_name_and_its_storage(monkeypatch):
         assert first not in (await admin.types("config show")).out
         assert "already on the allowlist" in (await admin.types("storage add lun db")).out
 
-        monkeypatch.setattr("pathfleet.cli._terminal.render.terminal_width", lambda **_: 80)
+        monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 80)
         digest = re.search(r"multipath.cfg +(\w{8})\b", (await admin.types("config show")).out)[1]
         changed = await admin.types(f"config lun set db no_path_retry=30 --yes --digest {digest} --yes")
         assert changed.out.endswith("applied on 2 of 2 nodes\n")

@@ -9,18 +9,18 @@ from typing import Any
 
 import pytest
 
-from pathfleet.cli._client.peers import Peers
-from pathfleet.cluster._config.author import name_of_user
-from pathfleet.core._fabric import windows
-from pathfleet.core._report import detail, report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._storage.tasks import Holder, Holders
-from pathfleet.core._store import wire
+from pathfleet.cli.client.peers import Peers
+from pathfleet.cluster.config.author import name_of_user
+from pathfleet.core.fabric import windows
+from pathfleet.core.report import detail, report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.storage.tasks import Holder, Holders
+from pathfleet.core.wire import wire
 from pathfleet.errors import Unreachable
-from pathfleet.executor._server.service import TaskSocket
+from pathfleet.executor.server.service import TaskSocket
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
-from pathfleet.system._services import executor as client
+from pathfleet.system.services import executor as client
 from tests.api.site import site
 from tests.cli.commands import Ran, run_beside
 from tests.cli.executor import Node

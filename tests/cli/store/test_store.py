@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from pathfleet.store import Members
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import Ran, run_beside
 
 

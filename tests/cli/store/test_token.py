@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from pathfleet.cluster._store.tokens import FILE, Access, Principal, Role
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.cluster.store.tokens import FILE, Access, Principal, Role
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import Ran, run, run_beside
 
 

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._view import live
-from pathfleet.core._store.wire import STALE
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
+from pathfleet.cluster.view import live
+from pathfleet.core.wire.wire import STALE
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
 from pathfleet.store import open_store
 from tests.cli.commands import run_beside
 from tests.patience import until

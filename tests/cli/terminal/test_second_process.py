@@ -12,23 +12,23 @@ ROOT = Path(__file__).parents[3]
 PATIENCE_SECONDS = 30
 BLOCKED = """
 import os, sys, threading
-from pathfleet.cli import apart
-apart.begin()
+from pathfleet.cli.terminal import second_process
+second_process.begin()
 thread = threading.Thread(target=os.mkdir, args=(sys.argv[1] + "/priv/lock/x",))
 thread.start()
 thread.join(0.2)
 print("no answer")
-apart.end(69)
+second_process.end(69)
 """
 WAITING = """
 import signal
-from pathfleet.cli import apart
-apart.begin()
+from pathfleet.cli.terminal import second_process
+second_process.begin()
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])  # a handler would miss a signal just before a sleep
 print("ready", flush=True)
 if signal.sigtimedwait([signal.SIGTERM], 60):
     print("told", flush=True)
-apart.end(7)
+second_process.end(7)
 """
 
 
@@ -54,6 +54,6 @@ def test_signals_reach_the_command_and_its_status_comes_back() -> None:
 
 @pytest.mark.parametrize(("ending", "status"), [("os._exit(3)", 3), ("os.kill(os.getpid(), 9)", 137)])
 def test_a_command_that_ends_without_a_word_leaves_its_own_status(ending: str, status: int) -> None:
-    code = f"import os; from pathfleet.cli import apart; apart.begin(); {ending}"
+    code = f"import os; from pathfleet.cli.terminal import second_process; second_process.begin(); {ending}"
     ran = subprocess.run([sys.executable, "-c", code], timeout=PATIENCE_SECONDS, check=False)
     assert ran.returncode == status

@@ -11,7 +11,7 @@ import click.testing
 import pytest
 
 from pathfleet.cli import _STATES
-from pathfleet.cli._terminal import confirm, render
+from pathfleet.cli.terminal import confirm, render
 from tests.cli.commands import Ran, run
 from tests.core.fabric.san import TOPOLOGIES
 from tests.truth import timelapse

@@ -15,17 +15,17 @@ from typing import Any
 import msgspec
 import pytest
 
-from pathfleet.cli._view.events import Printer
-from pathfleet.cli._view.following import following
-from pathfleet.cli._view.overview import Choice
-from pathfleet.cli._view.watch import watch
-from pathfleet.core._matrix.change import CellChange, LunChange, NodeChange, WarningsChange
-from pathfleet.core._matrix.matrix import Cell, LunHead, NodeHead, State
-from pathfleet.core._report import report
-from pathfleet.core._report.node import Versions
-from pathfleet.core._report.report import MapReport
+from pathfleet.cli.view.events import Printer
+from pathfleet.cli.view.following import following
+from pathfleet.cli.view.overview import Choice
+from pathfleet.cli.view.watch import watch
+from pathfleet.core.matrix.change import CellChange, LunChange, NodeChange, WarningsChange
+from pathfleet.core.matrix.matrix import Cell, LunHead, NodeHead, State
+from pathfleet.core.report import report
+from pathfleet.core.report.node import Versions
+from pathfleet.core.report.report import MapReport
 from pathfleet.errors import StoreError
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import run
 from tests.cli.documents import applied, cell, document, lun, node
 from tests.fakes import Memory, MemoryStore

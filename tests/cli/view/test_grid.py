@@ -1,4 +1,4 @@
-from pathfleet.cli._view.grid import grid
+from pathfleet.cli.view.grid import grid
 from tests.cli.documents import cell, document, lun
 
 

@@ -8,17 +8,16 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.cli._terminal import render
-from pathfleet.core._fabric import report as fabric
-from pathfleet.core._fabric.report import Initiator, Target
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._maps.listing import answer_of
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report import detail, report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store import wire
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.cli.terminal import render
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.maps.listing import answer_of
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report import detail, fabric, report
+from pathfleet.core.report.fabric import Initiator, Target
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.wire import wire
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.api import answering
 from tests.cli.commands import Ran, offered, run_beside
 from tests.fakes import FakeDaemon

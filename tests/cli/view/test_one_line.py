@@ -7,8 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from pathfleet.cli._view.one_line import unreadable, verdict
-from pathfleet.core._matrix.matrix import Document
+from pathfleet.cli.view.one_line import unreadable, verdict
+from pathfleet.core.matrix.matrix import Document
 from tests.cli.documents import applied, broken_switch, cell, document, lun, node
 
 GOOD = lun("1", "good", a=cell())

@@ -10,15 +10,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from pathfleet.cli._doctor.problem_lines import problem_lines
-from pathfleet.cli._terminal import render
-from pathfleet.cli._view.overview import Choice, fitted, overview
-from pathfleet.core._doctor.harm import Harm
-from pathfleet.core._doctor.mutes import FOREVER, Mute
-from pathfleet.core._doctor.problems import Problem, Unchecked
-from pathfleet.core._matrix.matrix import Document, NodeRow
-from pathfleet.core._problems.outputs import Concerned
-from pathfleet.core._view.view import Status, status_of
+from pathfleet.cli.doctor.problem_lines import problem_lines
+from pathfleet.cli.terminal import render
+from pathfleet.cli.view.overview import Choice, fitted, overview
+from pathfleet.core.doctor.diagnosis import Problem, Unchecked
+from pathfleet.core.doctor.harm import Harm
+from pathfleet.core.doctor.mutes import FOREVER, Mute
+from pathfleet.core.doctor.problems.outputs import Concerned
+from pathfleet.core.matrix.matrix import Document, NodeRow
+from pathfleet.core.view.view import Status, status_of
 from tests.cli.documents import applied, broken_switch, cell, document, lun, node
 
 SOME = document(

@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from pathfleet.core._report import report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store import wire
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.core.report import report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.wire import wire
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import run, run_beside
 
 MAPS = {"x": MapReport("optimal", 2, 2), "y": MapReport("failed", 0, 2)}

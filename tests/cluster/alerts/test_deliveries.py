@@ -9,18 +9,18 @@ from functools import partial
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster._alerts import deliveries as alert_deliveries
-from pathfleet.cluster._alerts import routes as alert_routes
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._view.live import Live
-from pathfleet.cluster.alerts import Alerts
-from pathfleet.core._alerts import deliveries, outbox, record, routes
-from pathfleet.core._alerts.record import Item, Message, Record
-from pathfleet.core._alerts.routes import Route
+from pathfleet.cluster.alerts import deliveries as alert_deliveries
+from pathfleet.cluster.alerts import routes as alert_routes
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.alerts import deliveries, outbox, record, routes
+from pathfleet.core.alerts.record import Item, Message, Record
+from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store import FILE_LIMIT, change_file
-from pathfleet.store._sqlite.engine import SQLiteStore
-from pathfleet.system._alerts.deliver import NotDelivered, PartlyDelivered
+from pathfleet.store.sqlite.engine import SQLiteStore
+from pathfleet.system.alerts.deliver import NotDelivered, PartlyDelivered
+from tests.cluster.senders import Alerts
 from tests.system.receivers import any_url
 
 ITEM = Item("key", "switch:1", "switch", "error", "Down", ("pve1",), cause="switch:1")

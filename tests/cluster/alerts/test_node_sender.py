@@ -7,14 +7,14 @@ from dataclasses import dataclass
 
 import pytest
 
-from pathfleet.cluster._alerts.node_sender import OwnAlerts
-from pathfleet.core._alerts import record, routes
-from pathfleet.core._alerts.permits import Permit
-from pathfleet.core._alerts.record import Record
-from pathfleet.core._doctor import mutes
-from pathfleet.core._fabric import notes
+from pathfleet.cluster.alerts.node_sender import OwnAlerts
+from pathfleet.core.alerts import record, routes
+from pathfleet.core.alerts.permits import Permit
+from pathfleet.core.alerts.record import Record
+from pathfleet.core.doctor import mutes
+from pathfleet.core.report import notes
 from pathfleet.errors import StoreUnavailable
-from pathfleet.system._alerts.deliver import NotDelivered, PartlyDelivered
+from pathfleet.system.alerts.deliver import NotDelivered, PartlyDelivered
 from tests.cluster.alert_node import ERP, LATER, NOW, WEB, Sender, muting, values
 from tests.truth.timelapse import in_simulated_time
 

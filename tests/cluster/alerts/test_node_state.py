@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.cluster._alerts.node_state import OwnState, OwnStateFile
-from pathfleet.core._alerts.routes import Route
+from pathfleet.cluster.alerts.node_state import OwnState, OwnStateFile
+from pathfleet.core.alerts.routes import Route
 from tests.truth.timelapse import in_simulated_time
 
 NAME = "own-alerts.json"

@@ -3,13 +3,13 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster._alerts.node_view import OwnView, Sighting
-from pathfleet.core._alerts.conditions import Condition
-from pathfleet.core._alerts.decision import Now, follow
-from pathfleet.core._alerts.impact import Impact
-from pathfleet.core._alerts.record import Record, RouteState
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._doctor import mutes
+from pathfleet.cluster.alerts.node_view import OwnView, Sighting
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.impact import Impact
+from pathfleet.core.alerts.record import Record, RouteState
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.doctor import mutes
 from tests.cluster.alert_node import ERP, NOW, SPARE, WEB, muting, san, values
 
 ROUTES = dict.fromkeys(("mail", "hook"), Route("json://x"))

@@ -13,14 +13,14 @@ from random import Random
 
 import pytest
 
-from pathfleet.core._alerts import record, routes
-from pathfleet.core._alerts.record import Message, Record
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report import node as node_report
-from pathfleet.core._store import wire
+from pathfleet.core.alerts import record, routes
+from pathfleet.core.alerts.record import Message, Record
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report import node as node_report
+from pathfleet.core.wire import wire
 from pathfleet.store import change_file
-from pathfleet.store._sqlite.engine import SQLiteStore
-from pathfleet.system._alerts.deliver import NotDelivered, deliver_with
+from pathfleet.store.sqlite.engine import SQLiteStore
+from pathfleet.system.alerts.deliver import NotDelivered, deliver_with
 from tests.cluster.alert_cluster import Cluster, cluster
 from tests.system.proxmox_node import Node
 from tests.truth import timelapse
@@ -161,7 +161,7 @@ def test_alerts_do_not_recover_while_the_store_is_lost(tmp_path: Path, caplog: p
             await here.pass_time(1, step=5)
             return meanwhile, "alerts-recovered" in caplog.text
 
-    with caplog.at_level("INFO", "pathfleet.cluster._alerts.sender"):
+    with caplog.at_level("INFO", "pathfleet.cluster.alerts.sender"):
         assert timelapse.run(story()) == (False, True)
 
 

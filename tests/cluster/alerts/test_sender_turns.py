@@ -7,11 +7,11 @@ import time
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import outbox, record, routes
-from pathfleet.core._alerts.record import Alert, Item, Message, Record, RouteState
-from pathfleet.core._alerts.routes import Route
+from pathfleet.core.alerts import outbox, record, routes
+from pathfleet.core.alerts.record import Alert, Item, Message, Record, RouteState
+from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import StoreUnavailable
-from pathfleet.system._alerts.deliver import NotDelivered, PartlyDelivered
+from pathfleet.system.alerts.deliver import NotDelivered, PartlyDelivered
 from tests.cluster.alert_node import ERP, LATER, NOW, SPARE, Sender, san, values
 from tests.truth.timelapse import in_simulated_time
 

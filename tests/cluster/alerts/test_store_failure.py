@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._alerts.store_failure import OUTAGE_SECONDS, TURN_SECONDS, Elsewhere, Outage
-from pathfleet.core._alerts.decision import OVER_SECONDS, Now, follow
-from pathfleet.core._alerts.overview import entries
-from pathfleet.core._alerts.record import Message, Record, RouteState
-from pathfleet.core._alerts.routes import Route
-from pathfleet.system._process.state_file import StateFile
+from pathfleet.cluster.alerts.store_failure import OUTAGE_SECONDS, TURN_SECONDS, Elsewhere, Outage
+from pathfleet.core.alerts.decision import OVER_SECONDS, Now, follow
+from pathfleet.core.alerts.overview import entries
+from pathfleet.core.alerts.record import Message, Record, RouteState
+from pathfleet.core.alerts.routes import Route
+from pathfleet.system.process.state_file import StateFile
 from tests.truth.timelapse import in_simulated_time
 
 ROUTES = {"mail": Route("mailto://x", 7), "hook": Route("json://x", 8)}

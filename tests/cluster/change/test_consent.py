@@ -4,9 +4,9 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from pathfleet.cli._terminal import confirm
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.core._change.plan import ChangePlan, Dangerous
+from pathfleet.cli.terminal import confirm
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.core.text.plan import ChangePlan, Dangerous
 from pathfleet.errors import Refused
 
 HARMLESS = ChangePlan(changes=("name it",))

@@ -7,13 +7,13 @@ import time
 import pytest
 
 from pathfleet import __version__
-from pathfleet.cluster._config.allowlist import Unseen, plan_addition
-from pathfleet.cluster._config.plan import Plan
-from pathfleet.core._config import configuration
-from pathfleet.core._facts.node_facts import Disk
-from pathfleet.core._report import detail, node, report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store import wire
+from pathfleet.cluster.config.allowlist import Unseen, plan_addition
+from pathfleet.cluster.config.plan import Plan
+from pathfleet.core.config import configuration
+from pathfleet.core.facts.node_facts import Disk
+from pathfleet.core.report import detail, node, report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.wire import wire
 from pathfleet.errors import BadRequest, BadValue, Unreachable
 from pathfleet.store import File
 from tests.fakes import Memory, MemoryStore

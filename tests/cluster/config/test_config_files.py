@@ -8,13 +8,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._config.plan import BadOverrides, Current
-from pathfleet.core._config import configuration, record
-from pathfleet.core._config.renames import Rename
-from pathfleet.core._config.rollout import stages
-from pathfleet.core._report import node
-from pathfleet.core._store import wire
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.config.plan import BadOverrides, Current
+from pathfleet.core.config import configuration, record
+from pathfleet.core.config.renames import Rename
+from pathfleet.core.config.rollout import stages
+from pathfleet.core.report import node
+from pathfleet.core.wire import wire
 from pathfleet.errors import BadRequest, BadValue, Conflict, NotFound, StoreUnavailable, ValueTooBig
 from pathfleet.store import File
 from tests.fakes import Memory, MemoryStore

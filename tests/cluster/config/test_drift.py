@@ -6,17 +6,17 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._config import drift, record, rollout_state
-from pathfleet.cluster._config.drift import ClusterDrift, NodeDrift, Standing
-from pathfleet.core._config import configuration
-from pathfleet.core._config.drift import Difference, Effective
-from pathfleet.core._config.record import Files
-from pathfleet.core._config.rollout import applied
-from pathfleet.core._facts.node_facts import HIDDEN
-from pathfleet.core._store import wire
+from pathfleet.cluster.config import drift, record, rollout_state
+from pathfleet.cluster.config.drift import ClusterDrift, NodeDrift, Standing
+from pathfleet.core.config import configuration
+from pathfleet.core.config.drift import Difference, Effective
+from pathfleet.core.config.record import Files
+from pathfleet.core.config.reservations import HIDDEN
+from pathfleet.core.config.rollout import applied
+from pathfleet.core.wire import wire
 from pathfleet.errors import Unreachable
 from pathfleet.store import File, Member, Members
-from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system.maps.multipathd import Multipathd
 from tests import proxmox
 from tests.fakes import FakeDaemon, Memory, MemoryStore
 

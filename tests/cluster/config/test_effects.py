@@ -9,21 +9,20 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pathfleet import __version__
-from pathfleet.cluster._config import config_files, effects
-from pathfleet.cluster._config.plan import Plan
-from pathfleet.cluster._config.review import OnNodes, Review
-from pathfleet.core._boot.outlook import NextBoot
-from pathfleet.core._config import configuration, renames
-from pathfleet.core._config.effects import Setup
-from pathfleet.core._config.map_names import Seen
-from pathfleet.core._config.renames import Rename
-from pathfleet.core._fabric import notes
-from pathfleet.core._report import examination
-from pathfleet.core._report import node as node_key
-from pathfleet.core._report.node_luns import ExpectedLun
-from pathfleet.core._storage import tasks
-from pathfleet.core._storage.tasks import Holder, MapUse, Task
-from pathfleet.core._store.wire import stamp
+from pathfleet.cluster.config import config_files, effects
+from pathfleet.cluster.config.plan import Plan
+from pathfleet.cluster.config.review import OnNodes, Review
+from pathfleet.core.config import configuration, renames
+from pathfleet.core.config.effects import Setup
+from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.renames import Rename
+from pathfleet.core.facts.boot.outlook import NextBoot
+from pathfleet.core.report import examination, notes
+from pathfleet.core.report import node as node_key
+from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.storage import tasks
+from pathfleet.core.storage.tasks import Holder, MapUse, Task
+from pathfleet.core.wire.wire import stamp
 from pathfleet.errors import BadRequest, Malformed, PathfleetError, Unreachable
 from tests.fakes import Memory, MemoryStore
 
@@ -85,7 +84,7 @@ async def test_a_new_lun_names_the_nodes_whose_initramfs_lacks_it() -> None:
 
 
 async def test_a_node_that_a_lun_leaves_out_is_not_promised_a_map(monkeypatch) -> None:
-    monkeypatch.setattr("pathfleet.cluster._config.old_releases.why_unread", AsyncMock(return_value=None))
+    monkeypatch.setattr("pathfleet.cluster.config.old_releases.why_unread", AsyncMock(return_value=None))
     async with store_of("a", "b") as store:
         text = configuration.add_wwid("", LUN, {"nodes": "a"})
         _, seen = await reviewed(Nodes({"a": maps(), "b": maps()}), text, store)

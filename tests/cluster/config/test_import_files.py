@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.cluster._config.importing import node_files
-from pathfleet.core._config.importing.proposal import propose
+from pathfleet.cluster.config.importing import node_files
+from pathfleet.core.config.importing.proposal import propose
 
 
 @pytest.mark.parametrize("end", [b"", b"\n"])

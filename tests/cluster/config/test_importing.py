@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._config import config_files, importing
-from pathfleet.core._config.render import BASELINE_FILE, OVERRIDES_FILE
+from pathfleet.cluster.config import config_files, importing
+from pathfleet.core.config.render import BASELINE_FILE, OVERRIDES_FILE
 from pathfleet.errors import NotFound, SettingsError
 from tests.fakes import MemoryStore
 

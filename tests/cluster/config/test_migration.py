@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._config import migration
-from pathfleet.cluster._platform import proxmox_change
-from pathfleet.core._config.render import OUR_FILES, wanted
+from pathfleet.cluster.config import migration
+from pathfleet.cluster.platform import proxmox_change
+from pathfleet.core.config.render import OUR_FILES, wanted
 from pathfleet.errors import Refused
 from pathfleet.store import File
-from pathfleet.system._maps.wwids import Wwids
+from pathfleet.system.maps.wwids import Wwids
 from tests.cluster.hosts import Told
 from tests.cluster.proxmox_lab import QUICK, running
 from tests.executor.apply_bench import wwid

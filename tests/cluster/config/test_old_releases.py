@@ -3,13 +3,13 @@ from __future__ import annotations
 import pytest
 
 from pathfleet import __version__
-from pathfleet.cluster._config import config_files, importing, old_releases
-from pathfleet.cluster._config.plan import Plan
-from pathfleet.core._config import configuration
-from pathfleet.core._config.importing.proposal import NodeFiles
-from pathfleet.core._config.rollout import applied
-from pathfleet.core._report import node
-from pathfleet.core._store import wire
+from pathfleet.cluster.config import config_files, importing, old_releases
+from pathfleet.cluster.config.plan import Plan
+from pathfleet.core.config import configuration
+from pathfleet.core.config.importing.proposal import NodeFiles
+from pathfleet.core.config.rollout import applied
+from pathfleet.core.report import node
+from pathfleet.core.wire import wire
 from pathfleet.store import File
 from tests.fakes import Memory, MemoryStore
 

@@ -7,11 +7,11 @@ from itertools import permutations
 import msgspec
 import pytest
 
-from pathfleet.cluster._config import config_files, revert
-from pathfleet.cluster._config import record as config_record
-from pathfleet.cluster._config.author import written_by
-from pathfleet.core._config import configuration, record
-from pathfleet.core._config.configuration import FILE
+from pathfleet.cluster.config import config_files, revert
+from pathfleet.cluster.config import record as config_record
+from pathfleet.cluster.config.author import written_by
+from pathfleet.core.config import configuration, record
+from pathfleet.core.config.configuration import FILE
 from pathfleet.errors import Busy, Conflict, NotFound, StoreError
 from pathfleet.store import aside_name
 from tests.fakes import Memory, MemoryStore

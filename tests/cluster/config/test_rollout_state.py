@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from pathfleet.cluster._config import rollout_state
-from pathfleet.core._config.rollout.stages import FILE, Roll
+from pathfleet.cluster.config import rollout_state
+from pathfleet.core.config.rollout.stages import FILE, Roll
 from pathfleet.errors import Conflict
 from tests.fakes import MemoryStore
 

@@ -5,22 +5,22 @@ from collections.abc import AsyncIterator, Iterator
 
 import pytest
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._doctor import diagnosis
-from pathfleet.cluster._doctor.diagnosis import Ask, Diagnosis
-from pathfleet.cluster._view import live
-from pathfleet.core._config import configuration
-from pathfleet.core._doctor import mutes, rules
-from pathfleet.core._doctor.findings import Examined, Match, rule
-from pathfleet.core._doctor.mutes import Mute
-from pathfleet.core._facts.node_facts import NodeFacts, Unexamined
-from pathfleet.core._report import node, report
-from pathfleet.core._report.node import NodeInfo, Versions
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._storage import storagecfg
-from pathfleet.core._store import wire
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.doctor import diagnosis
+from pathfleet.cluster.doctor.diagnosis import Ask, Diagnosis
+from pathfleet.cluster.view import live
+from pathfleet.core.config import configuration
+from pathfleet.core.doctor import mutes, rules
+from pathfleet.core.doctor.findings import Examined, Match, rule
+from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.facts.node_facts import NodeFacts, Unexamined
+from pathfleet.core.report import node, report
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.wire import wire
 from pathfleet.errors import BadRequest, StoreUnavailable, Unreachable
-from pathfleet.lab._fabric.fabric import Fabric
+from pathfleet.lab.fabric.fabric import Fabric
 from pathfleet.store import File
 from tests.core.examined import SIZE, WWID, facts, map_
 from tests.core.fabric.san import Fault, stored, topology

@@ -6,12 +6,12 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from pathfleet.agent._doctor.examination import PERIOD_SECONDS
-from pathfleet.cli._doctor.diagnosis import _lines
-from pathfleet.cli._doctor.doctor import exit_code
-from pathfleet.cluster._doctor.diagnosis import Diagnosis
-from pathfleet.core._doctor.nodes_to_ask import CURRENT_SECONDS, FACTS, MOST_ASKED, SINCE
-from pathfleet.core._facts.node_facts import Unexamined
+from pathfleet.agent.doctor.examination import PERIOD_SECONDS
+from pathfleet.cli.doctor.diagnosis import _lines
+from pathfleet.cli.doctor.doctor import exit_code
+from pathfleet.cluster.doctor.diagnosis import Diagnosis
+from pathfleet.core.doctor.nodes_to_ask import CURRENT_SECONDS, FACTS, MOST_ASKED, SINCE
+from pathfleet.core.facts.node_facts import Unexamined
 from tests.cluster.many_nodes import ManyNodes
 from tests.core.examined import SIZE, disk, facts, lvm, map_
 

@@ -6,16 +6,16 @@ from collections.abc import AsyncIterator, Iterable
 
 import pytest
 
-from pathfleet.cli._doctor.diagnosis import _lines
-from pathfleet.cli._fabric import causes
-from pathfleet.cli._terminal.render import Line
-from pathfleet.cli._view import one_line
-from pathfleet.cli._view.overview import Choice, overview
-from pathfleet.cluster._alerts.conditions import Conditions
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._doctor import diagnosis
-from pathfleet.core._doctor.mutes import Mute
-from pathfleet.core._doctor.problems import named
+from pathfleet.cli.doctor.diagnosis import _lines
+from pathfleet.cli.fabric import causes
+from pathfleet.cli.terminal.render import Line
+from pathfleet.cli.view import one_line
+from pathfleet.cli.view.overview import Choice, overview
+from pathfleet.cluster.alerts.conditions import Conditions
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.doctor import diagnosis
+from pathfleet.core.doctor.diagnosis import named
+from pathfleet.core.doctor.mutes import Mute
 from tests.cluster.many_nodes import ManyNodes
 from tests.core.alerts.story import Story
 

@@ -8,13 +8,13 @@ import time
 import pytest
 
 from pathfleet import library
-from pathfleet.agent._report.publish import Publisher
-from pathfleet.cli._fabric import impact as impact_command
-from pathfleet.cluster._view import live, node_values
+from pathfleet.agent.report.publish import Publisher
+from pathfleet.cli.fabric import impact as impact_command
+from pathfleet.cluster.view import live, node_values
 from pathfleet.errors import StoreError
 from pathfleet.store import open_store
-from pathfleet.store._etcd import engine as etcd
-from pathfleet.store._etcd import watch
+from pathfleet.store.etcd import engine as etcd
+from pathfleet.store.etcd import watch
 from tests.cli.commands import run_beside
 from tests.cluster.holders import MULTIPATH, large_cluster
 from tests.patience import until

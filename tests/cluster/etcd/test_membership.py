@@ -14,13 +14,13 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._etcd import join, leave
-from pathfleet.cluster._etcd.join_token import Token
-from pathfleet.core._change.plan import Dangerous
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.etcd import join, leave
+from pathfleet.cluster.etcd.join_token import Token
+from pathfleet.core.text.plan import Dangerous
 from pathfleet.errors import SettingsError, StoreError
 from pathfleet.store import open_store
-from pathfleet.store._etcd.messages import Nothing
+from pathfleet.store.etcd.messages import Nothing
 from tests.cluster.etcd_nodes import Node
 
 pytestmark = [

@@ -10,21 +10,21 @@ from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster._doctor import diagnosis
-from pathfleet.cluster._etcd import upkeep as etcd_upkeep
-from pathfleet.cluster._etcd.upkeep import Upkeep
-from pathfleet.cluster._store import check
-from pathfleet.cluster._view.live import look
-from pathfleet.core._report import etcd, node
-from pathfleet.core._store import wire
+from pathfleet.cluster.doctor import diagnosis
+from pathfleet.cluster.etcd import upkeep as etcd_upkeep
+from pathfleet.cluster.etcd.upkeep import Upkeep
+from pathfleet.cluster.store import check
+from pathfleet.cluster.view.live import look
+from pathfleet.core.report import etcd, node
+from pathfleet.core.wire import wire
 from pathfleet.errors import StoreError, StoreUnavailable, Unreachable
-from pathfleet.store._etcd import admin as etcd_admin
-from pathfleet.store._etcd import engine
-from pathfleet.store._etcd.admin import Admin
-from pathfleet.store._etcd.engine import EtcdStore
-from pathfleet.store._etcd.messages import Nothing
-from pathfleet.store._etcd.url import parse
-from pathfleet.system._services.etcd_service import EtcdService
+from pathfleet.store.etcd import admin as etcd_admin
+from pathfleet.store.etcd import engine
+from pathfleet.store.etcd.admin import Admin
+from pathfleet.store.etcd.engine import EtcdStore
+from pathfleet.store.etcd.messages import Nothing
+from pathfleet.store.etcd.url import parse
+from pathfleet.system.services.etcd_service import EtcdService
 from tests.patience import until
 from tests.ports import free_ports
 from tests.store import etcd_servers

@@ -8,26 +8,24 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._client.node_tasks import InUse
-from pathfleet.cluster._config import change_plan, config_files, effects, map_users
-from pathfleet.cluster._platform import guest_changes
-from pathfleet.cluster._storage import storages as storage
-from pathfleet.cluster._storage.new_lvm import NewLvm, add_lvm
-from pathfleet.cluster._storage.retire import retire
-from pathfleet.cluster._storage.volume_allocation import resize
-from pathfleet.cluster._storage.volume_removal import free
-from pathfleet.cluster._storage.volumes import Volumes
-from pathfleet.cluster.config_effects import with_guests, with_users
-from pathfleet.core._config.effects import Setup
-from pathfleet.core._config.map_names import Kept
-from pathfleet.core._config.renames import Rename
-from pathfleet.core._guests import configs
-from pathfleet.core._guests.references import ADDRESS, NAME, marks, serving_images
-from pathfleet.core._storage import storagecfg
-from pathfleet.core._storage.tasks import MapUse, ZeroVolume
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client.node_tasks import InUse
+from pathfleet.cluster.config import change_plan, config_files, effects, map_users
+from pathfleet.cluster.platform import guest_changes
+from pathfleet.cluster.storage import storages as storage
+from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
+from pathfleet.cluster.storage.retire import retire
+from pathfleet.cluster.storage.volume_allocation import resize
+from pathfleet.cluster.storage.volume_removal import free
+from pathfleet.cluster.storage.volumes import Volumes
+from pathfleet.core.config.effects import Setup
+from pathfleet.core.config.map_names import Kept
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.storage.tasks import MapUse, ZeroVolume
+from pathfleet.core.use.guests import configs
+from pathfleet.core.use.guests.references import ADDRESS, NAME, marks, serving_images
 from pathfleet.errors import CannotTell, Malformed, StoreUnavailable
-from pathfleet.store._pmxcfs.engine import PmxcfsStore
+from pathfleet.store.pmxcfs.engine import PmxcfsStore
 from tests.cluster.guests import ISCSI, LVM, cluster
 from tests.cluster.hosts import GIB, WWID, Host, San, Told
 from tests.store.needs import require_libqb
@@ -226,9 +224,7 @@ async def test_without_pmxcfs_there_is_no_answer_instead_of_no_guest(tmp_path: P
 )
 async def test_a_rename_names_the_guests_that_need_the_name(line: str, name: str, said: str, tmp_path: Path) -> None:
     async with cluster(San(), tmp_path, line) as store:
-        found = await with_guests(store, [Rename(node, WWID, name, "new") for node in "ab"])
         (guarded,) = await map_users.of_renamed(store, San(), {"b": [Kept(WWID, name, "new")]})
-    assert ["; ".join(each.used_by) for each in found] == ["", said]
     assert "; ".join(guarded.used_by) == said
     dangers = [*change_plan.guests_losing_names([guarded])]
     assert len(dangers) == ("needs the old name" in said)
@@ -241,11 +237,6 @@ async def test_a_guest_is_named_among_more_maps_than_nodes_are_queried_about(tmp
     guest, doubt = found[-1].used_by
     assert guest == "VM 100 (erp) needs the old name for scsi0"
     assert doubt == "unknown: the change affects too many maps"
-
-
-async def test_users_that_were_not_looked_up_are_unknown() -> None:
-    found = await with_users(San(), {"a": [Kept(f"36{n}", f"m{n}", f"n{n}") for n in range(33)]})
-    assert {each.used_by for each in found} == {("unknown: more than 32 renames",)}
 
 
 @pytest.mark.parametrize(

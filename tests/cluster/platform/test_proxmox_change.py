@@ -12,17 +12,17 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster._client.node_tasks import Step, Stopped
-from pathfleet.cluster._config import config_files, effects, progress
-from pathfleet.cluster._config import write as config_write
-from pathfleet.cluster._config.plan import Plan
-from pathfleet.cluster._platform.proxmox_change import Timing, Unwatched, write
-from pathfleet.cluster._view import live
-from pathfleet.core._config import configuration
-from pathfleet.core._config.renames import Rename
-from pathfleet.core._fabric import windows
-from pathfleet.core._storage import unfinished_work
-from pathfleet.core._storage.proxmox_tasks import Ended, EndTrial, TrySettings
+from pathfleet.cluster.client.node_tasks import Step, Stopped
+from pathfleet.cluster.config import config_files, effects, progress
+from pathfleet.cluster.config import write as config_write
+from pathfleet.cluster.config.plan import Plan
+from pathfleet.cluster.platform.proxmox_change import Timing, Unwatched, write
+from pathfleet.cluster.view import live
+from pathfleet.core.config import configuration
+from pathfleet.core.config.renames import Rename
+from pathfleet.core.fabric import windows
+from pathfleet.core.storage import unfinished_work
+from pathfleet.core.storage.proxmox_tasks import Ended, EndTrial, TrySettings
 from pathfleet.errors import BadRequest, Conflict, Refused, StoreUnavailable, Unreachable
 from pathfleet.store import File
 from tests.cluster.hosts import CONFIGURATION, WWID, San, Told, goes_down, opened

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._config import config_files, drift, migration, revert, write
-from pathfleet.cluster._config.effects import preview
-from pathfleet.cluster._config.plan import Plan
-from pathfleet.cluster._platform import proxmox_change
-from pathfleet.core._config import configuration
-from pathfleet.core._config.importing.migration import cause
-from pathfleet.core._config.render import OUR_FILES
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.config import config_files, drift, migration, revert, write
+from pathfleet.cluster.config.effects import preview
+from pathfleet.cluster.config.plan import Plan
+from pathfleet.cluster.platform import proxmox_change
+from pathfleet.core.config import configuration
+from pathfleet.core.config.importing.migration import cause
+from pathfleet.core.config.render import OUR_FILES
 from pathfleet.errors import Refused
 from pathfleet.store import File
 from tests.cluster.hosts import Told

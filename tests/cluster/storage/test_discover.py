@@ -2,10 +2,10 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._client.node_tasks import Step, Stopped
-from pathfleet.cluster._storage.discover import Found, rescan
-from pathfleet.core._storage.tasks import Discovered
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client.node_tasks import Step, Stopped
+from pathfleet.cluster.storage.discover import Found, rescan
+from pathfleet.core.storage.tasks import Discovered
 from pathfleet.errors import Malformed, Unreachable
 from tests.cluster.hosts import GIB, WWID, Host, San, Told, goes_down, opened
 

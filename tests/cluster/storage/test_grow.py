@@ -5,14 +5,14 @@ from typing import Any
 
 import pytest
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._client.node_tasks import Stopped
-from pathfleet.cluster._storage.grow import Grown, grow
-from pathfleet.cluster._store import locks
-from pathfleet.core._change.plan import Dangerous
-from pathfleet.core._storage import tasks
-from pathfleet.core._storage.storagecfg import Unfit
-from pathfleet.core._storage.tasks import Task
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client.node_tasks import Stopped
+from pathfleet.cluster.storage.grow import Grown, grow
+from pathfleet.cluster.store import locks
+from pathfleet.core.storage import tasks
+from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.storage.tasks import Task
+from pathfleet.core.text.plan import Dangerous
 from pathfleet.errors import BadRequest, CannotTell, LockBusy, NotFound, Unreachable
 from tests.cluster.hosts import GIB, STORAGES, WWID, Host, San, Told, goes_down, opened
 

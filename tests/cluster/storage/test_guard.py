@@ -8,28 +8,28 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._client.node_tasks import InUse, Silent
-from pathfleet.cluster._storage.guard import plan_for, who_may_use
-from pathfleet.cluster._storage.new_lvm import NewLvm, add_lvm
-from pathfleet.cluster._storage.retire import retire
-from pathfleet.cluster._storage.retire_plan import remarks_of, scope_of
-from pathfleet.cluster._storage.volume_removal import free
-from pathfleet.cluster._storage.volumes import Volumes
-from pathfleet.cluster._store import locks
-from pathfleet.cluster._view import forgotten
-from pathfleet.core._change.plan import Dangerous
-from pathfleet.core._guests import last_known
-from pathfleet.core._guests.usage import LastSeen, Target, Usage
-from pathfleet.core._report import users
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._report.users import User
-from pathfleet.core._storage.tasks import Holder, MapUse
-from pathfleet.core._store.wire import stamp
-from pathfleet.core._use.states import Need
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client.node_tasks import InUse, Silent
+from pathfleet.cluster.storage.guard import plan_for, who_may_use
+from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
+from pathfleet.cluster.storage.retire import retire
+from pathfleet.cluster.storage.retire_plan import remarks_of, scope_of
+from pathfleet.cluster.storage.volume_removal import free
+from pathfleet.cluster.storage.volumes import Volumes
+from pathfleet.cluster.store import locks
+from pathfleet.cluster.view import forgotten
+from pathfleet.core.report import users
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.report.users import User
+from pathfleet.core.storage.tasks import Holder, MapUse
+from pathfleet.core.text.plan import Dangerous
+from pathfleet.core.use.guests import last_known
+from pathfleet.core.use.guests.usage import LastSeen, Target, Usage
+from pathfleet.core.use.states import Need
+from pathfleet.core.wire.wire import stamp
 from pathfleet.errors import CannotTell, Unreachable
-from pathfleet.lab._fabric import san_file
-from pathfleet.store._pmxcfs.engine import PmxcfsStore
+from pathfleet.lab.fabric import san_file
+from pathfleet.store.pmxcfs.engine import PmxcfsStore
 from tests.cluster.guests import LVM, cluster
 from tests.cluster.hosts import GIB, WWID, Host, San, Told, goes_down, opened
 from tests.core.fabric.san import TOPOLOGIES

@@ -1,9 +1,9 @@
 import pytest
 
-from pathfleet.cluster._storage import in_use
-from pathfleet.core._fabric.impact.answer import Impact, Loss
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._storage.tasks import Holder
+from pathfleet.cluster.storage import in_use
+from pathfleet.core.fabric.impact.answer import Impact, Loss
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.storage.tasks import Holder
 from pathfleet.errors import Malformed, Refused, Unreachable
 from tests.cluster.hosts import WWID, San
 

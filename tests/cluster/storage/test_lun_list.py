@@ -10,13 +10,13 @@ from typing import Any
 
 import pytest
 
-from pathfleet.cluster._storage import lun_list
-from pathfleet.cluster._storage.lun_list import LunSeen, LunThere
-from pathfleet.core._config import configuration
-from pathfleet.core._facts.node_facts import Disk, Holder
-from pathfleet.core._report import report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store import wire
+from pathfleet.cluster.storage import lun_list
+from pathfleet.cluster.storage.lun_list import LunSeen, LunThere
+from pathfleet.core.config import configuration
+from pathfleet.core.facts.node_facts import Disk, Holder
+from pathfleet.core.report import report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.wire import wire
 from pathfleet.errors import CannotTell, Unreachable
 from pathfleet.store import File
 from tests import proxmox

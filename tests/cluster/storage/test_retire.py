@@ -4,13 +4,13 @@ import asyncio
 
 import pytest
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._client.node_tasks import InUse, Stopped
-from pathfleet.cluster._config import config_files, progress
-from pathfleet.cluster._storage.retire import retire
-from pathfleet.core._change.plan import Dangerous
-from pathfleet.core._storage.storagecfg import Unfit
-from pathfleet.core._storage.tasks import Holder
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client.node_tasks import InUse, Stopped
+from pathfleet.cluster.config import config_files, progress
+from pathfleet.cluster.storage.retire import retire
+from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.storage.tasks import Holder
+from pathfleet.core.text.plan import Dangerous
 from pathfleet.errors import CannotTell, Malformed, Refused, Unreachable
 from pathfleet.store import Member, Members
 from tests.cluster.hosts import GIB, STORAGES, WWID, Host, San, Told, goes_down, opened

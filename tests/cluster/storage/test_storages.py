@@ -7,17 +7,17 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._client.node_tasks import InUse, Stopped
-from pathfleet.cluster._storage import storages as storage
-from pathfleet.cluster._storage.new_lvm import NewLvm, add_lvm
-from pathfleet.cluster._store import locks
-from pathfleet.core._change.plan import Dangerous
-from pathfleet.core._storage import unfinished_work
-from pathfleet.core._storage.storagecfg import Unfit
-from pathfleet.core._storage.tasks import CreateGroup, Holder, Task
-from pathfleet.core._storage.unfinished_work import Run, Work
-from pathfleet.core._storage.volumes import Disk, LogicalVolume, map_path
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client.node_tasks import InUse, Stopped
+from pathfleet.cluster.storage import storages as storage
+from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
+from pathfleet.cluster.store import locks
+from pathfleet.core.storage import unfinished_work
+from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.storage.tasks import CreateGroup, Holder, Task
+from pathfleet.core.storage.unfinished_work import Run, Work
+from pathfleet.core.storage.volumes import Disk, LogicalVolume, map_path
+from pathfleet.core.text.plan import Dangerous
 from pathfleet.errors import BadRequest, Busy, Conflict, LockBusy, NotFound, Refused, Unreachable
 from pathfleet.store import File
 from tests.cluster.hosts import CONFIGURATION, GIB, STORAGES, WWID, Host, San, goes_down, opened

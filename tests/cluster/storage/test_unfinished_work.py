@@ -7,11 +7,11 @@ from contextlib import suppress
 
 import pytest
 
-from pathfleet.cluster._config import progress, record
-from pathfleet.cluster._storage.unfinished_work import tracked
-from pathfleet.cluster._view import live
-from pathfleet.core._storage import tasks, unfinished_work
-from pathfleet.core._storage.unfinished_work import Run, Work
+from pathfleet.cluster.config import progress, record
+from pathfleet.cluster.storage.unfinished_work import tracked
+from pathfleet.cluster.view import live
+from pathfleet.core.storage import tasks, unfinished_work
+from pathfleet.core.storage.unfinished_work import Run, Work
 from pathfleet.errors import Busy, PathfleetError, StoreError, Unreachable
 from tests.fakes import MemoryStore
 from tests.truth import timelapse

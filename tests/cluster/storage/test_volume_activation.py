@@ -2,13 +2,13 @@ import time
 
 import pytest
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._storage.volume_activation import activate
-from pathfleet.cluster._storage.volumes import Volumes
-from pathfleet.core._change.plan import Dangerous
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._storage.tasks import Holder
-from pathfleet.core._store.wire import stamp
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.storage.volume_activation import activate
+from pathfleet.cluster.storage.volumes import Volumes
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.storage.tasks import Holder
+from pathfleet.core.text.plan import Dangerous
+from pathfleet.core.wire.wire import stamp
 from pathfleet.errors import CannotTell, NotFound, Unreachable
 from tests.cluster.hosts import GIB, STORAGES, WWID, San, goes_down, opened
 from tests.truth.timelapse import in_simulated_time

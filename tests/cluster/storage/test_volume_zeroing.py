@@ -2,16 +2,16 @@ import asyncio
 
 import pytest
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._client.node_tasks import Stopped
-from pathfleet.cluster._config import progress
-from pathfleet.cluster._storage import unfinished_work
-from pathfleet.cluster._storage.volume_activation import activate
-from pathfleet.cluster._storage.volume_allocation import Wanted, allocate, resize
-from pathfleet.cluster._storage.volume_removal import free
-from pathfleet.cluster._storage.volumes import Volumes
-from pathfleet.core._storage import tasks
-from pathfleet.core._storage.volumes import is_temporary
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client.node_tasks import Stopped
+from pathfleet.cluster.config import progress
+from pathfleet.cluster.storage import unfinished_work
+from pathfleet.cluster.storage.volume_activation import activate
+from pathfleet.cluster.storage.volume_allocation import Wanted, allocate, resize
+from pathfleet.cluster.storage.volume_removal import free
+from pathfleet.cluster.storage.volumes import Volumes
+from pathfleet.core.storage import tasks
+from pathfleet.core.storage.volumes import is_temporary
 from pathfleet.errors import Busy, Malformed, Refused, Unreachable
 from tests.cluster.hosts import GIB, STORAGES, San, Told, goes_down, opened
 

@@ -7,23 +7,23 @@ from typing import Any
 
 import pytest
 
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._client.node_tasks import InUse, Silent, Stopped
-from pathfleet.cluster._storage import storages
-from pathfleet.cluster._storage.volume_activation import activate, deactivate
-from pathfleet.cluster._storage.volume_allocation import Wanted, allocate, resize
-from pathfleet.cluster._storage.volume_removal import free
-from pathfleet.cluster._storage.volumes import Volumes
-from pathfleet.cluster._store import locks
-from pathfleet.core._boot.facts import BootFacts, DefinedDisk
-from pathfleet.core._change.plan import Dangerous
-from pathfleet.core._report import examination
-from pathfleet.core._report.examination import mark
-from pathfleet.core._storage.storagecfg import Unfit
-from pathfleet.core._storage.tasks import TASK_SECONDS, ActivateMap, Holder, References, Task
-from pathfleet.core._storage.volumes import Disk
-from pathfleet.core._store.wire import stamp
-from pathfleet.core._use import libvirt
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client.node_tasks import InUse, Silent, Stopped
+from pathfleet.cluster.storage import storages
+from pathfleet.cluster.storage.volume_activation import activate, deactivate
+from pathfleet.cluster.storage.volume_allocation import Wanted, allocate, resize
+from pathfleet.cluster.storage.volume_removal import free
+from pathfleet.cluster.storage.volumes import Volumes
+from pathfleet.cluster.store import locks
+from pathfleet.core.facts.boot.facts import BootFacts, DefinedDisk
+from pathfleet.core.report import examination
+from pathfleet.core.report.examination import mark
+from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.storage.tasks import TASK_SECONDS, ActivateMap, Holder, References, Task
+from pathfleet.core.storage.volumes import Disk
+from pathfleet.core.text.plan import Dangerous
+from pathfleet.core.use import libvirt
+from pathfleet.core.wire.wire import stamp
 from pathfleet.errors import BadRequest, CannotTell, Conflict, LockBusy, Malformed, NotFound, Refused, Unreachable
 from pathfleet.store import File
 from tests.cluster.hosts import GIB, STORAGES, WWID, San, Told, goes_down, opened

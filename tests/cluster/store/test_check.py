@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._store.check import SCRATCH, check
+from pathfleet.cluster.store.check import SCRATCH, check
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store import open_store
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.fakes import Memory, MemoryStore
 
 STEPS = ["open", "members", "read", "write", "lock", "notice"]

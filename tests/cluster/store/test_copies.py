@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from pathfleet.cluster._store import copies
-from pathfleet.core._fabric import notes
-from pathfleet.core._storage import storagecfg
+from pathfleet.cluster.store import copies
+from pathfleet.core.report import notes
+from pathfleet.core.storage import storagecfg
 from tests.fakes import MemoryStore
 from tests.patience import until
 from tests.truth.timelapse import in_simulated_time

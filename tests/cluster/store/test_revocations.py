@@ -2,12 +2,12 @@
 
 import pytest
 
-from pathfleet.cluster._alerts import routes
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._store import backup, restore, token_changes, tokens
-from pathfleet.cluster._store.tokens import Access, Role
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._store import removals
+from pathfleet.cluster.alerts import routes
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.store import backup, restore, token_changes, tokens
+from pathfleet.cluster.store.tokens import Access, Role
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.wire import removals
 from pathfleet.errors import NotFound
 from tests.fakes import MemoryStore
 from tests.system.receivers import any_url

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from pathfleet.cluster._store.tokens import FILE, FRESH_SECONDS, GRACE_SECONDS, Access, Principal, Role
+from pathfleet.cluster.store.tokens import FILE, FRESH_SECONDS, GRACE_SECONDS, Access, Principal, Role
 from pathfleet.errors import BadRequest, Busy, StoreError, StoreUnavailable
 from pathfleet.store import change_file
 from tests.fakes import Memory, MemoryStore

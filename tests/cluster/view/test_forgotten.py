@@ -10,18 +10,18 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.api._client.forward import Peers
-from pathfleet.cluster._client import node_tasks
-from pathfleet.cluster._config import drift
-from pathfleet.cluster._view import forgotten as forgetting
-from pathfleet.cluster._view import live
-from pathfleet.core._report import report
-from pathfleet.core._store.wire import STALE
-from pathfleet.core._view import forgotten
+from pathfleet.api.client.forward import Peers
+from pathfleet.cluster.client import node_tasks
+from pathfleet.cluster.config import drift
+from pathfleet.cluster.view import forgotten as forgetting
+from pathfleet.cluster.view import live
+from pathfleet.core.report import report
+from pathfleet.core.view import forgotten
+from pathfleet.core.wire.wire import STALE
 from pathfleet.errors import Busy, NotFound, Unreachable
-from pathfleet.lab._fabric import san_file
-from pathfleet.store._pmxcfs.engine import PmxcfsStore
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.lab.fabric import san_file
+from pathfleet.store.pmxcfs.engine import PmxcfsStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.published import Cluster
 from tests.cluster.windows import end_window, start_window
 from tests.core.fabric.san import San, topology

@@ -11,22 +11,22 @@ import httpx2
 import pytest
 
 from pathfleet import member
-from pathfleet.agent._report import loop
-from pathfleet.api._client import relay
-from pathfleet.api._metrics import metrics
-from pathfleet.api._traffic import current
-from pathfleet.api._use import unused
-from pathfleet.cluster._alerts import node_sender, node_view, sender, store_failure
-from pathfleet.cluster._config import record as config_record
-from pathfleet.cluster._config import rollout_state
-from pathfleet.cluster._store.tokens import Access, Role
-from pathfleet.cluster._view import holders, live
-from pathfleet.cluster._view.scaled_live import Pace
-from pathfleet.core._alerts import ends, permits, record
-from pathfleet.core._config.rollout import applied
-from pathfleet.core._doctor import nodes_to_ask
-from pathfleet.core._report import node
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.agent.report import loop
+from pathfleet.api.client import relay
+from pathfleet.api.metrics import metrics
+from pathfleet.api.traffic import current
+from pathfleet.api.use import unused
+from pathfleet.cluster.alerts import node_sender, node_view, sender, store_failure
+from pathfleet.cluster.config import record as config_record
+from pathfleet.cluster.config import rollout_state
+from pathfleet.cluster.store.tokens import Access, Role
+from pathfleet.cluster.view import holders, live
+from pathfleet.cluster.view.scaled_live import Pace
+from pathfleet.core.alerts import ends, permits, record
+from pathfleet.core.config.rollout import applied
+from pathfleet.core.doctor import nodes_to_ask
+from pathfleet.core.report import node
+from pathfleet.lab.fabric.faults import inflict
 from pathfleet.store import open_store
 from tests.cli.commands import run_beside
 from tests.cluster.holders import MULTIPATH, large_cluster

@@ -10,17 +10,17 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster._view import live
-from pathfleet.cluster._view.live import Live
-from pathfleet.core._matrix import column
-from pathfleet.core._matrix.column import Published
-from pathfleet.core._matrix.matrix import Document, State
-from pathfleet.core._report import report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store import wire
+from pathfleet.cluster.view import live
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.matrix import column
+from pathfleet.core.matrix.column import Published
+from pathfleet.core.matrix.matrix import Document, State
+from pathfleet.core.report import report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.wire import wire
 from pathfleet.errors import StoreError
 from pathfleet.store import ONLINE_SECONDS, Change, Store
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests import patience
 from tests.cluster.reports import FAILED, OPTIMAL, WWID
 from tests.fakes import Memory, MemoryStore, add_route

@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.cluster._view.node_values import NodeValues
-from pathfleet.core._store import wire
-from pathfleet.core._store.wire import REFRESH
+from pathfleet.cluster.view.node_values import NodeValues
+from pathfleet.core.wire import wire
+from pathfleet.core.wire.wire import REFRESH
 from pathfleet.errors import StoreError
 from tests.fakes import MemoryStore
 

@@ -6,9 +6,9 @@ import json
 import msgspec
 import pytest
 
-from pathfleet.cluster._view.recent_changes import Event, Journal
-from pathfleet.core._matrix.change import CellChange, Change, LunChange, NodeChange
-from pathfleet.core._matrix.matrix import Cell, State
+from pathfleet.cluster.view.recent_changes import Event, Journal
+from pathfleet.core.matrix.change import CellChange, Change, LunChange, NodeChange
+from pathfleet.core.matrix.matrix import Cell, State
 from tests.truth.timelapse import in_simulated_time
 
 LONG = 30.0

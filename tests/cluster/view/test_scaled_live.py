@@ -5,10 +5,10 @@ import time
 
 import pytest
 
-from pathfleet.cluster._view.scaled_live import READ_SECONDS, Pace, ScaledLive
-from pathfleet.core._report import detail, node, report
-from pathfleet.core._store import wire
-from pathfleet.core._store.cluster_size import SMALL
+from pathfleet.cluster.view.scaled_live import READ_SECONDS, Pace, ScaledLive
+from pathfleet.core.report import detail, node, report
+from pathfleet.core.wire import wire
+from pathfleet.core.wire.cluster_size import SMALL
 from pathfleet.store import Change
 from tests.cluster.reports import FAILED, OPTIMAL
 from tests.fakes import Memory, MemoryStore

@@ -2,14 +2,14 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.conditions import of_problems
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.problems import problems
-from pathfleet.core._fabric.causes.document import CauseEntry, Cells
-from pathfleet.core._maps.health import health_of
-from pathfleet.core._report.failed_io import FailedIo
-from pathfleet.core._report.report import MapReport, Report
-from pathfleet.core._report.users import GUEST, User, Users
+from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.doctor.diagnosis import problems
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.maps.health import health_of
+from pathfleet.core.matrix.causes import CauseEntry, Cells
+from pathfleet.core.report.failed_io import FailedIo
+from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.report.users import GUEST, User, Users
 from tests.core.examined import NOW, SIZE, column
 
 VM = User(GUEST, "VM 1", frozenset(["w"]))

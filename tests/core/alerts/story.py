@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from pathfleet.core._alerts.conditions import Condition
-from pathfleet.core._alerts.decision import Now, follow
-from pathfleet.core._alerts.record import Message, Record
-from pathfleet.core._alerts.routes import Route
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.record import Message, Record
+from pathfleet.core.alerts.routes import Route
 
 SWITCH = Condition("switch:A/1", "switch", "warning", "Switch 1 is down", "Half the paths.", "Check it.", delay=120)
 PORT = Condition("host-port:a/1", "host-port", "warning", "Port 1 on a is down", "Fewer paths.", "Check.", delay=120)

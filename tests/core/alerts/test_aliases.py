@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.deliveries import Delivery, with_aliases
-from pathfleet.core._alerts.record import Alert, Item, Record
+from pathfleet.core.alerts.deliveries import Delivery, with_aliases
+from pathfleet.core.alerts.record import Alert, Item, Record
 
 BEGIN = Delivery(100, 100, "pager", "It is down", "begin", "error", "sent", ("port",), keys=("12345678",))
 END = replace(BEGIN, event="end", problems=("switch",))

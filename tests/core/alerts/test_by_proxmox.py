@@ -8,15 +8,15 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import record
-from pathfleet.core._alerts.by_proxmox import is_notified
-from pathfleet.core._alerts.conditions import heir, of_problems
-from pathfleet.core._alerts.decision import Now, follow
-from pathfleet.core._alerts.routes import LOCAL_ROOT, PROXMOX, Route
-from pathfleet.core._doctor.problems import Concerned
-from pathfleet.core._report import report
-from pathfleet.core._view.view import View
-from pathfleet.lab._fabric import san_file
+from pathfleet.core.alerts import record
+from pathfleet.core.alerts.by_proxmox import is_notified
+from pathfleet.core.alerts.conditions import heir, of_problems
+from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.routes import LOCAL_ROOT, PROXMOX, Route
+from pathfleet.core.doctor.diagnosis import Concerned
+from pathfleet.core.report import report
+from pathfleet.core.view.view import View
+from pathfleet.lab.fabric import san_file
 from tests.core.fabric.san import TOPOLOGIES, Fault, San
 from tests.proxmox import status
 

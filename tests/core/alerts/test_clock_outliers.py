@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.clock_outliers import is_outlier
-from pathfleet.core._fabric.report import FabricReport
-from pathfleet.core._matrix.column import Column, Published
+from pathfleet.core.alerts.clock_outliers import is_outlier
+from pathfleet.core.matrix.column import Column, Published
+from pathfleet.core.report.fabric import FabricReport
 
 NOW = 100_000
 

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import outbox
+from pathfleet.core.alerts import outbox
 from tests.core.alerts.story import SWITCH, Story
 
 HOUR, YEAR = 3600, 365 * 86_400

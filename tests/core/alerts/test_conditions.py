@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.conditions import (
+from pathfleet.core.alerts.conditions import (
     UNSTEADY_SECONDS,
     Condition,
     expected_of,
@@ -16,19 +16,19 @@ from pathfleet.core._alerts.conditions import (
     of_problems,
     while_rolling,
 )
-from pathfleet.core._alerts.impact import Impact
-from pathfleet.core._alerts.record import Item
-from pathfleet.core._doctor.findings import Examined, Severity
-from pathfleet.core._doctor.mutes import Affected, Mute
-from pathfleet.core._doctor.problems import advice, problems
-from pathfleet.core._doctor.rules import BY_CODE, OF_STORE
-from pathfleet.core._fabric.causes.document import CauseEntry, Cells, Slowness
-from pathfleet.core._fabric.model.graph import UsedDisk
-from pathfleet.core._maps.health import Flag
-from pathfleet.core._matrix.expectation import Expected
-from pathfleet.core._report import proxmox
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.failed_io import Unchecked
+from pathfleet.core.alerts.impact import Impact
+from pathfleet.core.alerts.record import Item
+from pathfleet.core.doctor.diagnosis import advice, problems
+from pathfleet.core.doctor.findings import Examined, Severity
+from pathfleet.core.doctor.mutes import Affected, Mute
+from pathfleet.core.doctor.rules import BY_CODE, OF_STORE
+from pathfleet.core.maps.health import Flag
+from pathfleet.core.matrix.causes import CauseEntry, Cells, Slowness
+from pathfleet.core.matrix.expectation import Expected
+from pathfleet.core.report import proxmox
+from pathfleet.core.report.cause_users import UsedDisk
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.failed_io import Unchecked
 from tests.core.alerts import harmed
 from tests.core.alerts.harmed import FAILED_IO, MOUNT, OFFLINE, OTHER_VM, VM, alerts, cluster, node, report
 from tests.core.doctor.clusters import beside_older_release

@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.conditions import Condition, while_rolling
-from pathfleet.core._alerts.deadline import (
+from pathfleet.core.alerts.conditions import Condition, while_rolling
+from pathfleet.core.alerts.deadline import (
     ImpactClock,
     Paged,
     announced_impact,
@@ -13,12 +13,12 @@ from pathfleet.core._alerts.deadline import (
     undelivered_outages,
     with_places,
 )
-from pathfleet.core._alerts.decision import Now, follow
-from pathfleet.core._alerts.impact import Impact
-from pathfleet.core._alerts.outbox import due, refused
-from pathfleet.core._alerts.record import Alert, Item, Message, Record
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._report.examination import mark, marks
+from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.impact import Impact
+from pathfleet.core.alerts.outbox import due, refused
+from pathfleet.core.alerts.record import Alert, Item, Message, Record
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.report.examination import mark, marks
 
 ROUTES = {"mail": Route("mailto://z"), "pager": Route("x://y", only_errors=True)}
 

@@ -7,9 +7,9 @@ from collections.abc import Callable
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.conditions import Condition
-from pathfleet.core._alerts.decision import OVER_SECONDS
-from pathfleet.core._alerts.routes import LOCAL_ROOT, Route
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.decision import OVER_SECONDS
+from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
 
 #: These stories need alerts that are absorbed. `test_rows.py` has their counterparts.

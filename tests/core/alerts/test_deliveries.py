@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import deliveries
-from pathfleet.core._alerts.deliveries import Deliveries, Delivery
-from pathfleet.core._alerts.record import Item, Message, Record, Refusal, RouteState
+from pathfleet.core.alerts import deliveries
+from pathfleet.core.alerts.deliveries import Deliveries, Delivery
+from pathfleet.core.alerts.record import Item, Message, Record, Refusal, RouteState
 
 MESSAGE = Message("<1>", "begin", "error", 90, "down", "text", ("mail",))
 SENT = Delivery(100, 90, "mail", "down", "begin", "error", "sent")

@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.conditions import Condition
-from pathfleet.core._alerts.failed_io_timing import due_at, waiting
-from pathfleet.core._alerts.record import Alert
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.failed_io_timing import due_at, waiting
+from pathfleet.core.alerts.record import Alert
 
 SENT = Alert("", "io-failed", "error", 900, ("a",), "sent", ("mail",), marks=("first",), marked=1000)
 UNMARKED = replace(SENT, marks=(), marked=None)

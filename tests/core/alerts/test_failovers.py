@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.routes import Route
+from pathfleet.core.alerts.routes import Route
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
 
 HOUR, DAY = 3600, 86_400

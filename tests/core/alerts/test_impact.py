@@ -3,13 +3,13 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.impact import LastMaps
-from pathfleet.core._doctor.mutes import FOREVER
-from pathfleet.core._doctor.problems import acceptance, problems
-from pathfleet.core._fabric.model.graph import UsedDisk
-from pathfleet.core._report.boot import Boot
-from pathfleet.core._report.failed_io import Unchecked
-from pathfleet.core._report.users import Users
+from pathfleet.core.alerts.impact import LastMaps
+from pathfleet.core.doctor.diagnosis import acceptance, problems
+from pathfleet.core.doctor.mutes import FOREVER
+from pathfleet.core.report.boot import Boot
+from pathfleet.core.report.cause_users import UsedDisk
+from pathfleet.core.report.failed_io import Unchecked
+from pathfleet.core.report.users import Users
 from tests.core.alerts.harmed import FAILED_IO, MOUNT, OFFLINE, OTHER_VM, VM, alerts, cause, cluster, node, report
 
 HAD = report(w=4, x=4)

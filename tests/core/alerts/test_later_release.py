@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.later_release import later_senders
-from pathfleet.core._view.view import View
+from pathfleet.core.alerts.later_release import later_senders
+from pathfleet.core.view.view import View
 from tests.cluster.alert_node import NOW, values
 
 

@@ -3,15 +3,15 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import node_impact
-from pathfleet.core._alerts.conditions import Condition, of_problems
-from pathfleet.core._alerts.impact import Impact
-from pathfleet.core._alerts.record import Alert, Item, Message, Record, RouteState
-from pathfleet.core._alerts.routes import PROXMOX, Route
-from pathfleet.core._alerts.situation import Now
-from pathfleet.core._alerts.until_0_6.mixed import follow_shared
-from pathfleet.core._doctor.mutes import FOREVER, Affected, Mute
-from pathfleet.core._view.view import View
+from pathfleet.core.alerts import node_impact
+from pathfleet.core.alerts.conditions import Condition, of_problems
+from pathfleet.core.alerts.impact import Impact
+from pathfleet.core.alerts.record import Alert, Item, Message, Record, RouteState
+from pathfleet.core.alerts.routes import PROXMOX, Route
+from pathfleet.core.alerts.situation import Now
+from pathfleet.core.alerts.until_0_6.mixed import follow_shared
+from pathfleet.core.doctor.mutes import FOREVER, Affected, Mute
+from pathfleet.core.view.view import View
 from tests.cluster.alert_node import ERP, NOW, SPARE, WEB, values
 
 #: Marks have six characters.

@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.impact import Impact
-from pathfleet.core._alerts.overflow import fitted
+from pathfleet.core.alerts.impact import Impact
+from pathfleet.core.alerts.overflow import fitted
 from tests.core.alerts.story import SWITCH
 
 WARNING = replace(SWITCH, id="warning")

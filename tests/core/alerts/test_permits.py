@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.core._alerts.permits import Permit, Permits
+from pathfleet.core.alerts.permits import Permit, Permits
 
 
 def test_of_a_thousand_nodes_ten_send_at_once_and_later_ones_name_the_rest():

@@ -3,11 +3,11 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.impact import Impact
-from pathfleet.core._alerts.provisional import explained_by, outdated, unused_key
-from pathfleet.core._alerts.record import Alert, Item
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._report.examination import mark, marks
+from pathfleet.core.alerts.impact import Impact
+from pathfleet.core.alerts.provisional import explained_by, outdated, unused_key
+from pathfleet.core.alerts.record import Alert, Item
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.report.examination import mark, marks
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
 
 SETTLED = Alert("", "switch", "error", 1000, ("a",), "sent", impact=marks(["a", "vm"]))

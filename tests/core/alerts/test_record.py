@@ -9,13 +9,13 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import outbox, record, routes
-from pathfleet.core._alerts.conditions import Condition
-from pathfleet.core._alerts.decision import Now, follow
-from pathfleet.core._alerts.overview import overview
-from pathfleet.core._alerts.record import Alert, Item, Message, Record, Refusal, RouteState
-from pathfleet.core._alerts.routes import LOCAL_ROOT, Route
-from pathfleet.core._alerts.text.length import Outline
+from pathfleet.core.alerts import outbox, record, routes
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.overview import overview
+from pathfleet.core.alerts.record import Alert, Item, Message, Record, Refusal, RouteState
+from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
+from pathfleet.core.alerts.text.length import Outline
 from pathfleet.errors import Malformed
 from pathfleet.store import FILE_LIMIT
 

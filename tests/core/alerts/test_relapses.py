@@ -3,11 +3,11 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.conditions import Condition
-from pathfleet.core._alerts.record import Alert, Item, Record
-from pathfleet.core._alerts.relapses import noted
-from pathfleet.core._alerts.routes import PROXMOX, Route
-from pathfleet.core._alerts.situation import Now
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.record import Alert, Item, Record
+from pathfleet.core.alerts.relapses import noted
+from pathfleet.core.alerts.routes import PROXMOX, Route
+from pathfleet.core.alerts.situation import Now
 
 NOW = Now(1000, (), {"proxmox": Route(PROXMOX)}, notifying=frozenset("ab"))
 FAILED = Condition("luns-failed:W", "luns-failed", "error", "", "", "", nodes=("a",), luns=("W",), by_proxmox=True)

@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.core._alerts import routes
-from pathfleet.core._alerts.routes import Route
+from pathfleet.core.alerts import routes
+from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import Malformed
 
 

@@ -5,14 +5,14 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import record, rows
-from pathfleet.core._alerts.conditions import Condition
-from pathfleet.core._alerts.impact import Impact
-from pathfleet.core._alerts.overview import overview
-from pathfleet.core._alerts.record import Alert, Item, Record
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._alerts.situation import Now
-from pathfleet.core._report.examination import mark
+from pathfleet.core.alerts import record, rows
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.impact import Impact
+from pathfleet.core.alerts.overview import overview
+from pathfleet.core.alerts.record import Alert, Item, Record
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.situation import Now
+from pathfleet.core.report.examination import mark
 from tests.core.alerts.story import ROUTES, Story
 
 WITH_PAGER = {"pager": Route("x://y", only_errors=True), **ROUTES}

@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.conditions import Condition
-from pathfleet.core._alerts.record import Alert, Item
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._alerts.situation import Ending, Now, ending_of, given_up, items_of
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.record import Alert, Item
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.situation import Ending, Now, ending_of, given_up, items_of
 
 NOW = Now(1000, (), {})
 #: The nodes that expect a LUN, those that have it, and their paths.

@@ -1,9 +1,9 @@
 """An error that further nodes find on their own is announced again."""
 
-from pathfleet.core._alerts.conditions import Condition
-from pathfleet.core._alerts.decision import Now, follow
-from pathfleet.core._alerts.record import Record
-from pathfleet.core._alerts.routes import Route
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.record import Record
+from pathfleet.core.alerts.routes import Route
 
 
 def sent(kind, steps):

@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.record import Alert
-from pathfleet.core._alerts.state import Sighting, State, entered, moved, state_of
+from pathfleet.core.alerts.record import Alert
+from pathfleet.core.alerts.state import Sighting, State, entered, moved, state_of
 
 BEGAN, CHANGED, NOW = 100, 200, 300
 WAITING = Alert("Port 1 is down", "host-port", "error", BEGAN)

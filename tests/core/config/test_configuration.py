@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._config.configuration import (
+from pathfleet.core.config.configuration import (
     Configuration,
     add_wwid,
     combined_digest,
@@ -17,7 +17,7 @@ from pathfleet.core._config.configuration import (
     set_defaults,
     set_wwid,
 )
-from pathfleet.core._store.sections import Problem
+from pathfleet.core.wire.sections import Problem
 from pathfleet.errors import BadValue, NotFound
 
 GOLDEN = (Path(__file__).parents[2] / "data/config/multipath.cfg").read_text()

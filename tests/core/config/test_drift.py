@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._config.configuration import Configuration
-from pathfleet.core._config.drift import Difference, differences, not_taken
-from pathfleet.core._config.render import DropIns, render
+from pathfleet.core.config.configuration import Configuration
+from pathfleet.core.config.drift import Difference, differences, not_taken
+from pathfleet.core.config.render import DropIns, render
 
 LUN = "3600a098038314c6c6e3f4b6f4c6c5a30"
 

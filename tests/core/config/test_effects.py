@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._config import effects, map_names
-from pathfleet.core._config.effects import Configured, Setup
-from pathfleet.core._config.hiding import Hiding, Paths
-from pathfleet.core._config.map_names import Kept, Seen
-from pathfleet.core._config.render import DropIns
+from pathfleet.core.config import effects, map_names
+from pathfleet.core.config.effects import Configured, Setup
+from pathfleet.core.config.hiding import Hiding, Paths
+from pathfleet.core.config.map_names import Kept, Seen
+from pathfleet.core.config.render import DropIns
 
 W1, W2 = "3600a098038314c6c6e3f4b6f4c6c5a30", "3600a098038314c6c6e3f4b6f4c6c5a31"
 NOTHING = Configured(DropIns(), frozenset())

@@ -3,17 +3,17 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._config.effects import Setup
-from pathfleet.core._config.map_names import Seen
-from pathfleet.core._guests import configs
-from pathfleet.core._matrix.column import judge
-from pathfleet.core._matrix.expectation import Expected
-from pathfleet.core._problems.examined import Examined
-from pathfleet.core._report.plugin_disks import PluginDisk
-from pathfleet.core._report.report import Report
-from pathfleet.core._report.users import Users
-from pathfleet.core._storage import storagecfg
-from pathfleet.core._storage.luns.entries import fit
+from pathfleet.core.config.effects import Setup
+from pathfleet.core.config.map_names import Seen
+from pathfleet.core.doctor.problems.examined import Examined
+from pathfleet.core.matrix.column import judge
+from pathfleet.core.matrix.expectation import Expected
+from pathfleet.core.report.plugin_disks import PluginDisk
+from pathfleet.core.report.report import Report
+from pathfleet.core.report.users import Users
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.use.guests import configs
+from pathfleet.core.view.luns.entries import fit
 from tests.core.matrix.columns import FAILED, NOW, OPTIMAL, node, said
 
 HAS, LACKS = node("a", {"x": OPTIMAL}), node("b", {})

@@ -1,11 +1,11 @@
 import pytest
 
-from pathfleet.core._config.language.effective import Model
-from pathfleet.core._config.lun_settings import SettingsOnNodes, grouped, settings_of
-from pathfleet.core._config.map_names import Seen
-from pathfleet.core._config.outranking import MappedLun
-from pathfleet.core._config.render import DropIns
-from pathfleet.core._maps.timers import Stall
+from pathfleet.core.config.language.effective import Model
+from pathfleet.core.config.lun_settings import SettingsOnNodes, grouped, settings_of
+from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.outranking import MappedLun
+from pathfleet.core.config.render import DropIns
+from pathfleet.core.maps.timers import Stall
 
 LUN = MappedLun("36001", "db", Model("ACME", "Box", "1"))
 DEFAULT = "defaults {\nno_path_retry 12\n}\n"

@@ -2,10 +2,10 @@
 
 import pytest
 
-from pathfleet.core._config import drift, editing, outranking
-from pathfleet.core._config.language.effective import Model, merged
-from pathfleet.core._config.outranking import Layers, MappedLun
-from pathfleet.core._config.render import DropIns
+from pathfleet.core.config import drift, editing, outranking
+from pathfleet.core.config.language.effective import Model, merged
+from pathfleet.core.config.outranking import Layers, MappedLun
+from pathfleet.core.config.render import DropIns
 from pathfleet.errors import BadValue
 
 LUNS = MappedLun("w1", "db", Model("NETAPP", "LUN C-Mode")), MappedLun("w2", "log", Model("EXAMPLE", "ARRAY"))

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._config.properties import (
+from pathfleet.core.config.properties import (
     BY_NAME,
     PROPERTIES,
     Property,

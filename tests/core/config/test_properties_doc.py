@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._config import properties
-from pathfleet.core._config.properties import Property
+from pathfleet.core.config import properties
+from pathfleet.core.config.properties import Property
 
 FILE = Path(__file__).parents[3] / "docs/reference/properties.md"
 

@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from pathfleet.core._config import configuration, record
-from pathfleet.core._config.record import Change, Files, Record
+from pathfleet.core.config import configuration, record
+from pathfleet.core.config.record import Change, Files, Record
 from pathfleet.errors import Malformed, Refused
 
 A, B = "3600a098038314c6c6e3f4b6f4c6c5a30", "3600a098038314c6c6e3f4b6f4c6c5a31"

@@ -5,7 +5,7 @@ import re
 import msgspec
 import pytest
 
-from pathfleet.core._config.renames import PATTERN, Rename, decode, encode, read, with_more
+from pathfleet.core.config.renames import PATTERN, Rename, decode, encode, read, with_more
 
 KNOWN = {"pve1": {"W1": ("mpatha", "db"), "W2": ("mpathb", "web")}, "pve2": {"W1": ("mpathc", "db")}}
 

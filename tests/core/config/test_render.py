@@ -7,11 +7,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._config.configuration import Configuration, combined_digest, parse
-from pathfleet.core._config.language import syntax
-from pathfleet.core._config.language.syntax import Section
-from pathfleet.core._config.properties import BY_NAME, check, check_wwid
-from pathfleet.core._config.render import BASELINE_FILE, OVERRIDES_FILE, DropIns, Wanted, render, wanted
+from pathfleet.core.config.configuration import Configuration, combined_digest, parse
+from pathfleet.core.config.language import syntax
+from pathfleet.core.config.language.syntax import Section
+from pathfleet.core.config.properties import BY_NAME, check, check_wwid
+from pathfleet.core.config.render import BASELINE_FILE, OVERRIDES_FILE, DropIns, Wanted, render, wanted
 from pathfleet.errors import BadValue, Refused
 
 DATA = Path(__file__).parents[2] / "data/config"

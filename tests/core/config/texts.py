@@ -7,8 +7,8 @@ from functools import cache
 
 from hypothesis import strategies as st
 
-from pathfleet.core._config.language.keywords import IDENTITY, KEYWORDS, REPEATABLE, Keyword, Place
-from pathfleet.core._config.language.syntax import Assignment, Section, Tree, render
+from pathfleet.core.config.language.keywords import IDENTITY, KEYWORDS, REPEATABLE, Keyword, Place
+from pathfleet.core.config.language.syntax import Assignment, Section, Tree, render
 
 #: Every keyword accepts at least one of these.
 SAMPLES = (

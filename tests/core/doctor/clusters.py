@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.conditions import of_problems
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.problems import problems
-from pathfleet.core._facts.node_facts import Holder, Lvm, LvmDevice
-from pathfleet.core._report import examination
-from pathfleet.core._report.report import Report
+from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.doctor.diagnosis import problems
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.facts.node_facts import Holder, Lvm, LvmDevice
+from pathfleet.core.report import examination
+from pathfleet.core.report.report import Report
 from tests.core.examined import NOW, OTHER, SIZE, WWID, column, disk, facts, healthy, info, lvm, map_
 
 ON_A_PATH = facts(lvm=lvm(LvmDevice("sda", "uuid-2", "san")))

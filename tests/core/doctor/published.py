@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._fabric.causes.document import CauseEntry, Cells
-from pathfleet.core._matrix.column import Column
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.report import MapReport, Report
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.matrix.causes import CauseEntry, Cells
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.report import MapReport, Report
 from tests.core.examined import NOW, column, healthy
 
 NODES = ("a", "b", "c", "d")

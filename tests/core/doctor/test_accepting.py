@@ -9,15 +9,15 @@ import sys
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._doctor import accepting, mutes
-from pathfleet.core._doctor.local import examination
-from pathfleet.core._doctor.mutes import FOREVER
-from pathfleet.core._doctor.problems import acceptance, of_matches, run
-from pathfleet.core._doctor.rules import RULES
-from pathfleet.core._fabric.causes.document import CauseEntry, Cells
-from pathfleet.core._fabric.san import Fabric
-from pathfleet.core._report.report import MapReport, Report
-from pathfleet.core._storage import storagecfg
+from pathfleet.core.doctor import accepting, mutes
+from pathfleet.core.doctor.diagnosis import acceptance, of_matches, run
+from pathfleet.core.doctor.local import examination
+from pathfleet.core.doctor.mutes import FOREVER
+from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.matrix.causes import CauseEntry, Cells
+from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.storage import storagecfg
 from tests.core.doctor.clusters import PROBLEMS
 from tests.core.examined import NOW, OTHER, SIZE, WWID, column, disk, facts, healthy, info
 from tests.upgrade import previous

@@ -9,12 +9,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from pathfleet.core._config import configuration, reservations
-from pathfleet.core._config.configuration import Configuration
-from pathfleet.core._config.map_names import Kept
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.rules import BY_CODE, RULES
-from pathfleet.core._facts.node_facts import (
+from pathfleet.core.config import configuration, reservations
+from pathfleet.core.config.configuration import Configuration
+from pathfleet.core.config.map_names import Kept
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.facts.node_facts import (
     ConfFile,
     Disk,
     Holder,
@@ -25,13 +25,13 @@ from pathfleet.core._facts.node_facts import (
     NodeFacts,
     without_keys,
 )
-from pathfleet.core._matrix.column import UNACCEPTED, Published, judge, read
-from pathfleet.core._matrix.expectation import expectations
-from pathfleet.core._matrix.published import CUT
-from pathfleet.core._report import proxmox
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.report import MapReport, Report, plain
-from pathfleet.core._storage import storagecfg
+from pathfleet.core.matrix.column import UNACCEPTED, Published, judge, read
+from pathfleet.core.matrix.expectation import expectations
+from pathfleet.core.matrix.published import CUT
+from pathfleet.core.report import proxmox
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.report import MapReport, Report, plain
+from pathfleet.core.storage import storagecfg
 from tests.core.doctor.clusters import PROBLEMS, on_a
 from tests.core.examined import (
     NOW,
@@ -518,7 +518,7 @@ def test_a_disk_of_longhorn_has_one_path():
 
 
 def test_each_rule_of_the_package_is_in_the_catalog():
-    package = pkgutil.resolve_name("pathfleet.core._doctor.rules")
+    package = pkgutil.resolve_name("pathfleet.core.doctor.rules")
     for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
         values = vars(pkgutil.resolve_name(module.name)).values()
         assert {value.code for value in values if isinstance(value, package.Rule)} <= package.BY_CODE.keys()

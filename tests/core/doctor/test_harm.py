@@ -5,23 +5,22 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.harm import harm
-from pathfleet.core._doctor.impacts import impacts
-from pathfleet.core._doctor.mutes import FOREVER, Mute
-from pathfleet.core._doctor.problems import Concerned, Problem
-from pathfleet.core._doctor.rules import BY_CODE
-from pathfleet.core._fabric.causes.actions import action_of
-from pathfleet.core._fabric.causes.users import AffectedUser, Blocked, sentences
-from pathfleet.core._fabric.model.graph import UsedDisk
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.model.parts import KINDS
-from pathfleet.core._history.episodes import Episodes
-from pathfleet.core._matrix.column import Column
-from pathfleet.core._matrix.published import Published
-from pathfleet.core._problems.older import without_users
-from pathfleet.core._report.users import GROUP, GUEST, HIDEPID, User, Users
-from pathfleet.core.doctor.findings import Noticed
+from pathfleet.core.doctor.diagnosis import Concerned, Problem
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.harm import harm
+from pathfleet.core.doctor.impacts import impacts
+from pathfleet.core.doctor.mutes import FOREVER, Mute
+from pathfleet.core.doctor.problems.examined import Noticed
+from pathfleet.core.doctor.problems.older import without_users
+from pathfleet.core.doctor.rules import BY_CODE
+from pathfleet.core.fabric.causes.actions import action_of
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.fabric.model.parts import KINDS
+from pathfleet.core.history.episodes import Episodes
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.matrix.published import Published
+from pathfleet.core.report.cause_users import AffectedUser, Blocked, UsedDisk, sentences
+from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, User, Users
 from tests.cli.documents import broken_switch, cell
 
 

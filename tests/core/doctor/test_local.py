@@ -3,19 +3,19 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._config import retired
-from pathfleet.core._doctor import local
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.problems import advice, in_turn, named, problems, unchecked
-from pathfleet.core._doctor.rules import RULES
-from pathfleet.core._facts.node_facts import ConfFile, LvmDevice, Unexamined
-from pathfleet.core._matrix import published
-from pathfleet.core._report import examination, node
-from pathfleet.core._report.examination import VERSION, Examination, LocalMatch
-from pathfleet.core._report.log import NodeLog
-from pathfleet.core._report.node import NodeInfo, Versions
-from pathfleet.core._report.report import MapReport, Report
-from pathfleet.core._store.wire import VALUE_LIMIT, stamp
+from pathfleet.core.config import retired
+from pathfleet.core.doctor import local
+from pathfleet.core.doctor.diagnosis import advice, in_turn, named, problems, unchecked
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.facts.node_facts import ConfFile, LvmDevice, Unexamined
+from pathfleet.core.matrix import published
+from pathfleet.core.report import examination, node
+from pathfleet.core.report.examination import VERSION, Examination, LocalMatch
+from pathfleet.core.report.log import NodeLog
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.wire.wire import VALUE_LIMIT, stamp
 from pathfleet.errors import BadRequest, NotFound
 from tests.core.doctor.clusters import ON_A_PATH, cluster
 from tests.core.examined import NOW, OTHER, WWID, column, disk, facts, found, info, lvm, map_

@@ -2,8 +2,8 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._doctor import mutes
-from pathfleet.core._doctor.mutes import Affected, Mute
+from pathfleet.core.doctor import mutes
+from pathfleet.core.doctor.mutes import Affected, Mute
 from pathfleet.errors import Malformed
 
 NOW = 1_800_000_000

@@ -3,11 +3,11 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.rules import BY_CODE
-from pathfleet.core._doctor.rules.failed_io import POOL_NEARLY_FULL
-from pathfleet.core._logs.events import Event
-from pathfleet.core._report.log import VERSION, NodeLog
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.rules import BY_CODE
+from pathfleet.core.doctor.rules.failed_io import POOL_NEARLY_FULL
+from pathfleet.core.report.log import VERSION, NodeLog
+from pathfleet.core.report.log_events import Event
 from tests.core.alerts.story import SWITCH, Story
 from tests.core.fabric.reports import NOW
 from tests.core.fabric.small_cluster import HAD_LUN, INFO, by_name, column

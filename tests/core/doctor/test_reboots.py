@@ -2,15 +2,15 @@
 
 import pytest
 
-from pathfleet.core._guests.configs import parse
-from pathfleet.core._guests.stopped import Stopped
-from pathfleet.core._report import etcd, node
-from pathfleet.core._report.boot import AWAY_SECONDS
-from pathfleet.core._report.users import FORMER, User, Users
-from pathfleet.core._storage.storagecfg import Storage
-from pathfleet.core._store import wire
-from pathfleet.core._view.view import View
-from pathfleet.store._common.guest_files import read_below
+from pathfleet.core.report import etcd, node
+from pathfleet.core.report.boot import AWAY_SECONDS
+from pathfleet.core.report.users import FORMER, User, Users
+from pathfleet.core.storage.storagecfg import Storage
+from pathfleet.core.use.guests.configs import parse
+from pathfleet.core.use.guests.stopped import Stopped
+from pathfleet.core.view.view import View
+from pathfleet.core.wire import wire
+from pathfleet.store.common.guest_files import read_below
 from tests.core.examined import WWID, column
 
 SHUTDOWN = 1_800_000_000

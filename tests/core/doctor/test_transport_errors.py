@@ -2,9 +2,9 @@
 
 import pytest
 
-from pathfleet.core._doctor.transport_errors import _minutes_in_outages
-from pathfleet.core._fabric.report import FabricReport, Initiator, Outage, Target
-from pathfleet.core._logs.events import Event
+from pathfleet.core.doctor.transport_errors import _minutes_in_outages
+from pathfleet.core.report.fabric import FabricReport, Initiator, Outage, Target
+from pathfleet.core.report.log_events import Event
 
 NOW = 1_800_000_000
 

@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._boot.left_out import NotLoggedIn
-from pathfleet.core._fabric.causes import entries, watch
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.naming import Names
+from pathfleet.core.fabric.causes import entries, watch
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.facts.boot.left_out import NotLoggedIn
 from tests.core.fabric.reports import NOW, fc, node
 
 NAMES = Names({}.get, {})

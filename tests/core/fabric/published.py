@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from pathfleet.core._matrix import column
-from pathfleet.core._matrix.column import Column
+from pathfleet.core.matrix import column
+from pathfleet.core.matrix.column import Column
 from tests.core.fabric.san import Fault, San, topology
 
 NOW = 1_751_546_766

@@ -1,12 +1,12 @@
 """Reports of nodes, written out port by port."""
 
-from pathfleet.core._fabric.answers.lookup import find
-from pathfleet.core._fabric.causes import entries, watch
-from pathfleet.core._fabric.causes.causes import causes
-from pathfleet.core._fabric.impact.impact import impact
-from pathfleet.core._fabric.model import building, graph
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.report import FabricReport, Initiator, Target
+from pathfleet.core.fabric.answers.lookup import find
+from pathfleet.core.fabric.causes import entries, watch
+from pathfleet.core.fabric.causes.causes import causes
+from pathfleet.core.fabric.impact.impact import impact
+from pathfleet.core.fabric.model import building, graph
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.report.fabric import FabricReport, Initiator, Target
 
 NOW = 1_751_546_766
 

@@ -8,19 +8,19 @@ from collections.abc import Iterable, Iterator
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.graph import Graph, Testimony
-from pathfleet.core._fabric.observation import Known, Observation, Pair, observe
-from pathfleet.core._fabric.report import KEY, USABLE, decode
-from pathfleet.core._maps.health import health_of
-from pathfleet.core._report import node, report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store.wire import stamp
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.fabric import Access, Fabric, LiveLun, Nexus
-from pathfleet.lab._fabric.topology import Topology
-from pathfleet.lab._host import connections
-from pathfleet.lab._host.connections import group_of
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.graph import Graph, Testimony
+from pathfleet.core.fabric.observation import Known, Observation, Pair, observe
+from pathfleet.core.maps.health import health_of
+from pathfleet.core.report import node, report
+from pathfleet.core.report.fabric import KEY, USABLE, decode
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.wire.wire import stamp
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.fabric import Access, Fabric, LiveLun, Nexus
+from pathfleet.lab.fabric.topology import Topology
+from pathfleet.lab.host import connections
+from pathfleet.lab.host.connections import group_of
 from pathfleet.store import VALUE_LIMIT
 from tests.fakes import Memory, MemoryStore
 

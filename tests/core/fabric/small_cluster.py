@@ -2,14 +2,14 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.report import USABLE, digest
-from pathfleet.core._fabric.san import Fabric
-from pathfleet.core._fabric.windows import Window
-from pathfleet.core._maps.health import health_of
-from pathfleet.core._matrix.column import Published, judge
-from pathfleet.core._report.node import PublishedNodeInfo, Versions
-from pathfleet.core._report.report import MapReport, Report
-from pathfleet.core._report.users import GUEST, User, Users
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.fabric.windows import Window
+from pathfleet.core.maps.health import health_of
+from pathfleet.core.matrix.column import Published, judge
+from pathfleet.core.report.fabric import USABLE, digest
+from pathfleet.core.report.node import PublishedNodeInfo, Versions
+from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.report.users import GUEST, User, Users
 from tests.core.fabric.reports import NOW, fc, node
 
 INFO = PublishedNodeInfo("running", 7, Versions("0.5.0", None), time=NOW)

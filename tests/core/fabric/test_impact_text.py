@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.core._fabric.impact.answer import AfterReboot, Doubt, Impact, Loss
-from pathfleet.core._fabric.impact_text import worded
+from pathfleet.core.fabric.impact.answer import AfterReboot, Doubt, Impact, Loss
+from pathfleet.core.fabric.impact_text import worded
 from tests.core.fabric.reports import NOW
 from tests.core.fabric.small_cluster import PORT_A, PORT_B, column, followed, unplugged
 

@@ -1,12 +1,9 @@
 """What a node publishes of connections that fail, vanish and come back."""
 
-import pytest
-
-from pathfleet._released.losses import losses, unsteady
-from pathfleet.core._fabric import observation
-from pathfleet.core._fabric.observation import Known, Losses, Observation, Pair, Session, observe
-from pathfleet.core._fabric.report import DOWN, GONE, NO_ROOM, UNTOLD, UP, Initiator, Omission, Target, decode
-from pathfleet.core._store.wire import stamp
+from pathfleet.core.fabric import observation
+from pathfleet.core.fabric.observation import Known, Observation, Pair, Session, observe
+from pathfleet.core.report.fabric import DOWN, GONE, NO_ROOM, UNTOLD, UP, Initiator, Omission, Target, decode
+from pathfleet.core.wire.wire import stamp
 
 A, B = Initiator("a", "fc", UP, switch=1), Initiator("b", "fc", UP)
 X, Y = Target("x", node="array", group=1), Target("y", node="array", group=2)
@@ -58,37 +55,6 @@ def test_a_path_of_a_transport_without_sessions_is_a_connection_all_the_same() -
 def test_what_is_kept_over_a_restart_is_what_was_known() -> None:
     known = seen(BOTH, HEALTHY).known
     assert observation.remembered(observation.memory(known, {})) == known
-
-
-def lost(*times: float) -> Losses:
-    """Return the losses of a connection that fails at these times, and works again soon."""
-    found: Losses = {}
-    for now in times:
-        found = losses(found, {AX: UP}, {AX: DOWN}, now)
-        found = losses(found, {AX: DOWN}, {AX: UP}, now + 5)
-    return found
-
-
-@pytest.mark.parametrize(
-    ("times", "quiet_seconds"),
-    [
-        ((0, 100, 200), 600),
-        ((0, 100, 800), 0),
-        ((*range(0, 100 * HOUR, 60),), 600),
-        ((0, 30 * HOUR, 60 * HOUR), 48 * HOUR),
-        ((0, 10, 20, 30, 30 * HOUR, 30 * HOUR + 10), 0),
-        ((0, 30 * HOUR, 200 * HOUR), 0),
-    ],
-    ids=["burst", "two occasions", "long burst", "three occasions", "two bursts", "more than a week"],
-)
-def test_a_connection_that_is_lost_again_and_again_is_unsteady_until_it_is_quiet(
-    times: tuple[float, ...], quiet_seconds: float
-) -> None:
-    found = lost(*times)
-    assert len(found[AX]) <= 5
-    assert (AX in unsteady(found, times[-1] + 6)) == bool(quiet_seconds)
-    assert (AX in unsteady(found, times[-1] + quiet_seconds - 1)) == bool(quiet_seconds)
-    assert AX not in unsteady(found, times[-1] + quiet_seconds)
 
 
 def test_an_unsteady_connection_is_marked() -> None:

@@ -1,7 +1,7 @@
 """The times of outages that a node keeps."""
 
-from pathfleet.core._fabric.outage_log import KEPT_SECONDS, Entry, Log
-from pathfleet.core._fabric.report import OUTAGES, Pair
+from pathfleet.core.fabric.outage_log import KEPT_SECONDS, Entry, Log
+from pathfleet.core.report.fabric import OUTAGES, Pair
 
 X, Y = ("a", "x"), ("a", "y")
 

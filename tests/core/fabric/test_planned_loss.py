@@ -2,10 +2,10 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.planned_loss import planned_losses
-from pathfleet.core._fabric.san import Fabric
-from pathfleet.core._report.examination import trait
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.planned_loss import planned_losses
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.report.examination import trait
 from tests.core.fabric.reports import NOW, fc, node
 from tests.core.fabric.work import (
     cases,

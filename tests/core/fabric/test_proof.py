@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.core._fabric.report import NAMESPACES, UNNAMED, BareDisk, Omission
+from pathfleet.core.report.fabric import NAMESPACES, UNNAMED, BareDisk, Omission
 from tests.core.fabric.reports import NOW, asked, fc, iscsi, node, told
 
 PORTAL_A = "array-port:iqn.x@10.1.0.1:3260"

@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.core._fabric.replaced import Stages
-from pathfleet.core._fabric.report import Target
+from pathfleet.core.fabric.replaced import Stages
+from pathfleet.core.report.fabric import Target
 
 #: Each controller is a target port group. A port's name has its fabric, its controller, and maybe a number.
 TARGETS = {

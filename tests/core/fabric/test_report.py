@@ -5,9 +5,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._fabric import report
-from pathfleet.core._fabric.report import UP, Initiator, Target
-from pathfleet.core._store import wire
+from pathfleet.core.report import fabric as report
+from pathfleet.core.report.fabric import UP, Initiator, Target
+from pathfleet.core.wire import wire
 from pathfleet.errors import Malformed
 
 NEXUSES = 4

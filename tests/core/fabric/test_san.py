@@ -5,12 +5,12 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from pathfleet.core._fabric.impact_text import worded
-from pathfleet.core._fabric.report import KEY
-from pathfleet.core._fabric.san import Fabric
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._matrix import column
-from pathfleet.core._report import node, report
+from pathfleet.core.fabric.impact_text import worded
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.matrix import column
+from pathfleet.core.report import node, report
+from pathfleet.core.report.fabric import KEY
 from pathfleet.errors import NotFound
 from tests.core.fabric.published import HOSTS, NOW, PORT, SWITCH, columns, values
 from tests.core.fabric.san import topology

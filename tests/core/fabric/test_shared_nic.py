@@ -3,11 +3,11 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent._fabric.storage_ports import StoragePorts
-from pathfleet.core._fabric.causes.on_demand import lacks_iscsi_session
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.observation import Known, Observation
-from pathfleet.core._fabric.report import GONE, Initiator, Target, is_nvme_over_ip, protocol_of
+from pathfleet.agent.fabric.storage_ports import StoragePorts
+from pathfleet.core.fabric.causes.on_demand import lacks_iscsi_session
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.observation import Known, Observation
+from pathfleet.core.report.fabric import GONE, Initiator, Target, is_nvme_over_ip, protocol_of
 from tests.core.fabric.reports import node
 
 ISCSI = Target("iqn.box@10.0.0.1:3260", "iqn.box")

@@ -5,9 +5,9 @@ import random
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric import windows
-from pathfleet.core._fabric.maintenance import records
-from pathfleet.core._fabric.window_outages import WindowOutage
+from pathfleet.core.fabric import windows
+from pathfleet.core.fabric.maintenance import records
+from pathfleet.core.fabric.window_outages import WindowOutage
 from pathfleet.errors import Malformed, ValueTooBig
 from pathfleet.store import FILE_LIMIT
 

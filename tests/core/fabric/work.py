@@ -3,17 +3,17 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.maintenance.maintenance import Maintenance
-from pathfleet.core._fabric.maintenance.records import with_paths
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.host import Host
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.notes import NO_NOTES, Notes
-from pathfleet.core._fabric.report import Outage, PhysicalPort
-from pathfleet.core._fabric.windows import Window
-from pathfleet.core._report.boot import Boot
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._report.users import GUEST, User, Users
+from pathfleet.core.fabric.maintenance.maintenance import Maintenance
+from pathfleet.core.fabric.maintenance.records import with_paths
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.host import Host
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.fabric.windows import Window
+from pathfleet.core.report.boot import Boot
+from pathfleet.core.report.fabric import Outage, PhysicalPort
+from pathfleet.core.report.notes import NO_NOTES, Notes
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.report.users import GUEST, User, Users
 from tests.core.fabric.reports import NOW, fc, iscsi, node
 
 NAMES = Names({}.get, {})

@@ -1,8 +1,8 @@
 import msgspec
 import pytest
 
-from pathfleet.core._facts import node_facts
-from pathfleet.core._facts.node_facts import Disk, Holder, MapFacts, NodeFacts
+from pathfleet.core.facts import node_facts
+from pathfleet.core.facts.node_facts import Disk, Holder, MapFacts, NodeFacts
 
 _DISKS = tuple(Disk(name, "3600a", "3600a", 512, holders=(Holder("dm-0", "mpatha"),)) for name in ("sda", "sdb"))
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._config.rollout.applied import Applied
-from pathfleet.core._history.changes import (
+from pathfleet.core.config.rollout.applied import Applied
+from pathfleet.core.history.changes import (
     Change,
     Group,
     completed,
@@ -17,8 +17,8 @@ from pathfleet.core._history.changes import (
     of_head,
     steps,
 )
-from pathfleet.core._matrix.matrix import Cell, NodeHead, State
-from pathfleet.core._report.node import Versions
+from pathfleet.core.matrix.matrix import Cell, NodeHead, State
+from pathfleet.core.report.node import Versions
 
 
 def cell(state: str, active: int | None = 4, *flags: str, reason: str = "") -> Cell:

@@ -1,7 +1,7 @@
 """The history folded into incidents."""
 
-from pathfleet.core._history.changes import Entry
-from pathfleet.core._history.folding import incidents
+from pathfleet.core.history.changes import Entry
+from pathfleet.core.history.folding import incidents
 
 
 def change(time, before, after, node="pve1", text=""):

@@ -2,9 +2,9 @@
 
 import pytest
 
-from pathfleet.core._load.clones import Flushes, as_requests_of_map, flushes_between
-from pathfleet.core._load.flows import io_of, wait_ms
-from pathfleet.core._traffic.rates import added, growth
+from pathfleet.core.load.clones import Flushes, as_requests_of_map, flushes_between
+from pathfleet.core.load.flows import io_of, wait_ms
+from pathfleet.core.load.traffic.rates import added, growth
 
 #: Linux 6.1 before and after 27 writes, each with a flush.
 MAP = (

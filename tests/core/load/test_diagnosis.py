@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._load.diagnosis import Measurements, of_guest, of_lun
-from pathfleet.core._load.flows import Flow, Io, io_sum
-from pathfleet.core._load.node_load import DiskLoad, GuestLoad, LunLoad, NodeLoad, PathLoad, Usual
-from pathfleet.core._load.texts import Names, text_of
+from pathfleet.core.load.diagnosis import Measurements, of_guest, of_lun
+from pathfleet.core.load.flows import Flow, Io, io_sum
+from pathfleet.core.load.node_load import DiskLoad, GuestLoad, LunLoad, NodeLoad, PathLoad, Usual
+from pathfleet.core.load.texts import Names, text_of
 
 DAY = Usual(iops=100, bytes=409_600, read_ms=1.0, read_seconds=86_400)
 ARRAYS = {"data": "array:1", "logs": "array:1", "far": "array:2"}

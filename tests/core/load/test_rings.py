@@ -4,11 +4,11 @@ import zlib
 
 import pytest
 
-from pathfleet.core._load.flows import Flow, Io
-from pathfleet.core._load.history import NodeLoadHistory, merged
-from pathfleet.core._load.rings import IDLE_POINT, SERIES_LIMIT, LoadRings, Point
-from pathfleet.core._load.usual import usual_of
-from pathfleet.core._traffic.history import SCALES, Scale
+from pathfleet.core.load.flows import Flow, Io
+from pathfleet.core.load.history import NodeLoadHistory, merged
+from pathfleet.core.load.rings import IDLE_POINT, SERIES_LIMIT, LoadRings, Point
+from pathfleet.core.load.traffic.history import SCALES, Scale
+from pathfleet.core.load.usual import usual_of
 from pathfleet.errors import Malformed
 
 NOW = 1_800_000_000

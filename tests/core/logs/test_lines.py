@@ -5,9 +5,9 @@ from calendar import timegm
 
 import pytest
 
-from pathfleet.core._logs.clock import date_at_end, period_text
-from pathfleet.core._logs.lines import LineReader
-from pathfleet.core._logs.reader import Message
+from pathfleet.core.logs.clock import date_at_end, period_text
+from pathfleet.core.logs.lines import LineReader
+from pathfleet.core.logs.reader import Message
 
 TEXT = "nvme nvme0: Removing controller"
 THEN = timegm((2026, 12, 20, 8, 56, 40))

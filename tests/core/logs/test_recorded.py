@@ -2,9 +2,9 @@
 
 import pytest
 
-from pathfleet.core._logs.digest import digest
-from pathfleet.core._logs.journal import entry_of
-from pathfleet.core._logs.tally import Tally
+from pathfleet.core.logs.digest import digest
+from pathfleet.core.logs.journal import entry_of
+from pathfleet.core.logs.tally import Tally
 from tests.journals import JOURNALS, recorded
 
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from pathfleet.core._logs.binding import Device, bound
-from pathfleet.core._logs.events import QUIET_SECONDS
-from pathfleet.core._logs.reader import Message
-from pathfleet.core._logs.tally import Tally
+from pathfleet.core.logs.binding import Device, bound
+from pathfleet.core.logs.reader import Message
+from pathfleet.core.logs.tally import Tally
+from pathfleet.core.report.log_events import QUIET_SECONDS
 
 NOW = 1_800_000_000
 ON_MAP = "critical medium error, dev dm-3, sector 8"

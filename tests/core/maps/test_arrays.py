@@ -2,8 +2,8 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.arrays import array_of, arrays
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.arrays import array_of, arrays
 from tests.replies import Fields, group, map_, path, reply
 
 NETAPP = "3600a098038314c6c6e3f4b6f4c6c5a3"

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._maps.dmstatus import KernelPath, parse, unmangled
+from pathfleet.core.maps.dmstatus import KernelPath, parse, unmangled
 
 
 def up(dev_t: str) -> KernelPath:

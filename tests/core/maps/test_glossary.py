@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._maps.glossary import CHECKS, FLAGS, HEALTH, of_path
-from pathfleet.core._maps.health import USABLE_CHECKS, Flag, Health, usable
-from pathfleet.core._maps.maps import Path
+from pathfleet.core.maps.glossary import CHECKS, FLAGS, HEALTH, of_path
+from pathfleet.core.maps.health import USABLE_CHECKS, Flag, Health, usable
+from pathfleet.core.maps.maps import Path
 
 
 def test_every_health_is_explained() -> None:

@@ -9,9 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from pathfleet.core._maps import nvme
-from pathfleet.core._maps.dmstatus import KernelPath
-from pathfleet.core._maps.health import (
+from pathfleet.core.maps import nvme
+from pathfleet.core.maps.dmstatus import KernelPath
+from pathfleet.core.maps.health import (
     USABLE_CHECKS,
     Facts,
     Flag,
@@ -34,8 +34,8 @@ from pathfleet.core._maps.health import (
     target_of,
     usable,
 )
-from pathfleet.core._maps.maps import Map, Path, PathGroup
-from pathfleet.core._maps.ports import Port
+from pathfleet.core.maps.maps import Map, Path, PathGroup
+from pathfleet.core.maps.ports import Port
 
 WWID = "3600a098038303053453f463045727a41"
 NOTHING_KNOWN = Facts()

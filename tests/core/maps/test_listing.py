@@ -3,11 +3,11 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, KernelMap, Verdict, judge
-from pathfleet.core._maps.listing import Answer, answer_of
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._maps.ports import Port
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, KernelMap, Verdict, judge
+from pathfleet.core.maps.listing import Answer, answer_of
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.maps.ports import Port
 from tests.replies import Fields, group, map_, path, reply
 
 

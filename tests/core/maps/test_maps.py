@@ -7,7 +7,7 @@ import pytest
 from hypothesis import assume, given
 from hypothesis import strategies as st
 
-from pathfleet.core._maps.maps import Map, Path, PathGroup, Replies, decode, known, version_in
+from pathfleet.core.maps.maps import Map, Path, PathGroup, Replies, decode, known, version_in
 from pathfleet.errors import CannotTell
 from tests.replies import Fields, group, help_text, map_, path, reply, reply_for_one
 

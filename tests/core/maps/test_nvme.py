@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._maps import nvme
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._maps.maps import Path, PathGroup
+from pathfleet.core.maps import nvme
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.maps.maps import Path, PathGroup
 
 CEPH = "Ceph bdev Controller"
 SERVES, REFUSES, LOST = ("live", "optimized"), ("live", "inaccessible"), ("connecting", "inaccessible")

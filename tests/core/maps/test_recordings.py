@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, flags, hold, judge
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, flags, hold, judge
 
 RECORDINGS = Path(__file__).parents[2] / "data/vm"
 

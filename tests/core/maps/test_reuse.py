@@ -1,7 +1,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._maps.reuse import Reused, by_object
+from pathfleet.core.maps.reuse import Reused, by_object
 
 
 @given(st.lists(st.tuples(st.lists(st.integers(0, 3), min_size=2, max_size=3), st.integers(1, 2))))

@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._maps.maps import Map, Path, PathGroup
-from pathfleet.core._maps.ports import Port
-from pathfleet.core._maps.siblings import unscanned, way_of
+from pathfleet.core.maps.maps import Map, Path, PathGroup
+from pathfleet.core.maps.ports import Port
+from pathfleet.core.maps.siblings import unscanned, way_of
 
 PORTS = {
     "a": Port(target="0xA", hctl="1:0:0:5"),

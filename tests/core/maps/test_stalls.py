@@ -2,8 +2,8 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._maps.maps import Map, Path, PathGroup
-from pathfleet.core._maps.stalls import Stalls
+from pathfleet.core.maps.maps import Map, Path, PathGroup
+from pathfleet.core.maps.stalls import Stalls
 
 
 def reading(kernel="active", checker="ready", *, state="active"):

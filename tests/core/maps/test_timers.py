@@ -4,9 +4,9 @@ from math import inf
 
 import pytest
 
-from pathfleet.core._maps.maps import Map
-from pathfleet.core._maps.nvme import Namespace
-from pathfleet.core._maps.timers import on_kernel, stall
+from pathfleet.core.maps.maps import Map
+from pathfleet.core.maps.nvme import Namespace
+from pathfleet.core.maps.timers import on_kernel, stall
 
 ISCSI = {"recv_tmo": 5, "ping_tmo": 5, "recovery_tmo": 5}
 NVME = {"kato": 5, "io_timeout": 30, "reconnect_delay": 2, "ctrl_loss_tmo": inf, "fast_io_fail_tmo": inf}

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from pathfleet.core._matrix import column
-from pathfleet.core._matrix.change import Matrix
-from pathfleet.core._matrix.column import Column, Published
-from pathfleet.core._matrix.expectation import Expectations
-from pathfleet.core._matrix.matrix import Document, Lun
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.report import MapReport, Report
+from pathfleet.core.matrix import column
+from pathfleet.core.matrix.change import Matrix
+from pathfleet.core.matrix.column import Column, Published
+from pathfleet.core.matrix.expectation import Expectations
+from pathfleet.core.matrix.matrix import Document, Lun
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.report import MapReport, Report
 
 NOW = 1_751_546_766
 OPTIMAL, DEGRADED, FAILED = MapReport("optimal", 4, 4), MapReport("degraded", 2, 4), MapReport("failed", 0, 4)

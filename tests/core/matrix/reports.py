@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from pathfleet.core._fabric.report import FabricReport, Initiator, Target, digest
-from pathfleet.core._matrix.column import Published, judge
-from pathfleet.core._report import proxmox
-from pathfleet.core._report.examination import Examination, LocalMatch, mark
-from pathfleet.core._report.node import PublishedNodeInfo, Versions
-from pathfleet.core._report.nvme import NvmeInfo
-from pathfleet.core._report.report import NO_MAP, MapReport, Report
+from pathfleet.core.matrix.column import Published, judge
+from pathfleet.core.report import proxmox
+from pathfleet.core.report.examination import Examination, LocalMatch, mark
+from pathfleet.core.report.fabric import FabricReport, Initiator, Target, digest
+from pathfleet.core.report.node import PublishedNodeInfo, Versions
+from pathfleet.core.report.nvme import NvmeInfo
+from pathfleet.core.report.report import NO_MAP, MapReport, Report
 from tests.core.matrix.columns import NOW, OPTIMAL
 from tests.proxmox import status
 

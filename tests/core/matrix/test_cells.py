@@ -2,12 +2,12 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._maps.glossary import OF_NAMESPACES
-from pathfleet.core._matrix.cells import cells, common_reason, own_reason
-from pathfleet.core._matrix.column import Published
-from pathfleet.core._matrix.expectation import Expected
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.report import MapReport, Report
+from pathfleet.core.maps.glossary import OF_NAMESPACES
+from pathfleet.core.matrix.cells import cells, common_reason, own_reason
+from pathfleet.core.matrix.column import Published
+from pathfleet.core.matrix.expectation import Expected
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.report import MapReport, Report
 from tests.core.matrix.columns import DEGRADED, FAILED, NOW, OPTIMAL, node
 from tests.core.matrix.reports import DISKS, MAP, MISLED, NAMESPACE, NVME, STALL, agent, host, pve
 

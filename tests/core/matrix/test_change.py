@@ -5,12 +5,12 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.notes import NO_NOTES
-from pathfleet.core._matrix.change import CellChange, LunChange, Matrix, NodeChange
-from pathfleet.core._matrix.expectation import Expected
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.report import Report
-from pathfleet.core._report.users import GROUP, User, Users
+from pathfleet.core.matrix.change import CellChange, LunChange, Matrix, NodeChange
+from pathfleet.core.matrix.expectation import Expected
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.notes import NO_NOTES
+from pathfleet.core.report.report import Report
+from pathfleet.core.report.users import GROUP, User, Users
 from tests.core.matrix.columns import DEGRADED, FAILED, NOW, OPTIMAL, node
 from tests.core.matrix.reports import MAP, MISLED, STALL, agent, cabled, host, pve
 

@@ -10,15 +10,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.report import Target
-from pathfleet.core._matrix import column
-from pathfleet.core._matrix.column import UNACCEPTED, Column, Published, WrongClock
-from pathfleet.core._report import report
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._report.users import Users
-from pathfleet.core._store import wire
-from pathfleet.core.matrix.column import reported_users
+from pathfleet.core.matrix import column
+from pathfleet.core.matrix.column import UNACCEPTED, Column, Published, WrongClock
+from pathfleet.core.report import report
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.fabric import Target
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.report.users import Users
+from pathfleet.core.wire import wire
 from tests.core import hostile
 from tests.core.matrix.reports import DISKS, MAP, NAMESPACE, NVME, STALL, agent, cabled, host, pve
 
@@ -505,27 +504,6 @@ def test_a_column_is_the_current_report_of_an_agent_by_default():
 
 
 USERS = Users(start=5)
-
-
-@pytest.mark.parametrize(
-    ("found", "users"),
-    [
-        pytest.param(host(users=USERS), USERS, id="healthy"),
-        pytest.param(host(HANGING, report=MAP, users=USERS), None, id="multipathd hangs"),
-        pytest.param(host(HANGING, report=MAP, users=USERS, fabric=STALL), USERS, id="multipathd hangs with the I/O"),
-        pytest.param(
-            host(HANGING, report=MAP, users=USERS, fabric=STALL, online=False), None, id="offline after a stall"
-        ),
-        pytest.param(host(STOPPED, users=USERS, proxmox=pve()), None, id="only Proxmox VE reports"),
-        pytest.param(host(agent(release="0.2.1")), Users(unseen="old-release"), id="old release"),
-        pytest.param(
-            host(values={"pathfleet-users": b"{}"}), Users(unseen="starting"), id="value of an earlier start"
-        ),
-        pytest.param(host(agent(release=None)), None, id="no value"),
-    ],
-)
-def test_users_count_only_while_an_agent_follows_them(found, users):
-    assert reported_users([found]).get("n1") == users
 
 
 @pytest.mark.parametrize(

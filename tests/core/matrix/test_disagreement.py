@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._matrix.disagreement import lun_facts
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.report import Report
+from pathfleet.core.matrix.disagreement import lun_facts
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.report import Report
 from tests.core.matrix.columns import NOW, OPTIMAL
 from tests.core.matrix.reports import MAP, agent, host
 

@@ -2,10 +2,10 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._config.configuration import Configuration
-from pathfleet.core._matrix.expectation import Expected, expectations
-from pathfleet.core._report.proxmox import Lun
-from pathfleet.core._storage import storagecfg
+from pathfleet.core.config.configuration import Configuration
+from pathfleet.core.matrix.expectation import Expected, expectations
+from pathfleet.core.report.proxmox import Lun
+from pathfleet.core.storage import storagecfg
 
 ALL = ["n1", "n2", "n3"]
 

@@ -3,11 +3,11 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.notes import NO_NOTES, Notes
-from pathfleet.core._matrix.labels import Clues, clues_of, labels
-from pathfleet.core._matrix.matrix import LunHead, State
-from pathfleet.core._report.report import Report
-from pathfleet.core._report.users import GROUP, GUEST, MOUNT, POOL, User, Users
+from pathfleet.core.matrix.labels import Clues, clues_of, labels
+from pathfleet.core.matrix.matrix import LunHead, State
+from pathfleet.core.report.notes import NO_NOTES, Notes
+from pathfleet.core.report.report import Report
+from pathfleet.core.report.users import GROUP, GUEST, MOUNT, POOL, User, Users
 from tests.core.matrix.columns import NOW, OPTIMAL
 from tests.core.matrix.reports import MAP, cabled, host
 

@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._fabric.notes import Notes
-from pathfleet.core._matrix.expectation import Expected
-from pathfleet.core._matrix.leaving import Demand, Leaving, fate
+from pathfleet.core.matrix.expectation import Expected
+from pathfleet.core.matrix.leaving import Demand, Leaving, fate
+from pathfleet.core.report.notes import Notes
 
 
 @pytest.mark.parametrize(

@@ -8,16 +8,16 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._config.rollout.applied import Applied
-from pathfleet.core._matrix import column
-from pathfleet.core._matrix.change import CellChange, Change, LunChange, Matrix, NodeChange
-from pathfleet.core._matrix.column import Column, Published, WrongClock
-from pathfleet.core._matrix.expectation import Expectations, Expected
-from pathfleet.core._matrix.matrix import WORST_FIRST, AgedCell, Document, Lun, NodeHead, State, is_calm, node_head
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.node import PublishedNodeInfo, Versions
-from pathfleet.core._report.report import MapReport, Report
-from pathfleet.core._store import wire
+from pathfleet.core.config.rollout.applied import Applied
+from pathfleet.core.matrix import column
+from pathfleet.core.matrix.change import CellChange, Change, LunChange, Matrix, NodeChange
+from pathfleet.core.matrix.column import Column, Published, WrongClock
+from pathfleet.core.matrix.expectation import Expectations, Expected
+from pathfleet.core.matrix.matrix import WORST_FIRST, AgedCell, Document, Lun, NodeHead, State, is_calm, node_head
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.node import PublishedNodeInfo, Versions
+from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.wire import wire
 from tests.core.matrix.columns import DEGRADED, FAILED, NOW, OPTIMAL, matrix, node, rows
 from tests.core.matrix.reports import DISKS, MAP, NVME, agent, cabled, host, pve
 

@@ -4,20 +4,20 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._config import configuration
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.rules import BY_CODE
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, judge_all
-from pathfleet.core._maps.ports import Port
-from pathfleet.core._maps.stalls import Stalls
-from pathfleet.core._matrix import column
-from pathfleet.core._matrix.clock import wrong_clock
-from pathfleet.core._matrix.expectation import Expected, expectations
-from pathfleet.core._matrix.matrix import node_head
-from pathfleet.core._report.snapshot import Snapshot, contents
-from pathfleet.core._storage.storagecfg import Storages
-from pathfleet.core._store import wire
+from pathfleet.core.config import configuration
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.rules import BY_CODE
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, judge_all
+from pathfleet.core.maps.ports import Port
+from pathfleet.core.maps.stalls import Stalls
+from pathfleet.core.matrix import column
+from pathfleet.core.matrix.clock import wrong_clock
+from pathfleet.core.matrix.expectation import Expected, expectations
+from pathfleet.core.matrix.matrix import node_head
+from pathfleet.core.report.snapshot import Snapshot, contents
+from pathfleet.core.storage.storagecfg import Storages
+from pathfleet.core.wire import wire
 from tests.core.matrix.columns import NOW, OPTIMAL, node, rows
 from tests.replies import group, map_, path, reply
 

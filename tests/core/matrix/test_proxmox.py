@@ -8,15 +8,15 @@ from typing import Any
 
 import pytest
 
-from pathfleet.core._config import configuration
-from pathfleet.core._matrix import column
-from pathfleet.core._matrix.change import Matrix
-from pathfleet.core._matrix.expectation import expectations
-from pathfleet.core._matrix.matrix import Document
-from pathfleet.core._report import report
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._storage import storagecfg
-from pathfleet.core._store import wire
+from pathfleet.core.config import configuration
+from pathfleet.core.matrix import column
+from pathfleet.core.matrix.change import Matrix
+from pathfleet.core.matrix.expectation import expectations
+from pathfleet.core.matrix.matrix import Document
+from pathfleet.core.report import report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.wire import wire
 from tests.proxmox import sections, status
 from tests.proxmox.status import Seen
 

@@ -3,11 +3,11 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._matrix.column import UNACCEPTED
-from pathfleet.core._matrix.published import CUT, Published, read
-from pathfleet.core._report import examination, report, users
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._store import wire
+from pathfleet.core.matrix.column import UNACCEPTED
+from pathfleet.core.matrix.published import CUT, Published, read
+from pathfleet.core.report import examination, report, users
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.wire import wire
 from tests.core.matrix.columns import FAILED, NOW, OPTIMAL
 from tests.core.matrix.reports import MISLED
 from tests.proxmox import status

@@ -3,8 +3,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._matrix.matrix import AgedCell, Document, Lun, NodeRow, State
-from pathfleet.core._matrix.worse import worse
+from pathfleet.core.matrix.matrix import AgedCell, Document, Lun, NodeRow, State
+from pathfleet.core.matrix.worse import worse
 
 
 def cluster(health=None, paths=None, **of_node):

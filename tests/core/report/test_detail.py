@@ -5,12 +5,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from pathfleet.core._maps.dmstatus import KernelPath
-from pathfleet.core._maps.health import Facts, Health, KernelMap, Verdict, judge
-from pathfleet.core._maps.maps import Map, Path, PathGroup
-from pathfleet.core._maps.ports import Port
-from pathfleet.core._report.detail import Detail, MapDetail, content, decode, detail_of
-from pathfleet.core._store import wire
+from pathfleet.core.maps.dmstatus import KernelPath
+from pathfleet.core.maps.health import Facts, Health, KernelMap, Verdict, judge
+from pathfleet.core.maps.maps import Map, Path, PathGroup
+from pathfleet.core.maps.ports import Port
+from pathfleet.core.report.detail import Detail, MapDetail, content, decode, detail_of
+from pathfleet.core.wire import wire
 from pathfleet.errors import Malformed
 
 TIME = 1751546766

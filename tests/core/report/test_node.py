@@ -3,9 +3,9 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report.node import NodeInfo, PublishedNodeInfo, Versions, content, decode
-from pathfleet.core._store import wire
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.node import NodeInfo, PublishedNodeInfo, Versions, content, decode
+from pathfleet.core.wire import wire
 from pathfleet.errors import Malformed
 
 INFO = NodeInfo(Daemon.RUNNING.value, 1751540000, Versions("0.1.0", "0.9.4"), api="https://192.0.2.1:8443")

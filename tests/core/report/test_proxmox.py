@@ -6,7 +6,7 @@ import zlib
 
 import pytest
 
-from pathfleet.core._report import proxmox, report
+from pathfleet.core.report import proxmox, report
 from pathfleet.errors import Malformed
 from tests.proxmox import value
 

@@ -13,10 +13,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._maps.health import Health, Verdict
-from pathfleet.core._maps.maps import Map
-from pathfleet.core._report import report
-from pathfleet.core._report.report import (
+from pathfleet.core.maps.health import Health, Verdict
+from pathfleet.core.maps.maps import Map
+from pathfleet.core.report import report
+from pathfleet.core.report.report import (
     EXPECTED_KEY,
     KEY,
     MapReport,
@@ -29,7 +29,7 @@ from pathfleet.core._report.report import (
     summarise,
     unpack,
 )
-from pathfleet.core._store import wire
+from pathfleet.core.wire import wire
 from pathfleet.errors import Malformed, Torn
 
 TIME = 1751546766

@@ -5,9 +5,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._storage import messages, tasks
-from pathfleet.core._storage.messages import Reply
-from pathfleet.core._storage.tasks import Holder, MapUse, PathSeen
+from pathfleet.core.storage import messages, tasks
+from pathfleet.core.storage.messages import Reply
+from pathfleet.core.storage.tasks import Holder, MapUse, PathSeen
 from pathfleet.errors import (
     BadRequest,
     BadValue,

@@ -4,10 +4,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._config.configuration import Configuration
-from pathfleet.core._matrix.expectation import Expected, expectations
-from pathfleet.core._storage import storagecfg
-from pathfleet.core._storage.storagecfg import Storage, Unfit, Volume, parse, volume
+from pathfleet.core.config.configuration import Configuration
+from pathfleet.core.matrix.expectation import Expected, expectations
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.storage.storagecfg import Storage, Unfit, Volume, parse, volume
 from pathfleet.errors import BadRequest, BadValue, NotFound
 
 A = "36000000000000000000000000000000a"

@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._storage import volumes
-from pathfleet.core._storage.volumes import Disk, Group, LogicalVolume
+from pathfleet.core.storage import volumes
+from pathfleet.core.storage.volumes import Disk, Group, LogicalVolume
 from pathfleet.errors import BadValue, CannotTell
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"

@@ -1,6 +1,6 @@
 """Sizes that a sentence compares."""
 
-from pathfleet.core._text.quantities import size_texts, sizes_of
+from pathfleet.core.text.quantities import size_texts, sizes_of
 
 GIB = 1 << 30
 

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from pathfleet.core._text import quantities, typed_names
+from pathfleet.core.text import quantities, typed_names
 from pathfleet.errors import BadRequest, BadValue
 
 NAA = "600a0980aaaa00000000000000000001"

@@ -1,10 +1,10 @@
 """Evidence about the use of LUN `w` on node n1."""
 
-from pathfleet.core._fabric.causes.users import AffectedUser, Blocked
-from pathfleet.core._fabric.report import BareDisk, FabricReport
-from pathfleet.core._report.examination import MOUNTS, Examination, trait
-from pathfleet.core._report.users import GROUP, GUEST, MOUNT, PROGRAM, User, Users
-from pathfleet.core._use.states import Evidence
+from pathfleet.core.report.cause_users import AffectedUser, Blocked
+from pathfleet.core.report.examination import MOUNTS, Examination, trait
+from pathfleet.core.report.fabric import BareDisk, FabricReport
+from pathfleet.core.report.users import GROUP, GUEST, MOUNT, PROGRAM, User, Users
+from pathfleet.core.use.states import Evidence
 from tests.core.matrix.columns import NOW
 from tests.core.matrix.reports import MAP, host
 

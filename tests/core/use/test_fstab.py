@@ -4,10 +4,10 @@ import shutil
 
 import pytest
 
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.local import examination
-from pathfleet.core._report.users import FORMER, User, Users
-from pathfleet.core._use import fstab
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.local import examination
+from pathfleet.core.report.users import FORMER, User, Users
+from pathfleet.core.use import fstab
 from tests.core.matrix import reports
 from tests.system.boot_host import WWID, Host
 

@@ -3,16 +3,16 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._doctor import local
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.rules.leftovers import leftover_map
-from pathfleet.core._doctor.rules.nvme import nvme_dead_disk
-from pathfleet.core._fabric.notes import CLUSTER, Notes
-from pathfleet.core._facts.node_facts import Disk, Holder, NodeFacts
-from pathfleet.core._matrix.column import Published
-from pathfleet.core._report.examination import MOUNTS
-from pathfleet.core._report.nvme import NvmeInfo
-from pathfleet.core._report.users import GROUP, MOUNT, User, Users
+from pathfleet.core.doctor import local
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.rules.leftovers import leftover_map
+from pathfleet.core.doctor.rules.nvme import nvme_dead_disk
+from pathfleet.core.facts.node_facts import Disk, Holder, NodeFacts
+from pathfleet.core.matrix.column import Published
+from pathfleet.core.report.examination import MOUNTS
+from pathfleet.core.report.notes import CLUSTER, Notes
+from pathfleet.core.report.nvme import NvmeInfo
+from pathfleet.core.report.users import GROUP, MOUNT, User, Users
 from tests.core.matrix.columns import NOW
 from tests.core.matrix.reports import MAP, RUNNING, host
 

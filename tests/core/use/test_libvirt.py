@@ -6,13 +6,13 @@ import shutil
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.local import examination
-from pathfleet.core._report.examination import DEFINED_GUESTS, decode, encode
-from pathfleet.core._report.users import FORMER, GUEST, User
-from pathfleet.core._use import libvirt
-from pathfleet.core._use.states import Need, Use, use_of
-from pathfleet.system._facts.examine import private_signs
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.local import examination
+from pathfleet.core.report.examination import DEFINED_GUESTS, decode, encode
+from pathfleet.core.report.users import FORMER, GUEST, User
+from pathfleet.core.use import libvirt
+from pathfleet.core.use.states import Need, Use, use_of
+from pathfleet.system.facts.examine import private_signs
 from tests.core.use.sites import having, node, site
 from tests.system.boot_host import EUI, SECRET, WWID, Host
 

@@ -1,21 +1,21 @@
-"""The tables of `core._problems.severity` and `core._use.ended`, and what all outputs make of them."""
+"""The tables of `core.use.severity` and `core.use.ended`, and what all outputs make of them."""
 
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.conditions import of_problems
-from pathfleet.core._doctor.findings import SEVERITIES, Examined, on_node
-from pathfleet.core._doctor.harm import harm
-from pathfleet.core._doctor.mutes import FOREVER
-from pathfleet.core._doctor.problems import acceptance, problems
-from pathfleet.core._doctor.rules import RULES
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._matrix.expectation import Expected
-from pathfleet.core._problems.record import ProblemRecord
-from pathfleet.core._problems.severity import severity_of
-from pathfleet.core._report.report import MapReport, Report
-from pathfleet.core._report.snapshot import Snapshot
-from pathfleet.core._use.ended import Memory, remembered
+from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.doctor.diagnosis import acceptance, problems
+from pathfleet.core.doctor.findings import SEVERITIES, Examined, on_node
+from pathfleet.core.doctor.harm import harm
+from pathfleet.core.doctor.mutes import FOREVER
+from pathfleet.core.doctor.problems.record import ProblemRecord
+from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.matrix.expectation import Expected
+from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.use.ended import Memory, remembered
+from pathfleet.core.use.severity import severity_of
 from tests.core.matrix.columns import NOW
 from tests.core.matrix.reports import MAP, agent
 from tests.core.use import sites

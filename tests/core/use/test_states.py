@@ -3,13 +3,13 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes.users import Blocked
-from pathfleet.core._fabric.notes import CLUSTER, Notes
-from pathfleet.core._matrix.expectation import Expected
-from pathfleet.core._report import users
-from pathfleet.core._report.users import GUEST, HIDEPID
-from pathfleet.core._use import reports, texts
-from pathfleet.core._use.states import use_of
+from pathfleet.core.matrix.expectation import Expected
+from pathfleet.core.report import users
+from pathfleet.core.report.cause_users import Blocked
+from pathfleet.core.report.notes import CLUSTER, Notes
+from pathfleet.core.report.users import GUEST, HIDEPID
+from pathfleet.core.use import reports, texts
+from pathfleet.core.use.states import use_of
 from tests.core.matrix.reports import MAP, agent, host, pve
 from tests.core.use.sites import BARE, FIO, LOST, PEER, SRV, STOPPED, VG, VM, W, having, node, site
 

@@ -3,14 +3,14 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._doctor.mutes import Mute
-from pathfleet.core._doctor.problems import Problem, Unchecked
-from pathfleet.core._fabric.causes.document import CauseEntry
-from pathfleet.core._matrix.matrix import Document, Lun, NodeRow, State
-from pathfleet.core._problems.outputs import Concerned
-from pathfleet.core._view.answers import TEXT_LIMIT, Mention
-from pathfleet.core._view.status import Status
-from pathfleet.core._view.summary import summary_of
+from pathfleet.core.doctor.diagnosis import Problem, Unchecked
+from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.problems.outputs import Concerned
+from pathfleet.core.fabric.answers.messages import TEXT_LIMIT, Mention
+from pathfleet.core.matrix.causes import CauseEntry
+from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, State
+from pathfleet.core.view.status import Status
+from pathfleet.core.view.summary import summary_of
 
 LUNS = [Lun(f"3600{name}", name, State.OPTIMAL) for name in ("db", "mail", "web")]
 NODES = [NodeRow("n1", True, "running")]

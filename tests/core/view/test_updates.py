@@ -8,14 +8,13 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._config import configuration
-from pathfleet.core._doctor import mutes
-from pathfleet.core._doctor.problems import problems
-from pathfleet.core._fabric import notes, windows
-from pathfleet.core._fabric import report as fabric
-from pathfleet.core._report import detail, report, users
-from pathfleet.core._store.wire import stamp
-from pathfleet.core._view.view import View
+from pathfleet.core.config import configuration
+from pathfleet.core.doctor import mutes
+from pathfleet.core.doctor.diagnosis import problems
+from pathfleet.core.fabric import windows
+from pathfleet.core.report import detail, fabric, notes, report, users
+from pathfleet.core.view.view import View
+from pathfleet.core.wire.wire import stamp
 from pathfleet.errors import NotFound
 from tests.core.fabric.published import HOSTS
 from tests.core.fabric.san import Fault, San, topology

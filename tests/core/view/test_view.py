@@ -3,24 +3,24 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cli._view.one_line import verdict
-from pathfleet.cluster._doctor.diagnosis import look
-from pathfleet.core._alerts.conditions import of_problems
-from pathfleet.core._config import configuration
-from pathfleet.core._config.rollout import applied
-from pathfleet.core._doctor import mutes
-from pathfleet.core._doctor.accepting import plan
-from pathfleet.core._doctor.problems import problems
-from pathfleet.core._doctor.rules import NOW as CURRENT
-from pathfleet.core._maps.health import Flag
-from pathfleet.core._report import boot, detail, node, report
-from pathfleet.core._report import log as _log
-from pathfleet.core._report.report import MapReport
-from pathfleet.core._store.wire import STALE, stamp
-from pathfleet.core._view.view import ROLLOUT_SECONDS, View
-from pathfleet.core.doctor.problems import HANDLING
-from pathfleet.core.view import view_of
+from pathfleet.cli.view.one_line import verdict
+from pathfleet.cluster.doctor.diagnosis import look
+from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.config import configuration
+from pathfleet.core.config.rollout import applied
+from pathfleet.core.doctor import mutes
+from pathfleet.core.doctor.accepting import plan
+from pathfleet.core.doctor.diagnosis import problems
+from pathfleet.core.doctor.rules import NOW as CURRENT
+from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.maps.health import Flag
+from pathfleet.core.report import boot, detail, node, report
+from pathfleet.core.report import log as _log
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.view.view import ROLLOUT_SECONDS, View
+from pathfleet.core.wire.wire import STALE, stamp
 from tests.core.fabric.san import Fault, San, topology
+from tests.core.views import view_of
 
 NOW = 1_800_000_000
 CONFIGURED = {configuration.FILE: b"defaults: defaults\n\tno-path-retry 3\n"}
@@ -45,14 +45,16 @@ def told(view, now=NOW):
     status, examined = view.status(now), view.examined(now)
     codes = [each.code for each in status.problems]
     assert problems(examined) == status.problems, "skipping healthy maps changes nothing"
-    assert {each.code for each, _ in look(examined)[0]} & {*HANDLING} == {*codes}
+    assert {each.code for each, _ in look(examined)[0]} & {rule.code for rule in RULES if not rule.is_advice} == {
+        *codes
+    }
     assert {each.id for each in status.causes} <= {each.cause for each in status.problems}
     alerts = {each.id: each.severity for each in of_problems(status.problems, examined) if not each.muted}
     return codes, verdict(status).line.split()[1], alerts
 
 
 def test_every_current_failure_is_a_problem():
-    assert {*CURRENT} <= {*HANDLING}
+    assert {*CURRENT} <= {rule.code for rule in RULES if not rule.is_advice}
 
 
 @pytest.mark.parametrize(

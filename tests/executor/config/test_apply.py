@@ -11,16 +11,16 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._config.render import Wanted
+from pathfleet.core.config.render import Wanted
 from pathfleet.errors import Refused
-from pathfleet.executor._config import naming
-from pathfleet.executor._config.apply import NOT_RUNNING, Applier, Outcome
-from pathfleet.system._maps.dropins import Attempt, Files
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._maps.multipathd_unit import MultipathdUnit
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._maps.wwids import Wwids
-from pathfleet.system._process.atomic_files import Disk
+from pathfleet.executor.config import naming
+from pathfleet.executor.config.apply import NOT_RUNNING, Applier, Outcome
+from pathfleet.system.maps.dropins import Attempt, Files
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.maps.multipathd_unit import MultipathdUnit
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.wwids import Wwids
+from pathfleet.system.process.atomic_files import Disk
 from tests.executor.apply_bench import BRIEF, FAST, HASTY, UNLISTED, Host, lab, wanted, wwid
 from tests.executor.simulated import simulated
 from tests.patience import until
@@ -392,7 +392,7 @@ async def test_a_short_lock_of_another_process_is_no_failure(host):
 
 @simulated
 async def test_only_one_process_applies_at_a_time(host: Host, monkeypatch) -> None:
-    monkeypatch.setattr("pathfleet.executor._config.apply._LOCK_SECONDS", 0)
+    monkeypatch.setattr("pathfleet.executor.config.apply._LOCK_SECONDS", 0)
     with Files(host.etc, host.state).locked():
         outcome = await host.applier.apply(GOOD)
     assert outcome.error is not None
@@ -588,7 +588,7 @@ async def test_a_limit_waits_during_a_stall(host, monkeypatch, file, content):
     await host.applier.apply(GOOD)
     read = host.node.sysfs.content
     monkeypatch.setattr(host.node.sysfs, "content", lambda path: content if path.endswith(file) else read(path))
-    monkeypatch.setattr("pathfleet.system._traffic.stalls._STEPS", 1)
+    monkeypatch.setattr("pathfleet.system.traffic.stalls._STEPS", 1)
     assert (await host.applier.apply(QUEUE)).error is None
     before = host.tree()
     assert "queued or stalled" in (await host.applier.apply(GOOD)).error
@@ -654,7 +654,7 @@ async def test_nothing_reconfigures_while_a_path_holds_requests(host, monkeypatc
     sysfs, count = host.node.sysfs, host.reconfigurations()
     read, counters = sysfs.content, {"stat": b"1 0 8 0 0 0 0 0 1 0 0", "inflight": b"       0        1\n"}
     monkeypatch.setattr(sysfs, "content", lambda path: counters.get(Path(path).name) or read(path))
-    monkeypatch.setattr("pathfleet.system._traffic.stalls._STEPS", 1)
+    monkeypatch.setattr("pathfleet.system.traffic.stalls._STEPS", 1)
     outcome = await host.applier.apply(QUEUE)
     (of_retire,) = await host.applier.retired.add("3600b", forget=False)
     for reason in outcome.error, of_retire, await host.applier.why_wait(is_rollback=True):
@@ -679,5 +679,5 @@ async def test_a_failed_path_with_requests_holds_a_reconfigure(host, monkeypatch
     }
     read = sysfs.content
     monkeypatch.setattr(sysfs, "content", lambda path: counters.get(path) or read(path))
-    monkeypatch.setattr("pathfleet.system._traffic.stalls._STEPS", 1)
+    monkeypatch.setattr("pathfleet.system.traffic.stalls._STEPS", 1)
     assert ("can hang multipathd" in (await host.applier.why_wait(is_rollback=True) or "")) == waits

@@ -13,20 +13,20 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster._config import config_files, rollout_state
-from pathfleet.core._config.configuration import FILE, OVERRIDES_FILE, combined_digest
-from pathfleet.core._config.render import Wanted, wanted
-from pathfleet.core._config.rollout import applied, stages
-from pathfleet.core._config.rollout.applied import Applied
-from pathfleet.core._report import node as node_value
-from pathfleet.core._store import wire
+from pathfleet.cluster.config import config_files, rollout_state
+from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE, combined_digest
+from pathfleet.core.config.render import Wanted, wanted
+from pathfleet.core.config.rollout import applied, stages
+from pathfleet.core.config.rollout.applied import Applied
+from pathfleet.core.report import node as node_value
+from pathfleet.core.wire import wire
 from pathfleet.errors import Refused, StoreError
-from pathfleet.executor._config import follow
-from pathfleet.executor._config.apply import NOT_RUNNING, Applier, Outcome
-from pathfleet.executor._config.follow import Follower
+from pathfleet.executor.config import follow
+from pathfleet.executor.config.apply import NOT_RUNNING, Applier, Outcome
+from pathfleet.executor.config.follow import Follower
 from pathfleet.store import Members, Store, open_store
-from pathfleet.system._maps.dropins import Attempt, Files
-from pathfleet.system._process import supervise
+from pathfleet.system.maps.dropins import Attempt, Files
+from pathfleet.system.process import supervise
 from tests import proxmox
 from tests.executor.apply_bench import FAST, FRAGILE, UNLISTED, Host, lab, wwid
 from tests.fakes import Memory, MemoryStore
@@ -451,7 +451,7 @@ async def test_a_node_without_journal_and_store_keeps_its_configuration(host: Ho
 
 
 async def test_a_node_reports_its_configuration_while_another_process_applies(host: Host, monkeypatch) -> None:
-    monkeypatch.setattr("pathfleet.executor._config.apply._LOCK_SECONDS", 0)
+    monkeypatch.setattr("pathfleet.executor.config.apply._LOCK_SECONDS", 0)
     store = await filled(MemoryStore("pve1"))
     await Follower(store, host.applier).once()
     files = Files(host.etc, host.state)

@@ -2,12 +2,12 @@
 
 import pytest
 
-from pathfleet.core._config.rollout import kernel_values
-from pathfleet.core._config.rollout.applied import Leftover
-from pathfleet.core._config.rollout.leftover_texts import advice
-from pathfleet.core._maps.maps import decode
-from pathfleet.system._maps import kernel_values as kernel
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.core.config.rollout import kernel_values
+from pathfleet.core.config.rollout.applied import Leftover
+from pathfleet.core.config.rollout.leftover_texts import advice
+from pathfleet.core.maps.maps import decode
+from pathfleet.system.maps import kernel_values as kernel
+from pathfleet.system.maps.sysfs import Sysfs
 from tests import replies
 from tests.executor.apply_bench import FRAGILE, lab, wanted, wwid
 from tests.patience import until
@@ -65,7 +65,7 @@ async def test_a_stalled_map_is_reloaded_only_after_its_stall(host, map_, monkey
     await apply(host, "no_path_retry 7")
     await apply(host, "")
     with monkeypatch.context() as patch:
-        patch.setattr("pathfleet.executor._config.leftovers.stalled_luns", all_stalled)
+        patch.setattr("pathfleet.executor.config.leftovers.stalled_luns", all_stalled)
         await steps(host)
     assert map_.queue
     await steps(host)

@@ -10,15 +10,15 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._config import configuration, map_names, renames
-from pathfleet.core._config.map_names import Kept
-from pathfleet.core._config.render import DropIns, Wanted, wanted
-from pathfleet.core._config.rollout import applied
-from pathfleet.core._config.rollout.applied import Applied
-from pathfleet.executor._config import naming
-from pathfleet.executor._config.follow import Follower
-from pathfleet.system._maps.dropins import Files
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.core.config import configuration, map_names, renames
+from pathfleet.core.config.map_names import Kept
+from pathfleet.core.config.render import DropIns, Wanted, wanted
+from pathfleet.core.config.rollout import applied
+from pathfleet.core.config.rollout.applied import Applied
+from pathfleet.executor.config import naming
+from pathfleet.executor.config.follow import Follower
+from pathfleet.system.maps.dropins import Files
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.executor.apply_bench import BRIEF, FRAGILE, Host, lab, wwid
 from tests.executor.simulated import simulated
 from tests.fakes import MemoryStore

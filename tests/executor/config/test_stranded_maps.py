@@ -2,9 +2,9 @@
 
 import pytest
 
-from pathfleet.executor._config import stranded_maps
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.executor.config import stranded_maps
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.executor.task_bench import WWID
 from tests.fakes import FakeDaemon, hangs
 from tests.replies import group, map_, path, reply

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._config.render import DropIns
-from pathfleet.core._config.rollout.map_changes import verdicts
-from pathfleet.core._maps.maps import Map
+from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.rollout.map_changes import verdicts
+from pathfleet.core.maps.maps import Map
 from pathfleet.errors import CannotTell, NotRunning
-from pathfleet.executor._config.verify import Failed, Timing, Watch
+from pathfleet.executor.config.verify import Failed, Timing, Watch
 from pathfleet.store import LEASE_SECONDS
-from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.system.maps.multipathd import Multipathd
 from tests.executor.apply_bench import FAST
 from tests.fakes import FakeDaemon
 from tests.replies import group, help_text, map_, path, reply

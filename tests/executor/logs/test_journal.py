@@ -10,16 +10,16 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._storage import messages
-from pathfleet.core._storage.log_task import ReadLog
+from pathfleet.core.storage import messages
+from pathfleet.core.storage.log_task import ReadLog
 from pathfleet.errors import Malformed, Unreachable
-from pathfleet.executor._logs import journal as _journal
-from pathfleet.executor._server.service import TaskSocket
-from pathfleet.system._logs import journalctl
-from pathfleet.system._logs import journald as _journald
-from pathfleet.system._logs.journalctl import Journalctl
-from pathfleet.system._process import program
-from pathfleet.system._services.executor import Executor
+from pathfleet.executor.logs import journal as _journal
+from pathfleet.executor.server.service import TaskSocket
+from pathfleet.system.logs import journalctl
+from pathfleet.system.logs import journald as _journald
+from pathfleet.system.logs.journalctl import Journalctl
+from pathfleet.system.process import program
+from pathfleet.system.services.executor import Executor
 from tests import journald as real
 
 pytestmark = [pytest.mark.anyio, pytest.mark.system]
@@ -143,8 +143,8 @@ async def test_of_a_long_boot_only_file_systems_are_read_in_full(journald, open_
 async def test_journalctl_ends_with_a_killed_executor(journald):
     script = f"""
 import asyncio
-from pathfleet.system._logs.journalctl import Journalctl
-from pathfleet.system._logs.journald import Watch
+from pathfleet.system.logs.journalctl import Journalctl
+from pathfleet.system.logs.journald import Watch
 Watch._hanging = Watch._dropping = lambda *_: None
 async def main():
     async for lines in Journalctl({journald.journalctl}).follow(""):

@@ -9,16 +9,16 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._config.render import OUR_FILES
-from pathfleet.core._storage.proxmox_tasks import ChangeProxmox, Ended, EndTrial, HandOver, TrySettings, Unlist
+from pathfleet.core.config.render import OUR_FILES
+from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, Ended, EndTrial, HandOver, TrySettings, Unlist
 from pathfleet.errors import BadRequest, Busy, CannotTell, Refused
-from pathfleet.executor._config import naming
-from pathfleet.executor._config.verify import Watch
-from pathfleet.executor._platform.proxmox import ProxmoxWork
-from pathfleet.system._maps.dropins import TRIAL, Files
-from pathfleet.system._maps.wwids import Wwids
-from pathfleet.system._process.program import Ended as Exited
-from pathfleet.system._services.pvesh import Pvesh
+from pathfleet.executor.config import naming
+from pathfleet.executor.config.verify import Watch
+from pathfleet.executor.platform.proxmox import ProxmoxWork
+from pathfleet.system.maps.dropins import TRIAL, Files
+from pathfleet.system.maps.wwids import Wwids
+from pathfleet.system.process.program import Ended as Exited
+from pathfleet.system.services.pvesh import Pvesh
 from tests.executor.apply_bench import FAST, Host, lab, wanted, wwid
 from tests.patience import BUSY_SECONDS, until
 

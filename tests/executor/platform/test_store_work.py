@@ -12,32 +12,31 @@ from typing import cast
 
 import pytest
 
-from pathfleet.agent._maps.collector import Snapshot
-from pathfleet.agent._report.publish import Publisher
-from pathfleet.cluster._store import tokens
-from pathfleet.core._alerts import routes
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._config import configuration
-from pathfleet.core._config.render import Wanted, wanted
-from pathfleet.core._config.rollout import stages
-from pathfleet.core._fabric import report as fabric
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report import detail, node, report
-from pathfleet.core._report.node import NodeInfo, Versions
-from pathfleet.core._storage import storagecfg
-from pathfleet.core._storage import store_tasks as tasks
-from pathfleet.core._store import wire
+from pathfleet.agent.maps.collector import Snapshot
+from pathfleet.agent.report.publish import Publisher
+from pathfleet.cluster.store import tokens
+from pathfleet.core.alerts import routes
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.config import configuration
+from pathfleet.core.config.render import Wanted, wanted
+from pathfleet.core.config.rollout import stages
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report import detail, fabric, node, report
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.storage import store_tasks as tasks
+from pathfleet.core.wire import wire
 from pathfleet.errors import Conflict, LockBusy, PathfleetError, Refused, StoreError, StoreUnavailable
-from pathfleet.executor._platform import store_work
-from pathfleet.executor._platform.store_work import StoreWork, check_storages
-from pathfleet.executor._server import service
-from pathfleet.executor._server.service import TaskSocket
+from pathfleet.executor.platform import store_work
+from pathfleet.executor.platform.store_work import StoreWork, check_storages
+from pathfleet.executor.server import service
+from pathfleet.executor.server.service import TaskSocket
 from pathfleet.store import File, keep_aside
-from pathfleet.store._pmxcfs.agent_engine import PmxcfsAgentStore
-from pathfleet.store._pmxcfs.engine import PmxcfsStore
-from pathfleet.system._services.executor import Executor
+from pathfleet.store.pmxcfs.agent_engine import PmxcfsAgentStore
+from pathfleet.store.pmxcfs.engine import PmxcfsStore
+from pathfleet.system.services.executor import Executor
 from tests.patience import until
 from tests.replies import map_, reply
 from tests.store.needs import require_libqb

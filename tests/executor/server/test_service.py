@@ -12,22 +12,22 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.core._config.effects import Setup
-from pathfleet.core._config.map_names import Seen
-from pathfleet.core._facts.node_facts import NodeFacts
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._storage import tasks
-from pathfleet.core._storage.messages import Accepted, Reply
-from pathfleet.core._storage.tasks import AnyTask, Holder, PathSeen
+from pathfleet.core.config.effects import Setup
+from pathfleet.core.config.map_names import Seen
+from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.storage import tasks
+from pathfleet.core.storage.messages import Accepted, Reply
+from pathfleet.core.storage.tasks import AnyTask, Holder, PathSeen
 from pathfleet.errors import Busy, CannotTell, Malformed, NotFound, NotRunning, Refused, Unreachable
-from pathfleet.executor._server.service import Executor, TaskSocket
-from pathfleet.executor._storage.group_tasks import GroupWork
-from pathfleet.executor._storage.map_tasks import MapWork
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._process.program import Ended, StillRunning
-from pathfleet.system._services import executor as client
-from pathfleet.system._storage import lvm
-from pathfleet.system._storage.lvm import LVM
+from pathfleet.executor.server.service import Executor, TaskSocket
+from pathfleet.executor.storage.group_tasks import GroupWork
+from pathfleet.executor.storage.map_tasks import MapWork
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.process.program import Ended, StillRunning
+from pathfleet.system.services import executor as client
+from pathfleet.system.storage import lvm
+from pathfleet.system.storage.lvm import LVM
 from tests import hostile
 from tests.fakes import FakeDaemon
 from tests.hostile import needs_root
@@ -146,7 +146,7 @@ async def test_paths_are_counted_only_in_a_readable_status(host: Host, groups: s
 
 
 async def test_no_second_dmsetup_waits_for_a_thin_pool(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pathfleet.system._process.program.is_blocked", lambda name: name == "dmsetup")
+    monkeypatch.setattr("pathfleet.system.process.program.is_blocked", lambda name: name == "dmsetup")
     with pytest.raises(CannotTell, match="an earlier dmsetup"):
         await host.executor.do(tasks.CountPaths())
 

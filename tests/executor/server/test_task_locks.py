@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from pathfleet.errors import Busy
-from pathfleet.executor._server.task_locks import TaskLocks
-from pathfleet.system._process.program import StillRunning
+from pathfleet.executor.server.task_locks import TaskLocks
+from pathfleet.system.process.program import StillRunning
 
 
 async def test_a_task_waits_for_a_lock_only_until_its_deadline() -> None:

@@ -10,11 +10,11 @@ from unittest import mock
 import msgspec
 import pytest
 
-from pathfleet.core._storage import messages
-from pathfleet.core._storage.tasks import AnyTemporaryTask, CreateTemporary, Zeroed, ZeroVolume
-from pathfleet.core._storage.volumes import LogicalVolume
+from pathfleet.core.storage import messages
+from pathfleet.core.storage.tasks import AnyTemporaryTask, CreateTemporary, Zeroed, ZeroVolume
+from pathfleet.core.storage.volumes import LogicalVolume
 from pathfleet.errors import Busy, Malformed, Refused
-from pathfleet.executor._storage.group_tasks import GroupWork
+from pathfleet.executor.storage.group_tasks import GroupWork
 from tests.executor.simulated import simulated
 from tests.executor.task_bench import MIB, OTHER, WWID, running
 from tests.system.lvm_tools import report, volume

@@ -6,9 +6,9 @@ from contextlib import nullcontext
 
 import pytest
 
-from pathfleet.core._storage.tasks import Holder, SeenLun, Sizes
+from pathfleet.core.storage.tasks import Holder, SeenLun, Sizes
 from pathfleet.errors import CannotTell, NotRunning, Refused
-from pathfleet.system._process.program import Ended
+from pathfleet.system.process.program import Ended
 from tests.executor.simulated import simulated
 from tests.executor.task_bench import GIB, MIB, NAMESPACE, OTHER, WWID, running
 from tests.replies import reply

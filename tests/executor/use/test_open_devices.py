@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._report.users import GUEST, PROGRAM
-from pathfleet.core._storage.tasks import FindOpenDevices, OpenDevices, OpenDisk
-from pathfleet.executor._use.open_devices import OpenDevicesWork
-from pathfleet.system._use.scan import Scanner
-from pathfleet.system._use.users import LunUsers
+from pathfleet.core.report.users import GUEST, PROGRAM
+from pathfleet.core.storage.tasks import FindOpenDevices, OpenDevices, OpenDisk
+from pathfleet.executor.use.open_devices import OpenDevicesWork
+from pathfleet.system.use.scan import Scanner
+from pathfleet.system.use.users import LunUsers
 from tests.patience import block_until, until
 from tests.system.processes import LUNS, MAP, host, process
 

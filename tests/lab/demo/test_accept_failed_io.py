@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._report.users import PROGRAM, Users
-from pathfleet.lab._storage.lvm import Tools
+from pathfleet.core.report.users import PROGRAM, Users
+from pathfleet.lab.storage.lvm import Tools
 from tests.truth.admin import rehearse, site
 
 MANUAL = Path(__file__).parents[3] / "docs/alerts.md"

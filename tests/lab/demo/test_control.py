@@ -15,10 +15,10 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from pathfleet.errors import SettingsError
-from pathfleet.lab._demo import control
-from pathfleet.lab._demo.control import Answer, Control, Question, ask
-from pathfleet.lab._fabric.faults import FAULTS
-from pathfleet.lab._fabric.san import Applied, San
+from pathfleet.lab.demo import control
+from pathfleet.lab.demo.control import Answer, Control, Question, ask
+from pathfleet.lab.fabric.faults import FAULTS
+from pathfleet.lab.fabric.san import Applied, San
 from tests import hostile
 from tests.fakes import open_descriptors
 from tests.hostile import needs_root

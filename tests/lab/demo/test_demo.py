@@ -16,22 +16,22 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from pathfleet.agent._maps.collector import Collector
-from pathfleet.agent._report import loop as agent_loop
-from pathfleet.core._report import node as node_value
-from pathfleet.core._report import report
-from pathfleet.core._storage.tasks import ReadSetup
+from pathfleet.agent.maps.collector import Collector
+from pathfleet.agent.report import loop as agent_loop
+from pathfleet.core.report import node as node_value
+from pathfleet.core.report import report
+from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.errors import SettingsError
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import FAULTS, inflict, relieve
-from pathfleet.lab._fabric.topology import Topology
-from pathfleet.lab._host.node import Node
-from pathfleet.store._sqlite.engine import SQLiteStore
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._maps.uevents import Uevent
-from pathfleet.system._services.executor import Executor
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import FAULTS, inflict, relieve
+from pathfleet.lab.fabric.topology import Topology
+from pathfleet.lab.host.node import Node
+from pathfleet.store.sqlite.engine import SQLiteStore
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.uevents import Uevent
+from pathfleet.system.services.executor import Executor
 from tests.cli.commands import run_beside
 from tests.fakes import open_descriptors
 from tests.lab.bench import SMALL

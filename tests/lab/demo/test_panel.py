@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.api._server.server import OPERATIONS
-from pathfleet.cluster._store.tokens import Role
-from pathfleet.lab._demo import panel
-from pathfleet.lab._demo.control import Control
-from pathfleet.lab._fabric.faults import FAULTS
-from pathfleet.lab._fabric.san import Applied
+from pathfleet.api.server.server import OPERATIONS
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.lab.demo import panel
+from pathfleet.lab.demo.control import Control
+from pathfleet.lab.fabric.faults import FAULTS
+from pathfleet.lab.fabric.san import Applied
 from tests.api.site import Site, site
 from tests.lab.bench import Bench
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._maps.health import Facts, Flag, flags
+from pathfleet.core.maps.health import Facts, Flag, flags
 from pathfleet.errors import SettingsError
-from pathfleet.lab._fabric.faults import FAULTS, inflict, relieve
+from pathfleet.lab.fabric.faults import FAULTS, inflict, relieve
 from tests.lab.bench import SMALL, Bench
 
 ALL_HEALTHY = Counter({("optimal", 4, 4): 3})

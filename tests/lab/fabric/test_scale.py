@@ -10,10 +10,10 @@ from tests.lab.bench import SMALL, Bench
 LARGE = r"""
 import re
 from pathlib import Path
-from pathfleet.core._maps import maps
-from pathfleet.lab import san_file
-from pathfleet.lab._maps.replies import Replies
-from pathfleet.lab._fabric.san import San
+from pathfleet.core.maps import maps
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.maps.replies import Replies
+from pathfleet.lab.fabric.san import San
 
 an_eighth = san_file.ready()["large"].replace("count = 64", "count = 8")
 san = San(san_file.load(an_eighth), sockets=lambda host: f"@unused-{host}")

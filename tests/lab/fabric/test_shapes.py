@@ -3,7 +3,7 @@
 import pytest
 
 from pathfleet.errors import SettingsError
-from pathfleet.lab._fabric import san_file
+from pathfleet.lab.fabric import san_file
 from tests.lab.shapes import SHAPES, TWO, shape, text
 
 

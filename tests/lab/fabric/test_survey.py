@@ -10,25 +10,25 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.agent._maps.collector import Collector, Snapshot
-from pathfleet.agent._report.loop import Agent
-from pathfleet.cluster._view import live
-from pathfleet.core._maps.maps import Map
-from pathfleet.core._maps.ports import Port
-from pathfleet.core._matrix.column import Column, Published
-from pathfleet.core._report.node import PublishedNodeInfo, Versions
-from pathfleet.core._report.report import MapReport, Report
+from pathfleet.agent.maps.collector import Collector, Snapshot
+from pathfleet.agent.report.loop import Agent
+from pathfleet.cluster.view import live
+from pathfleet.core.maps.maps import Map
+from pathfleet.core.maps.ports import Port
+from pathfleet.core.matrix.column import Column, Published
+from pathfleet.core.report.node import PublishedNodeInfo, Versions
+from pathfleet.core.report.report import MapReport, Report
 from pathfleet.errors import SettingsError
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.clock import Clock
-from pathfleet.lab._fabric.faults import inflict
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._fabric.survey import survey
-from pathfleet.lab._fabric.topology import Topology
-from pathfleet.lab._host.node import Node
-from pathfleet.store._sqlite.engine import SQLiteStore
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._services.sd_notify import Notifier
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.clock import Clock
+from pathfleet.lab.fabric.faults import inflict
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.fabric.survey import survey
+from pathfleet.lab.fabric.topology import Topology
+from pathfleet.lab.host.node import Node
+from pathfleet.store.sqlite.engine import SQLiteStore
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.services.sd_notify import Notifier
 from tests.lab.bench import SMALL
 
 NVME = SMALL.replace('name = "array1"', 'name = "array1", transport = "nvme-tcp"')

@@ -10,10 +10,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from pathfleet.errors import SettingsError
-from pathfleet.lab._fabric import timeline
-from pathfleet.lab._fabric.clock import Clock
-from pathfleet.lab._fabric.san import Applied
-from pathfleet.lab._fabric.timeline import Step
+from pathfleet.lab.fabric import timeline
+from pathfleet.lab.fabric.clock import Clock
+from pathfleet.lab.fabric.san import Applied
+from pathfleet.lab.fabric.timeline import Step
 from tests.lab.bench import Bench
 from tests.patience import until
 

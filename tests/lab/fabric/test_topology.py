@@ -10,9 +10,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pathfleet.errors import SettingsError
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.fabric import Access, Fabric
-from pathfleet.lab._host.devices import sd_dev_t, sd_name
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.fabric import Access, Fabric
+from pathfleet.lab.host.devices import sd_dev_t, sd_name
 from tests.lab.bench import SMALL, Bench
 
 NAMES = st.text("abcdefghijklmnopqrstuvwxyz0123456789-", min_size=1, max_size=12)

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.lab._host.node import facts_of
-from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.system._facts import facts
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.lab.host.node import facts_of
+from pathfleet.lab.host.sysfs_tree import Tree
+from pathfleet.system.facts import facts
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.lab.bench import SMALL, Bench
 
 

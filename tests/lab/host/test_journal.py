@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from pathfleet.core._logs.journal import entry_of
-from pathfleet.core._logs.tally import Tally
+from pathfleet.core.logs.journal import entry_of
+from pathfleet.core.logs.tally import Tally
 from pathfleet.errors import SettingsError
 from tests.journals import recorded
 from tests.lab.bench import SMALL, Bench

@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._sources.streams import Stream
-from pathfleet.capture.contents import of_stream
-from pathfleet.lab._fabric import faults as lab
-from pathfleet.lab._fabric.san import San
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.sources.streams import Stream
+from pathfleet.lab.fabric import faults as lab
+from pathfleet.lab.fabric.san import San
+from tests.capture.streams import of_stream
 from tests.truth.captured import captures_of
 from tests.vm.san.recordings import CASES, moments, recorded
 from tests.vm.san.sans import HOST, described

@@ -10,23 +10,23 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._maps.collector import Collector
-from pathfleet.agent._report import loop as agent_loop
-from pathfleet.agent._report.loop import Agent
-from pathfleet.core._report import report
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.clock import Clock
-from pathfleet.lab._fabric.faults import inflict, relieve
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._host.node import Node
-from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.lab._host.uevents import Channel, LabUevents
+from pathfleet.agent.maps.collector import Collector
+from pathfleet.agent.report import loop as agent_loop
+from pathfleet.agent.report.loop import Agent
+from pathfleet.core.report import report
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.clock import Clock
+from pathfleet.lab.fabric.faults import inflict, relieve
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.host.node import Node
+from pathfleet.lab.host.sysfs_tree import Tree
+from pathfleet.lab.host.uevents import Channel, LabUevents
 from pathfleet.store import Store, open_store
-from pathfleet.system._facts import examine_disks
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._maps.uevents import LOST, Uevent
-from pathfleet.system._services.sd_notify import Notifier
+from pathfleet.system.facts import examine_disks
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.uevents import LOST, Uevent
+from pathfleet.system.services.sd_notify import Notifier
 from tests.lab.bench import SMALL, Bench
 from tests.patience import until
 

@@ -4,25 +4,25 @@ import time
 
 import pytest
 
-from pathfleet.agent._fabric.connections import Connections
-from pathfleet.agent._maps.baseline import Baseline
-from pathfleet.agent._maps.collector import Collector
-from pathfleet.agent._maps.known_maps import KnownMaps
-from pathfleet.core._report import node
-from pathfleet.core._report.snapshot import contents
-from pathfleet.core._store import wire
-from pathfleet.core.view import view_of
+from pathfleet.agent.fabric.connections import Connections
+from pathfleet.agent.maps.baseline import Baseline
+from pathfleet.agent.maps.collector import Collector
+from pathfleet.agent.maps.known_maps import KnownMaps
+from pathfleet.core.report import node
+from pathfleet.core.report.snapshot import contents
+from pathfleet.core.wire import wire
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning
-from pathfleet.executor._platform.store_work import check_value
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.faults import inflict, relieve
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._fabric.survey import survey
-from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.system._fabric import connections
-from pathfleet.system._fabric.nvme import Namespaces
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.executor.platform.store_work import check_value
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.faults import inflict, relieve
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.fabric.survey import survey
+from pathfleet.lab.host.sysfs_tree import Tree
+from pathfleet.system.fabric import connections
+from pathfleet.system.fabric.nvme import Namespaces
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.agent.readings import TWO, WWID, Told
+from tests.core.views import view_of
 from tests.lab.shapes import NATIVE, interfaces
 from tests.replies import group, map_, path, reply
 from tests.system.nvme_recordings import restored, rows

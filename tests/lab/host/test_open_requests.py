@@ -1,7 +1,7 @@
 """The examination of a simulated host sees a stall, as that of a real one does."""
 
-from pathfleet.lab._host.traffic import SysfsWithRequests
-from pathfleet.system._traffic.stalls import stalled_luns
+from pathfleet.lab.host.traffic import SysfsWithRequests
+from pathfleet.system.traffic.stalls import stalled_luns
 from tests.lab.bench import Bench
 from tests.truth.timelapse import in_simulated_time
 

@@ -4,17 +4,17 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._boot.forecast import forecast
-from pathfleet.core._boot.outlook import NextBoot
+from pathfleet.core.fabric.state.boot_forecast import forecast
+from pathfleet.core.facts.boot.outlook import NextBoot
 from pathfleet.errors import SettingsError
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._host.node import facts_of
-from pathfleet.lab._host.startup import SECRET
-from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.system._boot import files
-from pathfleet.system._facts import facts
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.host.node import facts_of
+from pathfleet.lab.host.startup import SECRET
+from pathfleet.lab.host.sysfs_tree import Tree
+from pathfleet.system.boot import files
+from pathfleet.system.facts import facts
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.lab import shapes
 from tests.lab.bench import SMALL, Bench
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._maps import maps
+from pathfleet.core.maps import maps
 from pathfleet.errors import CannotTell
 from tests.lab.bench import SMALL, Bench
 

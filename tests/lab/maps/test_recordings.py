@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from pathfleet.core._maps import maps
+from pathfleet.core.maps import maps
 from tests.lab.bench import Bench
 from tests.vm.reading import RECORDINGS
 

@@ -11,10 +11,10 @@ from contextlib import asynccontextmanager
 import pytest
 
 from pathfleet.errors import CannotTell, NotRunning
-from pathfleet.lab._fabric.faults import inflict, relieve
-from pathfleet.lab._fabric.san import San
-from pathfleet.lab._maps.commands import Commands
-from pathfleet.system._maps.multipathd import Multipathd
+from pathfleet.lab.fabric.faults import inflict, relieve
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.maps.commands import Commands
+from pathfleet.system.maps.multipathd import Multipathd
 
 LENGTH = struct.Struct("@N")
 

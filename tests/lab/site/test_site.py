@@ -5,14 +5,14 @@ import time
 
 import pytest
 
-from pathfleet.agent._traffic.recorder import IoRecorder
-from pathfleet.api._client.client import Client
-from pathfleet.cli._terminal import render
-from pathfleet.core._maps.listing import MapRow
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.fabric import Fabric
-from pathfleet.lab._site import story
+from pathfleet.agent.traffic.recorder import IoRecorder
+from pathfleet.api.client.client import Client
+from pathfleet.cli.terminal import render
+from pathfleet.core.maps.listing import MapRow
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.fabric import Fabric
+from pathfleet.lab.site import story
 from tests.lab.demos import furnished
 from tests.truth import timelapse
 from tests.truth.admin import Admin, without_threads

@@ -12,14 +12,14 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._report import loop
-from pathfleet.cli._client.peers import Peers
-from pathfleet.core._storage.tasks import CreateGroup, Holders, RemoveVolume, Volumes
+from pathfleet.agent.report import loop
+from pathfleet.cli.client.peers import Peers
+from pathfleet.core.storage.tasks import CreateGroup, Holders, RemoveVolume, Volumes
 from pathfleet.errors import PathfleetError
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric.faults import inflict, relieve
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.settings import load
-from pathfleet.system._facts.examine import signs
+from pathfleet.system.facts.examine import signs
 from tests.cli.commands import Ran, run_beside
 from tests.lab.bench import SMALL
 from tests.lab.demos import running

@@ -7,12 +7,12 @@ import re
 import pytest
 
 from pathfleet import settings
-from pathfleet.cli._client.peers import Peers
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._config.importing import node_files
-from pathfleet.core._config import blacklist, retired
-from pathfleet.core._config.language.syntax import parse
-from pathfleet.core._storage.tasks import Holders
+from pathfleet.cli.client.peers import Peers
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.config.importing import node_files
+from pathfleet.core.config import blacklist, retired
+from pathfleet.core.config.language.syntax import parse
+from pathfleet.core.storage.tasks import Holders
 from pathfleet.errors import Refused
 from pathfleet.store import open_store
 from tests.truth.admin import NVME, rehearse, site
@@ -316,7 +316,7 @@ def test_no_remedy_undoes_an_interrupted_retirement(monkeypatch):
             "finish retiring it"
         }
 
-    monkeypatch.setattr("pathfleet.cluster._storage.retire._delete", fail)
+    monkeypatch.setattr("pathfleet.cluster.storage.retire._delete", fail)
     rehearse(SAN, work)
 
 

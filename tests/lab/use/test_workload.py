@@ -3,8 +3,8 @@
 import pytest
 
 from pathfleet.errors import SettingsError
-from pathfleet.lab._storage.lvm import Groups, Tools
-from pathfleet.lab._use.workload import Workload
+from pathfleet.lab.storage.lvm import Groups, Tools
+from pathfleet.lab.use.workload import Workload
 from tests.lab.bench import SMALL, Bench
 from tests.truth.admin import FC, NVME, rehearse, site
 

@@ -17,18 +17,18 @@ import pytest
 from msgspec.structs import replace
 
 import pathfleet
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._config import config_files
-from pathfleet.cluster._config import record as config_record
-from pathfleet.cluster._config.plan import BadOverrides
-from pathfleet.cluster._platform import proxmox_change
-from pathfleet.cluster._store import backup, restore, store_files, tokens
-from pathfleet.core._alerts import routes
-from pathfleet.core._change.plan import Dangerous
-from pathfleet.core._config import record
-from pathfleet.core._config.rollout import stages
-from pathfleet.core._doctor import mutes
-from pathfleet.core._storage import unfinished_work
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.config import record as config_record
+from pathfleet.cluster.config.plan import BadOverrides
+from pathfleet.cluster.platform import proxmox_change
+from pathfleet.cluster.store import backup, restore, store_files, tokens
+from pathfleet.core.alerts import routes
+from pathfleet.core.config import record
+from pathfleet.core.config.rollout import stages
+from pathfleet.core.doctor import mutes
+from pathfleet.core.storage import unfinished_work
+from pathfleet.core.text.plan import Dangerous
 from pathfleet.errors import Conflict, Malformed, StoreUnavailable, Unreachable
 from pathfleet.store import aside_name
 from tests.cli.commands import run

@@ -17,19 +17,19 @@ import pytest
 
 from pathfleet import __version__
 from pathfleet.cli import pathfleet
-from pathfleet.cluster._store import store_files, tokens
-from pathfleet.core._alerts import deliveries, routes
-from pathfleet.core._alerts import record as alerts
-from pathfleet.core._config import configuration, record, renames
-from pathfleet.core._config.rollout import stages
-from pathfleet.core._fabric import notes, windows
-from pathfleet.core._guests import last_known
-from pathfleet.core._report import node
-from pathfleet.core._storage import storagecfg, unfinished_work
-from pathfleet.core._store import removals
-from pathfleet.core._view import forgotten
+from pathfleet.cluster.store import store_files, tokens
+from pathfleet.core.alerts import deliveries, routes
+from pathfleet.core.alerts import record as alerts
+from pathfleet.core.config import configuration, record, renames
+from pathfleet.core.config.rollout import stages
+from pathfleet.core.fabric import windows
+from pathfleet.core.report import node, notes
+from pathfleet.core.storage import storagecfg, unfinished_work
+from pathfleet.core.use.guests import last_known
+from pathfleet.core.view import forgotten
+from pathfleet.core.wire import removals
 from pathfleet.store import aside_name
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import run
 from tests.cli.published import Cluster
 

@@ -12,13 +12,13 @@ from contextlib import suppress
 
 import pytest
 
-from pathfleet.agent._maps.collector import Snapshot
-from pathfleet.agent._report.publish import Publisher
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report.node import NodeInfo, Versions
+from pathfleet.agent.maps.collector import Snapshot
+from pathfleet.agent.report.publish import Publisher
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.errors import Busy, Conflict, LockBusy, NotFound, Refused, StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.store import FILE_LIMIT, VALUE_LIMIT, Change, Store
-from pathfleet.store._common.extras import LargeStore, extras, values_with
+from pathfleet.store.common.extras import LargeStore, extras, values_with
 from tests.patience import BUSY_SECONDS, until
 from tests.store.engines import Cluster, Opener
 from tests.store.needs import ETCD

@@ -3,7 +3,7 @@ import threading
 import pytest
 
 from pathfleet.errors import StoreUnavailable
-from pathfleet.store._common.worker import Worker
+from pathfleet.store.common.worker import Worker
 
 
 @pytest.mark.parametrize("writes", [True, False])

@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pytest
 
-from pathfleet.cluster._store import check
+from pathfleet.cluster.store import check
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store import Change, open_store
 from tests.patience import until

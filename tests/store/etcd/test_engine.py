@@ -17,23 +17,23 @@ from typing import Any
 import msgspec
 import pytest
 
-from pathfleet.cluster._doctor import diagnosis
-from pathfleet.cluster._store import check
-from pathfleet.core._facts.node_facts import NodeFacts
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report import report
-from pathfleet.core._store import wire
+from pathfleet.cluster.doctor import diagnosis
+from pathfleet.cluster.store import check
+from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report import report
+from pathfleet.core.wire import wire
 from pathfleet.errors import Conflict, LockBusy, SettingsError, StoreError, StoreUnavailable
 from pathfleet.store import VALUE_LIMIT, Change, File, open_store
-from pathfleet.store._common.extras import Seat
-from pathfleet.store._etcd import engine as etcd
-from pathfleet.store._etcd import gateway as etcd_gateway
-from pathfleet.store._etcd.engine import EtcdStore
-from pathfleet.store._etcd.gateway import Gateway
-from pathfleet.store._etcd.messages import KeyValue
-from pathfleet.store._etcd.stalls import Stalls
-from pathfleet.store._etcd.url import Address, parse
-from pathfleet.store._etcd.watch import Watch
+from pathfleet.store.common.extras import Seat
+from pathfleet.store.etcd import engine as etcd
+from pathfleet.store.etcd import gateway as etcd_gateway
+from pathfleet.store.etcd.engine import EtcdStore
+from pathfleet.store.etcd.gateway import Gateway
+from pathfleet.store.etcd.messages import KeyValue
+from pathfleet.store.etcd.stalls import Stalls
+from pathfleet.store.etcd.url import Address, parse
+from pathfleet.store.etcd.watch import Watch
 from tests.patience import BUSY_SECONDS, until
 from tests.ports import free_ports
 from tests.store.etcd_servers import EtcdServers
@@ -932,7 +932,7 @@ async def test_the_check_warns_until_etcd_compacts(one, prefix, monkeypatch):
 
 @pytest.mark.parametrize(("most", "seen"), [(3, []), (2, ["etcd has 3 voting members"])])
 async def test_the_doctor_counts_the_voters(three, prefix, monkeypatch, most, seen):
-    monkeypatch.setattr("pathfleet.core._doctor.rules.nodes.MOST_VOTERS", most)
+    monkeypatch.setattr("pathfleet.core.doctor.rules.nodes.MOST_VOTERS", most)
     async with store(three, prefix) as a:
         found = await diagnosis.of_node(a, NodeFacts("a", 1, Daemon.RUNNING), 1)
     assert [each.seen for each in found.findings if each.code == "too-many-voters"] == seen

@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from pathfleet.errors import StoreError, StoreUnavailable
-from pathfleet.store._etcd.engine import EtcdStore
-from pathfleet.store._etcd.url import Address
+from pathfleet.store.etcd.engine import EtcdStore
+from pathfleet.store.etcd.url import Address
 from tests.patience import until
 from tests.store import etcd_servers
 from tests.store.etcd_servers import EtcdServers

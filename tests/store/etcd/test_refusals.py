@@ -7,12 +7,12 @@ from contextlib import asynccontextmanager, closing
 
 import pytest
 
-from pathfleet.core._etcd.upkeep import Server
+from pathfleet.core.wire.etcd.upkeep import Server
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store import open_store
-from pathfleet.store._etcd.admin import Admin
-from pathfleet.store._etcd.errors import StaleToken, refusal
-from pathfleet.store._etcd.url import parse
+from pathfleet.store.etcd.admin import Admin
+from pathfleet.store.etcd.errors import StaleToken, refusal
+from pathfleet.store.etcd.url import parse
 from tests.store.etcd_servers import EtcdServers
 from tests.store.needs import require_etcd
 

@@ -25,19 +25,19 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.agent._maps.collector import Snapshot
-from pathfleet.agent._report.publish import Publisher
-from pathfleet.core._maps import maps
-from pathfleet.core._maps.health import Facts, judge
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report import report
-from pathfleet.core._report.node import NodeInfo, Versions
-from pathfleet.core._store import wire
+from pathfleet.agent.maps.collector import Snapshot
+from pathfleet.agent.report.publish import Publisher
+from pathfleet.core.maps import maps
+from pathfleet.core.maps.health import Facts, judge
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report import report
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.wire import wire
 from pathfleet.errors import Conflict, LockBusy, Refused, SettingsError, StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.store import VALUE_LIMIT, Change, Member, Members, open_store
-from pathfleet.store._pmxcfs import libqb as ipc
-from pathfleet.store._pmxcfs.engine import PmxcfsStore
-from pathfleet.store._pmxcfs.libqb import Connection
+from pathfleet.store.pmxcfs import libqb as ipc
+from pathfleet.store.pmxcfs.engine import PmxcfsStore
+from pathfleet.store.pmxcfs.libqb import Connection
 from tests.patience import BUSY_SECONDS, until
 from tests.replies import group, map_, path, reply
 from tests.store.needs import require_libqb
@@ -337,8 +337,8 @@ class TestConnection:
             import asyncio, os, sys, time
             from pathlib import Path
             from pathfleet.errors import StoreError
-            from pathfleet.store._pmxcfs.libqb import Connection
-            from pathfleet.store._pmxcfs.engine import PmxcfsStore
+            from pathfleet.store.pmxcfs.libqb import Connection
+            from pathfleet.store.pmxcfs.engine import PmxcfsStore
             def ask():
                 return connection.call(2, b"", time.monotonic() + 5)
             def in_child(work):
@@ -397,7 +397,7 @@ ALL_CALLS = """
     import asyncio, sys
     from pathlib import Path
     from pathfleet.errors import StoreError
-    from pathfleet.store._pmxcfs.engine import PmxcfsStore
+    from pathfleet.store.pmxcfs.engine import PmxcfsStore
     async def main():
         try:
             async with PmxcfsStore(Path(sys.argv[2]), node="a", service=sys.argv[1]) as store:
@@ -814,7 +814,7 @@ import os, sys
 from pathlib import Path
 from tests.cli.hung_mount import mounted
 from pathfleet.errors import StoreUnavailable
-from pathfleet.store._pmxcfs.files import ClusterFiles
+from pathfleet.store.pmxcfs.files import ClusterFiles
 files = ClusterFiles(Path(sys.argv[1]), lease_seconds=1)
 os.close(mounted(sys.argv[1]))
 for ask in (files.check, lambda: files.read("x"), lambda: files.swap("x", b"", None), lambda: files.digests([], ())):

@@ -21,9 +21,9 @@ import pytest
 
 from pathfleet.errors import SettingsError, StoreError, StoreUnavailable
 from pathfleet.store import Change, open_store
-from pathfleet.store._sqlite import engine as sqlite
-from pathfleet.store._sqlite import tables
-from pathfleet.store._sqlite.engine import SQLiteStore
+from pathfleet.store.sqlite import engine as sqlite
+from pathfleet.store.sqlite import tables
+from pathfleet.store.sqlite.engine import SQLiteStore
 from tests import hostile
 from tests.hostile import needs_root
 from tests.patience import until
@@ -63,7 +63,7 @@ WRITER = """
     import asyncio, sys
     from pathlib import Path
     from pathfleet.errors import Conflict
-    from pathfleet.store._sqlite.engine import SQLiteStore
+    from pathfleet.store.sqlite.engine import SQLiteStore
 
     async def add(store, name):
         while True:
@@ -376,7 +376,7 @@ REFUSED = """
     import asyncio, os, resource, signal, sys, urllib.parse  # all modules, while they can still be read
     from pathlib import Path
     from pathfleet.errors import StoreError
-    from pathfleet.store._sqlite.engine import SQLiteStore
+    from pathfleet.store.sqlite.engine import SQLiteStore
 
     async def main(path, uid, file_size):
         if int(uid):

@@ -12,9 +12,9 @@ import pytest
 from aiosmtpd.smtp import SMTP, AuthResult
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import outbox, record
-from pathfleet.core._alerts.routes import Route
-from pathfleet.system._alerts.deliver import NotDelivered, PartlyDelivered, check_url, deliver
+from pathfleet.core.alerts import outbox, record
+from pathfleet.core.alerts.routes import Route
+from pathfleet.system.alerts.deliver import NotDelivered, PartlyDelivered, check_url, deliver
 from tests.ports import free_ports
 from tests.system.receivers import MESSAGE, Server, here
 
@@ -95,9 +95,7 @@ async def test_a_refusal_of_an_optional_service_is_no_success() -> None:
 
 
 async def test_a_process_that_cannot_start_in_time_does_not_blame_the_service(server: Server, monkeypatch) -> None:
-    monkeypatch.setattr(
-        "pathfleet.system._process.program._KILL_SECONDS", 30
-    )  # it must end before the event loop does
+    monkeypatch.setattr("pathfleet.system.process.program._KILL_SECONDS", 30)  # it must end before the event loop does
     with pytest.raises(NotDelivered, match="this node was too slow"):
         await deliver(server.route, MESSAGE, deadline_seconds=0.02)
 

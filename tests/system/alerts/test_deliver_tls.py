@@ -6,7 +6,7 @@ from contextlib import closing, suppress
 import pytest
 from aiosmtpd.smtp import SMTP
 
-from pathfleet.system._alerts import deliver
+from pathfleet.system.alerts import deliver
 from tests.system.receivers import Server, here, server_tls
 
 

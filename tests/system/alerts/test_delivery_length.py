@@ -7,8 +7,8 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 import requests
 
-from pathfleet.core._alerts.record import Item, Message
-from pathfleet.core._alerts.text.length import shortened_to
+from pathfleet.core.alerts.record import Item, Message
+from pathfleet.core.alerts.text.length import shortened_to
 from tests.system.receivers import here
 
 LINK = "https://192.0.2.11:8440/#/problems"

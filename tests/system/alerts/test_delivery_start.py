@@ -6,15 +6,15 @@ import sys
 import pytest
 from apprise import Apprise
 
-from pathfleet.system._alerts.services import instantiate
+from pathfleet.system.alerts.services import instantiate
 
 
 def test_a_webhook_loads_neither_the_rules_nor_all_services():
-    command = sys.executable, "-X", "importtime", "-m", "pathfleet.system._alerts.delivery_process"
+    command = sys.executable, "-X", "importtime", "-m", "pathfleet.system.alerts.delivery_process"
     letter = '{"url": "json://127.0.0.1/hook", "message": null}'
     ran = subprocess.run(command, input=letter, capture_output=True, text=True, check=True)
     assert '"error":null' in ran.stdout
-    assert "pathfleet.core._doctor" not in ran.stderr
+    assert "pathfleet.core.doctor" not in ran.stderr
     assert "apprise.plugins.telegram" not in ran.stderr
 
 

@@ -10,11 +10,11 @@ import pytest
 from aiosmtpd.smtp import SMTP, AuthResult
 from msgspec.structs import replace
 
-from pathfleet.cluster._alerts import routes
-from pathfleet.cluster._change.consent import Consent
-from pathfleet.cluster._doctor import diagnosis
-from pathfleet.cluster._view import live
-from pathfleet.core._alerts.routes import FILE, Route, encode
+from pathfleet.cluster.alerts import routes
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.doctor import diagnosis
+from pathfleet.cluster.view import live
+from pathfleet.core.alerts.routes import FILE, Route, encode
 from pathfleet.errors import BadRequest
 from tests.fakes import MemoryStore
 from tests.system.receivers import MESSAGE, Server, here, server_tls
@@ -47,8 +47,8 @@ pytestmark = pytest.mark.filterwarnings("ignore:Session.login_data", "ignore::De
     ],
 )
 def test_a_url_exposes_its_secret(url, is_exposed):
-    from pathfleet.system._alerts.exposure import exposure
-    from pathfleet.system._alerts.services import instantiate
+    from pathfleet.system.alerts.exposure import exposure
+    from pathfleet.system.alerts.services import instantiate
 
     found = exposure(url, instantiate(url))
     assert (bool(found), "s3cret" in str(found)) == (is_exposed, False)

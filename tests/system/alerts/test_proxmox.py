@@ -9,15 +9,15 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import outbox, record
-from pathfleet.core._alerts.record import Event
-from pathfleet.core._alerts.routes import PROXMOX, Route
-from pathfleet.core._storage import messages
-from pathfleet.core._storage.proxmox_tasks import Notified, Notify
+from pathfleet.core.alerts import outbox, record
+from pathfleet.core.alerts.record import Event
+from pathfleet.core.alerts.routes import PROXMOX, Route
+from pathfleet.core.storage import messages
+from pathfleet.core.storage.proxmox_tasks import Notified, Notify
 from pathfleet.errors import Busy, Malformed, Refused
-from pathfleet.system._alerts.deliver import NotDelivered, PartlyDelivered, deliver_with
-from pathfleet.system._alerts.proxmox import Notifications
-from pathfleet.system._process.program import Ended
+from pathfleet.system.alerts.deliver import NotDelivered, PartlyDelivered, deliver_with
+from pathfleet.system.alerts.proxmox import Notifications
+from pathfleet.system.process.program import Ended
 from tests.proxmox import notify
 from tests.system.proxmox_node import MESSAGE, Node
 

@@ -8,12 +8,12 @@ import pytest
 import requests
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.record import Failover, Item, Message
-from pathfleet.core._alerts.situation import Now
-from pathfleet.core._alerts.text import wording
-from pathfleet.system._alerts.deliver import Letter
-from pathfleet.system._alerts.delivery_process import _tried
-from pathfleet.system._alerts.progress import Progress
+from pathfleet.core.alerts.record import Failover, Item, Message
+from pathfleet.core.alerts.situation import Now
+from pathfleet.core.alerts.text import wording
+from pathfleet.system.alerts.deliver import Letter
+from pathfleet.system.alerts.delivery_process import _tried
+from pathfleet.system.alerts.progress import Progress
 from tests.system.receivers import here
 
 ARRAY = Item("key-one", "array:1", "array", "error", "Array <b>A&B is down", ("a",), ("36",))

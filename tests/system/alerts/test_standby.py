@@ -13,10 +13,10 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._alerts.record import Message
-from pathfleet.core._alerts.routes import Route
-from pathfleet.system._alerts import deliver, standby
-from pathfleet.system._alerts.deliver import NotDelivered
+from pathfleet.core.alerts.record import Message
+from pathfleet.core.alerts.routes import Route
+from pathfleet.system.alerts import deliver, standby
+from pathfleet.system.alerts.deliver import NotDelivered
 from tests.api.site import running
 from tests.patience import until
 

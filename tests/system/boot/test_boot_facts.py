@@ -14,26 +14,26 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from pathfleet.agent._doctor.last_lvm_scan import LastScan
-from pathfleet.core._boot import left_out
-from pathfleet.core._boot.facts import ENTRIES, RECORDS, BootFacts, Session
-from pathfleet.core._boot.forecast import Maps, forecast
-from pathfleet.core._boot.logins import Logins
-from pathfleet.core._boot.outlook import NextBoot
-from pathfleet.core._doctor import local
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.problems import advice
-from pathfleet.core._fabric.model.untried import changes
-from pathfleet.core._fabric.notes import CLUSTER, Notes
-from pathfleet.core._facts.node_facts import Lvm, LvmDevice, LvmGroup
-from pathfleet.core._storage import storagecfg
-from pathfleet.executor._doctor.private_files import watching
-from pathfleet.system._boot import files as boot_files
-from pathfleet.system._boot import logins
-from pathfleet.system._boot.initramfs import with_initramfs
-from pathfleet.system._facts.examine import signs
-from pathfleet.system._facts.facts import Outputs
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.agent.doctor.last_lvm_scan import LastScan
+from pathfleet.core.doctor import local
+from pathfleet.core.doctor.diagnosis import advice
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.fabric.model.untried import changes
+from pathfleet.core.fabric.state.boot_forecast import Maps, forecast
+from pathfleet.core.fabric.state.boot_logins import Logins
+from pathfleet.core.facts.boot import left_out
+from pathfleet.core.facts.boot.facts import ENTRIES, RECORDS, BootFacts, Session
+from pathfleet.core.facts.boot.outlook import NextBoot
+from pathfleet.core.facts.node_facts import Lvm, LvmDevice, LvmGroup
+from pathfleet.core.report.notes import CLUSTER, Notes
+from pathfleet.core.storage import storagecfg
+from pathfleet.executor.doctor.private_files import watching
+from pathfleet.system.boot import files as boot_files
+from pathfleet.system.boot import logins
+from pathfleet.system.boot.initramfs import with_initramfs
+from pathfleet.system.facts.examine import signs
+from pathfleet.system.facts.facts import Outputs
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.system.boot_host import EUI, IQN, NQN, SECRET, WHOLE, WWID, A, B, Host, cpio
 
 

@@ -6,15 +6,15 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent._doctor.last_lvm_scan import LastScan
-from pathfleet.core._boot.forecast import forecast
-from pathfleet.core._boot.outlook import Fault, NextBoot
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.problems import advice
-from pathfleet.core._fabric.impact.answer import Impact
-from pathfleet.core._fabric.impact.reboot import RebootingNode, with_reboots
-from pathfleet.core._facts.node_facts import Lvm
-from pathfleet.system._facts import examine_lvm
+from pathfleet.agent.doctor.last_lvm_scan import LastScan
+from pathfleet.core.doctor.diagnosis import advice
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.fabric.impact.answer import Impact
+from pathfleet.core.fabric.impact.reboot import RebootingNode, with_reboots
+from pathfleet.core.fabric.state.boot_forecast import forecast
+from pathfleet.core.facts.boot.outlook import Fault, NextBoot
+from pathfleet.core.facts.node_facts import Lvm
+from pathfleet.system.facts import examine_lvm
 from tests.capture.hosts import captured, scripted
 from tests.system.boot_host import SECRET, WWID, A, B, Host
 from tests.system.lvm_runner import LVM, FakeRunner

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from pathfleet.errors import CannotTell
-from pathfleet.system._disks import blank
-from pathfleet.system._process.program import Ended, NotDone
+from pathfleet.system.disks import blank
+from pathfleet.system.process.program import Ended, NotDone
 from tests.system.lvm_tools import NOTHING, Tools
 
 

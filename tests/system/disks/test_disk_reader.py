@@ -8,13 +8,13 @@ from asyncio.subprocess import Process
 
 import pytest
 
-from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.errors import CannotTell
-from pathfleet.system._disks.disk_reader import DiskReader
-from pathfleet.system._facts.examine import with_lvm
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._process.program import NotDone
-from pathfleet.system._storage.lvm import LVM
+from pathfleet.system.disks.disk_reader import DiskReader
+from pathfleet.system.facts.examine import with_lvm
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.process.program import NotDone
+from pathfleet.system.storage.lvm import LVM
 
 
 async def test_programs_take_turns(tmp_path):
@@ -34,7 +34,7 @@ async def test_only_simultaneous_examinations_share_a_run(tmp_path):
 
 
 async def test_a_program_that_was_only_slow_holds_up_no_other(tmp_path, monkeypatch):
-    monkeypatch.setattr("pathfleet.system._process.program._KILL_SECONDS", 60)
+    monkeypatch.setattr("pathfleet.system.process.program._KILL_SECONDS", 60)
     with pytest.raises(NotDone):
         await DiskReader(tmp_path)("sleep", "600", deadline_seconds=0)
     assert (await DiskReader(tmp_path)("true", deadline_seconds=60)).code == 0
@@ -61,8 +61,8 @@ async def test_none_starts_until_a_hanging_program_exits(tmp_path, monkeypatch):
 async def test_one_report_without_the_stalled_lun_runs_beside_one_that_hangs(tmp_path, monkeypatch):
     (tmp_path / "lvm").write_text("""#!/bin/sh\necho '{"report": [{"pv": []}]}'\n""")
     (tmp_path / "lvm").chmod(0o755)
-    monkeypatch.setattr("pathfleet.system._storage.lvm._ENVIRONMENT", {"PATH": str(tmp_path)})
-    monkeypatch.setattr("pathfleet.system._process.program._KILL_SECONDS", 0)
+    monkeypatch.setattr("pathfleet.system.storage.lvm._ENVIRONMENT", {"PATH": str(tmp_path)})
+    monkeypatch.setattr("pathfleet.system.process.program._KILL_SECONDS", 0)
     lvm, survivors = LVM(DiskReader(tmp_path)), []
     monkeypatch.setattr(Process, "kill", lambda process: survivors.append(process))  # noqa: PLW0108 - a method
 

@@ -11,12 +11,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._facts.node_facts import NodeFacts
-from pathfleet.core._storage.identity import Stray, answer, designators, strays
-from pathfleet.core._storage.tasks import EVERY_PATH, CheckIdentities, Identities
-from pathfleet.system._disks.inquiry import Inquirer, identification
-from pathfleet.system._facts.facts import Outputs, facts_of
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.storage.identity import Stray, answer, designators, strays
+from pathfleet.core.storage.tasks import EVERY_PATH, CheckIdentities, Identities
+from pathfleet.system.disks.inquiry import Inquirer, identification
+from pathfleet.system.facts.facts import Outputs, facts_of
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.patience import until
 from tests.system.san import write
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._storage.tasks import Holder, PathSeen
+from pathfleet.core.storage.tasks import Holder, PathSeen
 from pathfleet.errors import Busy, CannotTell
 from tests.system.san import Node
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.system.maps.sysfs import Sysfs
 
 NAA = "naa.600a098038314c6c6e3f4b6f4c6c5a30"
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.system._disks.scsi import _Disk, _Reply
+from pathfleet.system.disks.scsi import _Disk, _Reply
 
 PASSIVE = {"emc": (2, 4, 3), "hp_sw": (2, 4, 2), "rdac": (5, 0x94, 1)}
 #: Formatting, incompatible firmware, a failed LUN, no such LUN, and no reply.

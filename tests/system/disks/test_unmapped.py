@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._fabric.report import NAMESPACES, UNREADABLE
-from pathfleet.system._disks.unmapped import UnmappedDisks
-from pathfleet.system._maps.sysfs import Sysfs
+from pathfleet.core.report.fabric import NAMESPACES, UNREADABLE
+from pathfleet.system.disks.unmapped import UnmappedDisks
+from pathfleet.system.maps.sysfs import Sysfs
 from tests.system.san import write
 
 

@@ -7,20 +7,20 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent._fabric import connections as published
-from pathfleet.core._fabric.report import DOWN, UP, Initiator
-from pathfleet.core._maps.health import Facts
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.clock import Clock
-from pathfleet.lab._fabric.fabric import Fabric
-from pathfleet.lab._host.connections import LabConnections, group_of, port_of
-from pathfleet.lab._host.kernel import Kernel
-from pathfleet.lab._host.sysfs_tree import Tree
-from pathfleet.system._fabric.connections import Connections
-from pathfleet.system._fabric.ports import port_group
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._process import addresses
-from pathfleet.system._process.addresses import Interface
+from pathfleet.agent.fabric import connections as published
+from pathfleet.core.maps.health import Facts
+from pathfleet.core.report.fabric import DOWN, UP, Initiator
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.clock import Clock
+from pathfleet.lab.fabric.fabric import Fabric
+from pathfleet.lab.host.connections import LabConnections, group_of, port_of
+from pathfleet.lab.host.kernel import Kernel
+from pathfleet.lab.host.sysfs_tree import Tree
+from pathfleet.system.fabric.connections import Connections
+from pathfleet.system.fabric.ports import port_group
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.process import addresses
+from pathfleet.system.process.addresses import Interface
 from tests.core.fabric.san import TOPOLOGIES
 from tests.lab.shapes import SHAPES, interfaces, shape
 from tests.system.san import write

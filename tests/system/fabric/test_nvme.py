@@ -5,10 +5,10 @@ import shutil
 
 import pytest
 
-from pathfleet.core._maps.timers import stall
-from pathfleet.system._fabric.nvme import Namespaces
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._traffic.counters import Counters
+from pathfleet.core.maps.timers import stall
+from pathfleet.system.fabric.nvme import Namespaces
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.traffic.counters import Counters
 from tests.system.nvme_recordings import RECORDINGS, restored, rows, write
 
 

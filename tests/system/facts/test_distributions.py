@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from pathfleet.store import open_store
-from pathfleet.store._sqlite import database
-from pathfleet.system._facts.packages import install_hint
-from pathfleet.system._services.etcd_service import environment_file
+from pathfleet.store.sqlite import database
+from pathfleet.system.facts.packages import install_hint
+from pathfleet.system.services.etcd_service import environment_file
 
 
 @pytest.mark.parametrize(

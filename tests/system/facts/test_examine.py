@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._facts.node_facts import Holder, LvmDevice, LvmGroup, NodeFacts
+from pathfleet.core.facts.node_facts import Holder, LvmDevice, LvmGroup, NodeFacts
 from pathfleet.errors import CannotTell
-from pathfleet.system._facts import examine_disks, examine_lvm
-from pathfleet.system._facts.examine import examine, signs
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._process.program import Ended, NotDone
-from pathfleet.system._traffic import stalls
+from pathfleet.system.facts import examine_disks, examine_lvm
+from pathfleet.system.facts.examine import examine, signs
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.process.program import Ended, NotDone
+from pathfleet.system.traffic import stalls
 from tests.fakes import FakeDaemon, hangs
 from tests.replies import group, map_, path, reply
 from tests.system.lvm_runner import LVM, FakeRunner

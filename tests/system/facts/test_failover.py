@@ -10,18 +10,18 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.capture._audit.audit import Audited
-from pathfleet.capture._bundle.anonymize import Anonymizer
-from pathfleet.core._doctor import local
-from pathfleet.core._doctor.rules import failover as rules
-from pathfleet.core._facts.node_facts import Lvm, LvmDevice
-from pathfleet.core._maps.maps import Map
-from pathfleet.core._report import examination
-from pathfleet.system._boot import files as boot_files
-from pathfleet.system._facts import failover_files
-from pathfleet.system._facts.facts import Outputs, facts_of
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._process.addresses import Interface
+from pathfleet.capture.audit.audit import Audited
+from pathfleet.capture.bundle.anonymize import Anonymizer
+from pathfleet.core.doctor import local
+from pathfleet.core.doctor.rules import failover as rules
+from pathfleet.core.facts.node_facts import Lvm, LvmDevice
+from pathfleet.core.maps.maps import Map
+from pathfleet.core.report import examination
+from pathfleet.system.boot import files as boot_files
+from pathfleet.system.facts import failover_files
+from pathfleet.system.facts.facts import Outputs, facts_of
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.process.addresses import Interface
 from tests.capture.hosts import captured, scripted
 from tests.capture.nvme_files import controllers, to
 from tests.core.examined import column, found, healthy

@@ -1,7 +1,7 @@
 import pytest
 
-from pathfleet.core._logs.journal import Entry
-from pathfleet.system._logs.journald import Watch
+from pathfleet.core.logs.journal import Entry
+from pathfleet.system.logs.journald import Watch
 
 MAIN, VENDOR = "etc/systemd/journald.conf", "usr/lib/systemd/journald.conf.d/a.conf"
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._maps.dmstatus import KernelPath
+from pathfleet.core.maps.dmstatus import KernelPath
 from pathfleet.errors import CannotTell
-from pathfleet.system._maps.devicemapper import kernel_paths, queueing_maps
+from pathfleet.system.maps.devicemapper import kernel_paths, queueing_maps
 from tests.patience import BUSY_SECONDS
 
 

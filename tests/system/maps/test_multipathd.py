@@ -14,9 +14,8 @@ from pathlib import Path
 import pytest
 
 from pathfleet.errors import CannotTell, NotRunning
-from pathfleet.system._maps import multipathd
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system.multipathd import daemon_alive
+from pathfleet.system.maps import multipathd
+from pathfleet.system.maps.multipathd import PROC, Multipathd, _daemon
 from tests import hostile
 from tests.fakes import (
     LENGTH,
@@ -392,6 +391,10 @@ async def test_another_user_cannot_imitate_the_daemon(addresses: tuple[str, str]
         assert await attacker.line() == "ready"
         with pytest.raises(CannotTell, match=f"user {hostile.USER} "):
             await Multipathd(pid_file=pid_file).maps(deadline_seconds=5)
+
+
+def daemon_alive(pid_file, proc=PROC):
+    return _daemon(pid_file, proc) is not None
 
 
 class TestADaemonIsAlive:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pathfleet.errors import CannotTell, NeedsRoot, NotRunning
-from pathfleet.system._maps.multipathd import DaemonState, Multipathd
+from pathfleet.system.maps.multipathd import DaemonState, Multipathd
 from tests.fakes import FakeDaemon, says
 
 

@@ -3,7 +3,7 @@ from __future__ import annotations
 import pytest
 
 from pathfleet.errors import StoreError
-from pathfleet.system._maps.multipathd_unit import MultipathdUnit
+from pathfleet.system.maps.multipathd_unit import MultipathdUnit
 
 
 class Systemctl:

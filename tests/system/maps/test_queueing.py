@@ -3,7 +3,7 @@ import threading
 import pytest
 
 from pathfleet.errors import CannotTell
-from pathfleet.system._maps.queueing import may_queue
+from pathfleet.system.maps.queueing import may_queue
 
 
 @pytest.fixture

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._maps.ports import Port
-from pathfleet.system._maps.sysfs import MapDevice, Sysfs
+from pathfleet.core.maps.ports import Port
+from pathfleet.system.maps.sysfs import MapDevice, Sysfs
 
 PCI = "devices/pci0000:00/0000:00:02.0"
 

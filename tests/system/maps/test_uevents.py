@@ -16,8 +16,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._maps.uevents import LOST, Uevent, Uevents, changed_target, concerns_multipath, parse
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.uevents import LOST, Uevent, Uevents, changed_target, concerns_multipath, parse
 
 CLONE_NEWNET = 0x40000000
 KERNEL_GROUP, UDEV_GROUP = 1, 2

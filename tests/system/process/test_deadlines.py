@@ -6,7 +6,7 @@ import threading
 import pytest
 
 from pathfleet.errors import CannotTell
-from pathfleet.system._process.deadlines import waited
+from pathfleet.system.process.deadlines import waited
 
 
 async def test_a_call_returns_what_it_returns_and_raises_what_it_raises() -> None:

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from pathfleet.errors import Busy, StoreError
-from pathfleet.system._process import program
-from pathfleet.system._process.program import Ended, NotDone, StillRunning
+from pathfleet.system.process import program
+from pathfleet.system.process.program import Ended, NotDone, StillRunning
 from tests.patience import BUSY_SECONDS
 
 
@@ -89,7 +89,7 @@ async def test_a_patient_program_returns_its_result(tmp_path: Path) -> None:
 KILLED = """
     import asyncio, sys
     from pathlib import Path
-    from pathfleet.system._process.program import Changes
+    from pathfleet.system.process.program import Changes
 
     asyncio.run(Changes(Path(sys.argv[1]))("sh", "-c", sys.argv[2], deadline_seconds=60))
 """

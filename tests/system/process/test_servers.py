@@ -3,7 +3,7 @@ import socket
 
 import pytest
 
-from pathfleet.system._process.servers import stop_listening
+from pathfleet.system.process.servers import stop_listening
 
 
 @pytest.mark.parametrize("steps", range(6))

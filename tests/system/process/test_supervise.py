@@ -8,9 +8,9 @@ import signal
 import pytest
 
 from pathfleet.errors import StoreUnavailable
-from pathfleet.system._process import supervise
-from pathfleet.system._process.supervise import for_ever, until_signalled
-from pathfleet.system._services.sd_notify import Notifier
+from pathfleet.system.process import supervise
+from pathfleet.system.process.supervise import for_ever, until_signalled
+from pathfleet.system.services.sd_notify import Notifier
 
 
 @pytest.fixture(autouse=True)

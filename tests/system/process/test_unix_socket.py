@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from pathfleet.errors import SettingsError
-from pathfleet.system._process import unix_socket
+from pathfleet.system.process import unix_socket
 from tests.fakes import open_descriptors
 
 

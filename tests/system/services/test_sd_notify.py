@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.system._services.sd_notify import Notifier
+from pathfleet.system.services.sd_notify import Notifier
 
 
 @pytest.fixture

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._storage.volumes import map_path
+from pathfleet.core.storage.volumes import map_path
 from pathfleet.errors import Busy, CannotTell, NotFound, Refused
-from pathfleet.system._facts import examine_lvm
-from pathfleet.system._process import deadlines, program
-from pathfleet.system._process.program import Ended, NotDone, StillRunning
-from pathfleet.system._storage import lvm
-from pathfleet.system._storage.lvm import LVM
+from pathfleet.system.facts import examine_lvm
+from pathfleet.system.process import deadlines, program
+from pathfleet.system.process.program import Ended, NotDone, StillRunning
+from pathfleet.system.storage import lvm
+from pathfleet.system.storage.lvm import LVM
 from tests.system.lvm_tools import Tools, disk, group, report, volume
 
 WWID = "3600a"

@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.core._facts.node_facts import GroupBackup
-from pathfleet.system._storage.lvm_backups import group_backups
+from pathfleet.core.facts.node_facts import GroupBackup
+from pathfleet.system.storage.lvm_backups import group_backups
 
 BACKUP = """\
 description = "Created *after* executing 'vgreduce prod /dev/mapper/old'"

@@ -1,7 +1,7 @@
 import pytest
 
-from pathfleet.core._storage.tasks import References
-from pathfleet.system._storage.references import references_to
+from pathfleet.core.storage.tasks import References
+from pathfleet.system.storage.references import references_to
 from tests.system.san import write
 
 GUEST = "etc/libvirt/qemu/web.xml"

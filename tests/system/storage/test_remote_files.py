@@ -1,7 +1,7 @@
 import pytest
 
-from pathfleet.system._boot import files as boot_files
-from pathfleet.system._storage.remote_files import RemoteFiles
+from pathfleet.system.boot import files as boot_files
+from pathfleet.system.storage.remote_files import RemoteFiles
 
 MOUNTS = """\
 1 0 0:20 / / rw - zfs rpool/ROOT rw

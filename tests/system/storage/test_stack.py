@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core._fabric.report import UNREADABLE
+from pathfleet.core.report.fabric import UNREADABLE
 from pathfleet.errors import CannotTell
-from pathfleet.system._disks.lun_devices import Lun
-from pathfleet.system._disks.unmapped import UnmappedDisks
-from pathfleet.system._facts import examine_disks
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._use.users import LunUsers
+from pathfleet.system.disks.lun_devices import Lun
+from pathfleet.system.disks.unmapped import UnmappedDisks
+from pathfleet.system.facts import examine_disks
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.use.users import LunUsers
 from tests.system.san import write
 
 NAA = "600a098038314c6c6e3f4b6f4c6c5a30"

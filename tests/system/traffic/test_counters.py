@@ -3,9 +3,9 @@
 from math import inf
 from threading import Event
 
-from pathfleet.core._fabric.report import Initiator, PhysicalPort
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._traffic.counters import Counters
+from pathfleet.core.report.fabric import Initiator, PhysicalPort
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.traffic.counters import Counters
 
 
 def test_only_supported_values_of_ports_with_link_are_read(tmp_path):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.core._report.users import GuestDisk
+from pathfleet.core.report.users import GuestDisk
 from tests.system.processes import LUNS, MAP, NAMESPACE, host
 
 LIBVIRT = ("/usr/bin/qemu-system-x86_64", "-name", "guest=db")

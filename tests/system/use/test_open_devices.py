@@ -5,10 +5,10 @@ import shutil
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._report.users import GUEST, PROGRAM
+from pathfleet.core.report.users import GUEST, PROGRAM
 from pathfleet.errors import Refused, Unreachable
-from pathfleet.system._use.scan import Scanner
-from pathfleet.system._use.users import LunUsers
+from pathfleet.system.use.scan import Scanner
+from pathfleet.system.use.users import LunUsers
 from tests.system.processes import LUNS, MAP, NAMESPACE, host, process
 
 VM = "VM 104"

@@ -5,9 +5,9 @@ import shutil
 
 import pytest
 
-from pathfleet.agent._use.publisher import _with_earlier_guests
-from pathfleet.core._report import users
-from pathfleet.core._report.users import User
+from pathfleet.agent.use.publisher import _with_earlier_guests
+from pathfleet.core.report import users
+from pathfleet.core.report.users import User
 from tests.system.processes import FILES, LUNS, MAP, NAMESPACE, host
 
 ALWAYS = {("volume-group", "san-a", MAP), ("mount", "/srv/my images", NAMESPACE)}

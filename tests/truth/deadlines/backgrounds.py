@@ -3,8 +3,8 @@
 import asyncio
 from functools import partial
 
-from pathfleet.cluster._store import store_files
-from pathfleet.core._config.rollout.stages import LOCK
+from pathfleet.cluster.store import store_files
+from pathfleet.core.config.rollout.stages import LOCK
 from tests.truth.deadlines.fleet import HANGING, REFUSING
 from tests.truth.deadlines.store import Failure
 from tests.truth.routine import acts

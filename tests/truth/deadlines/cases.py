@@ -13,7 +13,7 @@ from random import Random
 
 from msgspec.structs import replace
 
-from pathfleet.lab._fabric import san_file
+from pathfleet.lab.fabric import san_file
 from tests.truth import admin, timelapse
 from tests.truth.deadlines import judge
 from tests.truth.deadlines.backgrounds import BACKGROUNDS, ON_ETCD, WITH_RELEASE

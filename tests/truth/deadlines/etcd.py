@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.store import open_store
-from pathfleet.store._etcd.gateway import Gateway
+from pathfleet.store.etcd.gateway import Gateway
 from tests.store.etcd_servers import EtcdServers
 from tests.truth import timelapse
 from tests.truth.deadlines.fleet import Fleet

@@ -12,10 +12,10 @@ import msgspec
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from pathfleet.core._alerts import routes
-from pathfleet.core._alerts.record import Message
-from pathfleet.lab._demo.demo import Demo
-from pathfleet.lab._fabric.faults import inflict
+from pathfleet.core.alerts import routes
+from pathfleet.core.alerts.record import Message
+from pathfleet.lab.demo.demo import Demo
+from pathfleet.lab.fabric.faults import inflict
 from pathfleet.store import open_store
 from tests.truth import hardware, timelapse
 from tests.truth.admin import Admin

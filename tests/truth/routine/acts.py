@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from pathfleet.lab._maps.commands import Commands
-from pathfleet.lab._use import plugin
+from pathfleet.lab.maps.commands import Commands
+from pathfleet.lab.use import plugin
 from tests.truth.routine.sites import OLD_ARRAY, OLD_LUN, SPARE
 
 #: Between two steps of an admin. The longest outlasts the delay of a warning.

@@ -7,7 +7,7 @@ from random import Random
 
 import msgspec
 
-from pathfleet.lab._fabric import san_file
+from pathfleet.lab.fabric import san_file
 from tests.truth.deadlines.cases import Scene, simulate
 from tests.truth.deadlines.fleet import Fleet
 from tests.truth.invariants import Outcome

@@ -12,16 +12,16 @@ import signal
 import sys
 import time
 
-from pathfleet.cluster._config import config_files
-from pathfleet.core._config.render import Wanted, wanted
-from pathfleet.executor._config.apply import Applier
+from pathfleet.cluster.config import config_files
+from pathfleet.core.config.render import Wanted, wanted
+from pathfleet.executor.config.apply import Applier
 from pathfleet.settings import load
 from pathfleet.store import open_store
-from pathfleet.system._maps.dropins import Files
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._maps.multipathd_unit import MultipathdUnit
-from pathfleet.system._maps.sysfs import Sysfs
-from pathfleet.system._maps.wwids import Wwids
+from pathfleet.system.maps.dropins import Files
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.maps.multipathd_unit import MultipathdUnit
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.wwids import Wwids
 
 
 async def plan() -> Wanted:

@@ -11,8 +11,8 @@ import time
 
 from pathfleet.settings import load
 from pathfleet.store import Store, open_store
-from pathfleet.system._maps.multipathd import Multipathd
-from pathfleet.system._maps.uevents import Uevents
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.maps.uevents import Uevents
 
 SECONDS = 30
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from pathfleet.cli import main
-from pathfleet.core._config import render
+from pathfleet.core.config import render
 
 if TYPE_CHECKING:
-    from pathfleet.core._config.language.lint import Diagnostic
+    from pathfleet.core.config.language.lint import Diagnostic
 
 
 def nothing_found(*_: object, **__: object) -> tuple[Diagnostic, ...]:

@@ -15,7 +15,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from pathfleet.cluster._config import config_files
+from pathfleet.cluster.config import config_files
 from pathfleet.errors import StoreUnavailable
 from pathfleet.settings import Settings, load
 from pathfleet.store import open_store

@@ -4,10 +4,10 @@ import sys
 import time
 from pathlib import Path
 
-from pathfleet.agent._load.recorder import NAME
-from pathfleet.agent._traffic.sample_file import read_file, write_file
-from pathfleet.core._load.rings import LoadRings
-from pathfleet.core._traffic.history import SCALES
+from pathfleet.agent.load.recorder import NAME
+from pathfleet.agent.traffic.sample_file import read_file, write_file
+from pathfleet.core.load.rings import LoadRings
+from pathfleet.core.load.traffic.history import SCALES
 
 FILE = Path("/var/lib/pathfleet", NAME)
 

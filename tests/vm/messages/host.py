@@ -6,7 +6,7 @@ import os
 import re
 from contextlib import contextmanager
 
-from pathfleet.core._logs.journal import UNITS
+from pathfleet.core.logs.journal import UNITS
 from tests.cli.commands import run
 from tests.journals import JOURNALS
 from tests.patience import block_until

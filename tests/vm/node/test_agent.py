@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from pathfleet.core._report import report
-from pathfleet.core._report.report import MapReport
+from pathfleet.core.report import report
+from pathfleet.core.report.report import MapReport
 from tests.vm.installation import GUEST_HOME
 from tests.vm.machine import Machine
 from tests.vm.node.agent import NOTICE_SECONDS, Agent

@@ -12,12 +12,12 @@ from typing import Any
 import msgspec
 import pytest
 
-from pathfleet.core._config import configuration, properties
-from pathfleet.core._storage import messages
-from pathfleet.core._storage.proxmox_tasks import ChangeProxmox, EndTrial, TrySettings
-from pathfleet.core._storage.tasks import Task
+from pathfleet.core.config import configuration, properties
+from pathfleet.core.storage import messages
+from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, EndTrial, TrySettings
+from pathfleet.core.storage.tasks import Task
 from pathfleet.store import PROXMOX_REPORTER
-from pathfleet.system._maps.dropins import TRIAL
+from pathfleet.system.maps.dropins import TRIAL
 from tests.vm import following, installation
 from tests.vm.defaults import HEALTHY_SECONDS, SUITE
 from tests.vm.machine import Machine, Result

@@ -5,11 +5,11 @@ import tarfile
 
 import pytest
 
-from pathfleet.core._config import drift, properties
-from pathfleet.core._config.configuration import Configuration
-from pathfleet.core._config.properties import Property
-from pathfleet.core._config.render import DropIns, render
-from pathfleet.core._maps import maps
+from pathfleet.core.config import drift, properties
+from pathfleet.core.config.configuration import Configuration
+from pathfleet.core.config.properties import Property
+from pathfleet.core.config.render import DropIns, render
+from pathfleet.core.maps import maps
 from tests.vm.machine import Machine
 from tests.vm.reading import lun
 

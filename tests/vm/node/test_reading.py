@@ -8,7 +8,7 @@ import os
 
 import pytest
 
-from pathfleet.core._maps.health import Facts, Flag, Health, Verdict, flags
+from pathfleet.core.maps.health import Facts, Flag, Health, Verdict, flags
 from tests.vm.machine import Machine
 from tests.vm.reading import Reading, configured, lun, overridden, paths
 
@@ -168,7 +168,7 @@ def test_a_daemon_without_maps_lists_none(machine: Machine, reading: Reading) ->
 
 
 def test_the_reply_to_an_unknown_command_has_the_version(reading: Reading) -> None:
-    from pathfleet.core._maps import maps
+    from pathfleet.core.maps import maps
 
     reply = reading.reply("help")
     reading.record("help", reply)

@@ -20,8 +20,8 @@ QUEUE = b"overrides {\n\tno_path_retry queue\n}\n"
 TABLE = bytes(446) + bytes.fromhex("00000000 83000000 00080000 00400000") + bytes(48) + b"\x55\xaa"
 OPEN_MAPS = f"""import asyncio, pathlib, sys
 sys.path.insert(0, "{installation.HOME}")
-from pathfleet.core._storage.tasks import OpenMaps
-from pathfleet.system._services.executor import Executor
+from pathfleet.core.storage.tasks import OpenMaps
+from pathfleet.system.services.executor import Executor
 print(*asyncio.run(Executor(pathlib.Path("/run/pathfleet-executor/executor.sock")).do(OpenMaps())).wwids)
 """
 

@@ -21,8 +21,8 @@ MESSAGES = "/run/messages"
 SWAP = f"cd {installation.GUEST_HOME} && python3 -c 'from guest import target as t; t.unmap_lun(2); t.%s(2)'"
 CREATE_GROUP = f"""import asyncio, pathlib, sys
 sys.path.insert(0, "{installation.HOME}")
-from pathfleet.core._storage.tasks import CreateGroup
-from pathfleet.system._services.executor import Executor
+from pathfleet.core.storage.tasks import CreateGroup
+from pathfleet.system.services.executor import Executor
 executor = Executor(pathlib.Path("/run/pathfleet-executor/executor.sock"))
 asyncio.run(executor.do(CreateGroup(wwid="{WWID}", vgname="data")))
 """

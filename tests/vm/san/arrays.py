@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from pathfleet.lab._fabric.topology import Array, Lun, Target
+from pathfleet.lab.fabric.topology import Array, Lun, Target
 from tests.vm.guest.target import ALUA_STATES
 
 LIO, NVMET = "/sys/kernel/config/target", "/sys/kernel/config/nvmet"

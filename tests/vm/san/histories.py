@@ -11,11 +11,11 @@ from types import SimpleNamespace
 
 import msgspec
 
-from pathfleet.cli._view.one_line import CRITICAL, OK
-from pathfleet.core._fabric.answers.components import FabricDocument
-from pathfleet.lab._fabric.fabric import Fabric
-from pathfleet.lab._fabric.san import Applied
-from pathfleet.lab._fabric.topology import Topology
+from pathfleet.cli.view.one_line import CRITICAL, OK
+from pathfleet.core.fabric.answers.components import FabricDocument
+from pathfleet.lab.fabric.fabric import Fabric
+from pathfleet.lab.fabric.san import Applied
+from pathfleet.lab.fabric.topology import Topology
 from tests.truth import hardware, judge, readers
 from tests.truth.topology import serving, truth
 from tests.vm.san.real import RealSan

@@ -9,11 +9,11 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from pathfleet.lab._fabric import identity
-from pathfleet.lab._fabric.fabric import Nexus
-from pathfleet.lab._fabric.san import Applied
-from pathfleet.lab._fabric.topology import Initiator, Lun, Target
-from pathfleet.lab._maps.configuration import DEFAULTS
+from pathfleet.lab.fabric import identity
+from pathfleet.lab.fabric.fabric import Nexus
+from pathfleet.lab.fabric.san import Applied
+from pathfleet.lab.fabric.topology import Initiator, Lun, Target
+from pathfleet.lab.maps.configuration import DEFAULTS
 from tests.patience import block_until
 from tests.vm import image, installation
 from tests.vm.machine import Guest, Machine

@@ -4,9 +4,9 @@
 digit is the controller.
 """
 
-from pathfleet.lab._fabric import san_file
-from pathfleet.lab._fabric.san import Applied
-from pathfleet.lab._fabric.topology import Topology
+from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.san import Applied
+from pathfleet.lab.fabric.topology import Topology
 
 HOST = "guest"
 #: After this time, the kernel removes the disks of a lost FC port, or a lost NVMe controller.

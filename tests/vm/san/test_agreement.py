@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from pathfleet.capture._sources import ssh
+from pathfleet.capture.sources import ssh
 from tests.capture.hosts import audit_of
 from tests.patience import block_until
 from tests.vm.san.sans import fault

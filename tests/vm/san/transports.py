@@ -6,9 +6,9 @@ The end `sw-PORT` belongs to the switch.
 
 from collections.abc import Iterator
 
-from pathfleet.lab._fabric import identity
-from pathfleet.lab._fabric.fabric import Fabric, Nexus
-from pathfleet.lab._fabric.topology import Initiator, Lun, Target, Topology
+from pathfleet.lab.fabric import identity
+from pathfleet.lab.fabric.fabric import Fabric, Nexus
+from pathfleet.lab.fabric.topology import Initiator, Lun, Target, Topology
 from tests.vm.installation import GUEST_HOME
 from tests.vm.san.arrays import LIO, Lio, Nvmet, write
 from tests.vm.san.sans import described

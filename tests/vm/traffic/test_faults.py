@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from pathfleet.core._maps.deadlines import DRIFT_SECONDS
+from pathfleet.core.maps.deadlines import DRIFT_SECONDS
 from tests.patience import block_until
 from tests.vm.traffic.node import DISK, ISCSI, NVME, PORT, WWID
 from tests.vm.verdicts.node import SECONDS, A, B

@@ -18,7 +18,7 @@ AT_ARRAY = "nsenter --net=/run/netns/array"
 _FAILED_IO_FILE = "/var/lib/pathfleet/failing.json"
 _CLEAR_FAILED_IO = """
 import asyncio
-from pathfleet.core._report import failed_io
+from pathfleet.core.report import failed_io
 from pathfleet.settings import load
 from pathfleet.store import open_store
 

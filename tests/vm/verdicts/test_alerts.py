@@ -143,7 +143,7 @@ def test_proxmox_is_notified_from_outside_the_sandbox_of_the_executor(node):
         "/etc/perl/JSON.pm": "sub main::decode_json { [@_] } 1;",
         "/etc/perl/PVE/Cluster.pm": "sub PVE::Cluster::cfs_update {} 1;",
         "/etc/perl/PVE/Notify.pm": f"sub PVE::Notify::notify {{ {notify} }} 1;",
-        "/etc/perl/send.py": "from pathfleet.system._alerts.proxmox import *\n"
+        "/etc/perl/send.py": "from pathfleet.system.alerts.proxmox import *\n"
         "print(asyncio.run(Notifications('guest').send(Notify('test', 'info', '$HOME %h', 'text'))))",
         "/run/systemd/system/sandbox.service": unit,
     }

@@ -176,7 +176,7 @@ def test_asked_looks_do_not_open_a_map_that_would_queue(node, fault):
 
 
 def test_standby_paths_are_ready_only_if_the_host_may_activate_them(node):
-    code = "from pathfleet.system._disks.lun_devices import Lun; import sys; print(Lun().completes_io(sys.argv[1]))"
+    code = "from pathfleet.system.disks.lun_devices import Lun; import sys; print(Lun().completes_io(sys.argv[1]))"
     ask = f"PYTHONPATH={HOME} python3 -c '{code}' {node.device(1, B)}"
     access = f"{target.BACKSTORES}/lun1/alua/portal{B}/alua_access_type"
     node.run(f"san alua 1 {B} standby")

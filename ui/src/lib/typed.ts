@@ -1,4 +1,4 @@
-/** Searches and the order of names, by the rules of `core/_text/typed_names.py`. */
+/** Searches and the order of names, by the rules of `core/text/typed_names.py`. */
 
 const DEVICE = /^(\/dev\/(mapper\/|disk\/by-id\/)?)?(dm-name-|dm-uuid-mpath-)?/;
 const IDENTIFIER = /^(?:scsi-|wwn-|nvme-|mpath-)?(?:naa\.|eui\.|0x)?([0-9a-f]{4,}|[0-9a-f]{2}(?:[:-][0-9a-f]{2}){2,})$/;

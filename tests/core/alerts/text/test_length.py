@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.core._alerts.text.length import Outline, cut, shortened_to
+from pathfleet.core.alerts.text.length import Outline, cut, shortened_to
 
 NOTE = "Shortened; see `pathfleet status`."
 LINK = "https://pathfleet.example.com"

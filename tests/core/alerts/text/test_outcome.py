@@ -3,16 +3,16 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.aftermath import Aftermath, aftermath_of
-from pathfleet.core._alerts.impact import Impact
-from pathfleet.core._alerts.record import LUNS_KEPT, Interruption
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._doctor.harm import ProblemImpact
-from pathfleet.core._report.examination import mark
-from pathfleet.core._report.failed_io import FailedIo, Unchecked, both
-from pathfleet.core._report.log import NodeLog
-from pathfleet.core._report.users import GUEST, User
-from pathfleet.core._view.view import View
+from pathfleet.core.alerts.aftermath import Aftermath, aftermath_of
+from pathfleet.core.alerts.impact import Impact
+from pathfleet.core.alerts.record import LUNS_KEPT, Interruption
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.doctor.harm import ProblemImpact
+from pathfleet.core.report.examination import mark
+from pathfleet.core.report.failed_io import FailedIo, Unchecked, both
+from pathfleet.core.report.log import NodeLog
+from pathfleet.core.report.users import GUEST, User
+from pathfleet.core.view.view import View
 from tests.cluster.alert_node import ERP, NOW, WEB, values
 from tests.core.alerts.story import PORT, SWITCH, Story
 

@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.text.subjects import subjects
-from pathfleet.core._doctor.problems import problems
-from pathfleet.core._fabric.causes.document import Cells, Possible
-from pathfleet.core._fabric.model.graph import Part
+from pathfleet.core.alerts.text.subjects import subjects
+from pathfleet.core.doctor.diagnosis import problems
+from pathfleet.core.fabric.model.graph import Part
+from pathfleet.core.matrix.causes import Cells, Possible
 from tests.core.alerts.harmed import VM, alerts, cause, cluster, node
 
 PARTS = (

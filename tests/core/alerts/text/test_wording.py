@@ -5,14 +5,14 @@ from functools import partial
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.conditions import Condition, harm_of
-from pathfleet.core._alerts.record import Alert, Failover, Item
-from pathfleet.core._alerts.situation import Now
-from pathfleet.core._alerts.text import wording
-from pathfleet.core._doctor.harm import Harm, ProblemImpact
-from pathfleet.core._doctor.problems import problems
-from pathfleet.core._fabric.causes.document import Cells
-from pathfleet.core._report.users import GUEST, User
+from pathfleet.core.alerts.conditions import Condition, harm_of
+from pathfleet.core.alerts.record import Alert, Failover, Item
+from pathfleet.core.alerts.situation import Now
+from pathfleet.core.alerts.text import wording
+from pathfleet.core.doctor.diagnosis import problems
+from pathfleet.core.doctor.harm import Harm, ProblemImpact
+from pathfleet.core.matrix.causes import Cells
+from pathfleet.core.report.users import GUEST, User
 from tests.core.alerts.harmed import alerts, cause, cluster, node
 
 TO = ("mail",)

@@ -3,17 +3,17 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts.conditions import Condition
-from pathfleet.core._alerts.until_0_6.former import Former
-from pathfleet.core._boot import left_out
-from pathfleet.core._boot.facts import Session
-from pathfleet.core._boot.outlook import Fate, Fault
-from pathfleet.core._doctor.mutes import Affected, Mute
-from pathfleet.core._fabric.report import Outage, digest
-from pathfleet.core._fabric.san import Fabric
-from pathfleet.core._maps.health import Flag
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.examination import Examination, marks
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.until_0_6.former import Former
+from pathfleet.core.doctor.mutes import Affected, Mute
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.facts.boot import left_out
+from pathfleet.core.facts.boot.facts import Session
+from pathfleet.core.facts.boot.outlook import Fate, Fault
+from pathfleet.core.maps.health import Flag
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.examination import Examination, marks
+from pathfleet.core.report.fabric import Outage, digest
 from tests.core.alerts.harmed import OFFLINE, cluster, node, report
 from tests.core.examined import NOW
 from tests.core.fabric import reports

@@ -3,17 +3,17 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import outbox, record
-from pathfleet.core._alerts.conditions import Condition
-from pathfleet.core._alerts.decision import Now
-from pathfleet.core._alerts.routes import Route
-from pathfleet.core._alerts.until_0_6 import mixed
-from pathfleet.core._alerts.until_0_6.former import RELEASES, Former
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._matrix.column import Column, Published
-from pathfleet.core._report.node import NodeInfo, Versions
-from pathfleet.core._report.report import MapReport, Report
-from pathfleet.system._alerts.services import _events
+from pathfleet.core.alerts import outbox, record
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.decision import Now
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.until_0_6 import mixed
+from pathfleet.core.alerts.until_0_6.former import RELEASES, Former
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.matrix.column import Column, Published
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.report import MapReport, Report
+from pathfleet.system.alerts.services import _events
 
 BEGIN = 1_800_000_000
 

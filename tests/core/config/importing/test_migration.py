@@ -1,8 +1,8 @@
 from __future__ import annotations
 
-from pathfleet.core._config.effects import Setup
-from pathfleet.core._config.importing.migration import migration
-from pathfleet.core._config.map_names import Seen
+from pathfleet.core.config.effects import Setup
+from pathfleet.core.config.importing.migration import migration
+from pathfleet.core.config.map_names import Seen
 
 FRIENDLY = "defaults {\n\tuser_friendly_names yes\n}\n"
 

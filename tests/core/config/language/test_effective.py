@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 
-from pathfleet.core._config.language.effective import LISTED, Model, Resolver, merged, of_node, of_text, settings
-from pathfleet.core._config.language.syntax import parse
+from pathfleet.core.config.language.effective import LISTED, Model, Resolver, merged, of_node, of_text, settings
+from pathfleet.core.config.language.syntax import parse
 from tests.core.config.texts import hostile
 
 DATA = Path(__file__).parents[3] / "data" / "conf"

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._config.language.ere import SIZE_LIMIT, why_refused
-from pathfleet.core._config.language.pattern_search import Searcher
+from pathfleet.core.config.language.ere import SIZE_LIMIT, why_refused
+from pathfleet.core.config.language.pattern_search import Searcher
 
 _EXTENDED, _NO_MATCHES = 1, 8
 #: More than glibc's regex_t takes anywhere.

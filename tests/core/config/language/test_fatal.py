@@ -6,9 +6,9 @@ import ctypes
 
 import pytest
 
-from pathfleet.core._config.language import ere, fatal
-from pathfleet.core._config.map_names import Seen
-from pathfleet.core._config.render import DropIns
+from pathfleet.core.config.language import ere, fatal
+from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.render import DropIns
 
 MAIN, DROP_IN = "/etc/multipath.conf", "/etc/multipath/conf.d/site.conf"
 ZERO, FIVE = (f"defaults {{\n polling_interval {value}\n}}\n" for value in (0, 5))

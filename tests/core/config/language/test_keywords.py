@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from pathfleet.core._config import properties
-from pathfleet.core._config.language.keywords import (
+from pathfleet.core.config import properties
+from pathfleet.core.config.language.keywords import (
     ALIASES,
     IDENTITY,
     KEYWORDS,
@@ -15,7 +15,7 @@ from pathfleet.core._config.language.keywords import (
     canonical,
     places_of,
 )
-from pathfleet.core._config.language.lint import lint
+from pathfleet.core.config.language.lint import lint
 from pathfleet.errors import BadValue
 from tests.core.config.texts import right_values
 

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 
-from pathfleet.core._config.language.lint import FINDINGS_LIMIT, SIZE_LIMIT, lint
-from pathfleet.core._config.language.syntax import Diagnostic, Tree, parse, render
-from pathfleet.lab._maps import configuration
+from pathfleet.core.config.language.lint import FINDINGS_LIMIT, SIZE_LIMIT, lint
+from pathfleet.core.config.language.syntax import Diagnostic, Tree, parse, render
+from pathfleet.lab.maps import configuration
 from tests.core.config.texts import flat, hostile, nearly_right, trees
 
 DATA = Path(__file__).parents[3] / "data" / "conf"

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 
-from pathfleet.core._config.language.syntax import Assignment, Section, Tree, parse, quoted, render
-from pathfleet.lab._maps import configuration
+from pathfleet.core.config.language.syntax import Assignment, Section, Tree, parse, quoted, render
+from pathfleet.lab.maps import configuration
 from tests.core.config.texts import flat, hostile, trees, without_places
 
 DATA = Path(__file__).parents[3] / "data" / "conf"

@@ -2,8 +2,8 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._config.rollout.applied import ERROR_LIMIT, Applied, content, decode
-from pathfleet.core._store import wire
+from pathfleet.core.config.rollout.applied import ERROR_LIMIT, Applied, content, decode
+from pathfleet.core.wire import wire
 from pathfleet.errors import Malformed
 
 

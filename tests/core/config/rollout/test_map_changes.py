@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.core._config.rollout.map_changes import some, verdicts, worse
-from pathfleet.core._maps.health import Verdict
-from pathfleet.core._maps.maps import decode
+from pathfleet.core.config.rollout.map_changes import some, verdicts, worse
+from pathfleet.core.maps.health import Verdict
+from pathfleet.core.maps.maps import decode
 from tests.replies import group, map_, path, reply
 
 

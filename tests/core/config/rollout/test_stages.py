@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pathfleet.core._config.rollout.applied import Applied
-from pathfleet.core._config.rollout.stages import (
+from pathfleet.core.config.rollout.applied import Applied
+from pathfleet.core.config.rollout.stages import (
     Go,
     Roll,
     Stopped,

@@ -4,13 +4,13 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._boot.facts import BootFacts, Login, Luns, Session
-from pathfleet.core._boot.outlook import Fault, NextBoot
-from pathfleet.core._doctor import local
-from pathfleet.core._doctor.problems import advice
-from pathfleet.core._report import examination
-from pathfleet.core._report.examination import Examination
-from pathfleet.core._store.wire import VALUE_LIMIT
+from pathfleet.core.doctor import local
+from pathfleet.core.doctor.diagnosis import advice
+from pathfleet.core.facts.boot.facts import BootFacts, Login, Luns, Session
+from pathfleet.core.facts.boot.outlook import Fault, NextBoot
+from pathfleet.core.report import examination
+from pathfleet.core.report.examination import Examination
+from pathfleet.core.wire.wire import VALUE_LIMIT
 from tests.core.examined import WWID, column, facts, healthy, map_
 
 UNITS = {"open-iscsi.service": "enabled", "multipathd.service": "enabled"}

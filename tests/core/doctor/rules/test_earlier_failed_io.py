@@ -2,10 +2,10 @@
 
 import pytest
 
-from pathfleet.core._doctor.rules.failed_io import open_failures
-from pathfleet.core._report.failed_io import FailedIo, Unchecked, content, decode
-from pathfleet.core._report.users import GUEST, User
-from pathfleet.core._store import wire
+from pathfleet.core.doctor.rules.failed_io import open_failures
+from pathfleet.core.report.failed_io import FailedIo, Unchecked, content, decode
+from pathfleet.core.report.users import GUEST, User
+from pathfleet.core.wire import wire
 from tests.core.examined import NOW, OTHER, WWID, column, healthy
 
 WEB, MAIL = User(GUEST, "VM 101", frozenset([WWID])), User(GUEST, "VM 102", frozenset([OTHER]))

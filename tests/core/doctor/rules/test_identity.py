@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._doctor.local import examination
-from pathfleet.core._facts.node_facts import NodeFacts
+from pathfleet.core.doctor.local import examination
+from pathfleet.core.facts.node_facts import NodeFacts
 from tests.core.examined import OTHER, WWID, disk, facts, map_
 
 _CODES = ("path-of-another-lun", "disk-in-two-maps")

@@ -1,10 +1,10 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._config.configuration import Configuration
-from pathfleet.core._facts.node_facts import Disk
-from pathfleet.core._maps.nvme import Association, Controller, SubsystemFacts
-from pathfleet.core._report.nvme import NvmeInfo
+from pathfleet.core.config.configuration import Configuration
+from pathfleet.core.facts.node_facts import Disk
+from pathfleet.core.maps.nvme import Association, Controller, SubsystemFacts
+from pathfleet.core.report.nvme import NvmeInfo
 from tests.core.examined import codes, column, facts, found, healthy, info
 
 WWID = "uuid.1"

@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._config import configuration
-from pathfleet.core._doctor.traits import traits_of
-from pathfleet.core._matrix.expectation import expectations
-from pathfleet.core._storage import storagecfg
+from pathfleet.core.config import configuration
+from pathfleet.core.doctor.traits import traits_of
+from pathfleet.core.matrix.expectation import expectations
+from pathfleet.core.storage import storagecfg
 from tests.core.examined import OTHER, WWID, column, facts, found, healthy, map_
 
 OFF, ON = "defaults {\nrecheck_wwid no\n}\n", "defaults {\nrecheck_wwid yes\n}\n"

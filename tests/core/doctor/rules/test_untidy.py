@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._alerts import routes
-from pathfleet.core._alerts.conditions import of_problems
-from pathfleet.core._doctor import local, mutes
-from pathfleet.core._doctor.problems import advice, problems
-from pathfleet.core._facts.node_facts import ConfFile
-from pathfleet.core._report.examination import Examination, LocalMatch
-from pathfleet.core._report.report import MapReport, Report
-from pathfleet.core._report.users import GROUP, GUEST, MOUNT, User, Users
+from pathfleet.core.alerts import routes
+from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.doctor import local, mutes
+from pathfleet.core.doctor.diagnosis import advice, problems
+from pathfleet.core.facts.node_facts import ConfFile
+from pathfleet.core.report.examination import Examination, LocalMatch
+from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.report.users import GROUP, GUEST, MOUNT, User, Users
 from tests.core.doctor.clusters import alerts, beside_older_release, on_a
 from tests.core.examined import NOW, OTHER, SIZE, WWID, column, disk, facts, healthy, info, map_
 

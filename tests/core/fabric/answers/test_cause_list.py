@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes.successor import CLOSED, GIVEN_UP
-from pathfleet.core._fabric.report import Impaired, Outage
-from pathfleet.core._fabric.state import following
-from pathfleet.core._report.detail import MapDetail
+from pathfleet.core.fabric.causes.successor import CLOSED, GIVEN_UP
+from pathfleet.core.fabric.state import following
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.fabric import Impaired, Outage
 from tests.core.fabric.reports import NOW, fc
 from tests.core.fabric.small_cluster import INFO, PORT_A, PORT_B, by_name, column, followed, unplugged
 

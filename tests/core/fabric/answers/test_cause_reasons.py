@@ -3,21 +3,21 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._doctor.findings import Examined
-from pathfleet.core._doctor.rules import BY_CODE
-from pathfleet.core._fabric.causes.actions import action_of
-from pathfleet.core._fabric.report import FabricReport, Initiator, Outage, PhysicalPort, Target, digest
-from pathfleet.core._fabric.san import Fabric
-from pathfleet.core._facts.failover import NetworkInterface, StorageNetwork
-from pathfleet.core._logs import reasons
-from pathfleet.core._logs.binding import Device, bound
-from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.reader import Message
-from pathfleet.core._logs.selection import selected
-from pathfleet.core._logs.tally import Tally
-from pathfleet.core._matrix import column
-from pathfleet.core._report.examination import Examination, marks
-from pathfleet.core._report.log import NodeLog
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.rules import BY_CODE
+from pathfleet.core.fabric.causes.actions import action_of
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.facts.failover import NetworkInterface, StorageNetwork
+from pathfleet.core.logs import reasons
+from pathfleet.core.logs.binding import Device, bound
+from pathfleet.core.logs.reader import Message
+from pathfleet.core.logs.selection import selected
+from pathfleet.core.logs.tally import Tally
+from pathfleet.core.matrix import column
+from pathfleet.core.report.examination import Examination, marks
+from pathfleet.core.report.fabric import FabricReport, Initiator, Outage, PhysicalPort, Target, digest
+from pathfleet.core.report.log import NodeLog
+from pathfleet.core.report.log_events import Event
 from tests.core.fabric.published import NOW, values
 
 IQN, NQN, A, B = "iqn.2020-01.example:box", "nqn.2020-01.example:box", "10.0.1.1:3260", "10.0.2.1:3260"

@@ -3,11 +3,11 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.answers import components
-from pathfleet.core._fabric.causes.causes import Cause
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.notes import Notes
+from pathfleet.core.fabric.answers import components
+from pathfleet.core.fabric.causes.causes import Cause
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.report.notes import Notes
 from tests.core.fabric.reports import fc, node
 from tests.core.fabric.small_cluster import PORT_A, PORT_B
 

@@ -3,14 +3,14 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric import notes
-from pathfleet.core._fabric.answers import edits
-from pathfleet.core._fabric.answers.edit_plans import plan_edit
-from pathfleet.core._fabric.causes.flapping import KEPT_SECONDS
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.notes import Notes
-from pathfleet.core._fabric.report import Outage
-from pathfleet.core._store.wire import STALE
+from pathfleet.core.fabric.answers import edits
+from pathfleet.core.fabric.answers.edit_plans import plan_edit
+from pathfleet.core.fabric.causes.flapping import KEPT_SECONDS
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report import notes
+from pathfleet.core.report.fabric import Outage
+from pathfleet.core.report.notes import Notes
+from pathfleet.core.wire.wire import STALE
 from pathfleet.errors import BadRequest, NotFound
 from tests.core.fabric.reports import NOW, fc, node
 from tests.core.fabric.small_cluster import PORT_A, PORT_B, column, followed

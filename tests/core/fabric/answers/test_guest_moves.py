@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.core._fabric.answers import guest_moves
-from pathfleet.core._fabric.report import BareDisk, Impaired
+from pathfleet.core.fabric.answers import guest_moves
+from pathfleet.core.report.fabric import BareDisk, Impaired
 from tests.core.fabric.reports import NOW
 from tests.core.fabric.small_cluster import PORT_A, column, followed, running
 

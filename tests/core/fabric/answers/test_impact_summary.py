@@ -3,15 +3,14 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.answers.impact_summary import Summarizer
-from pathfleet.core._fabric.causes.document import CauseEntry
-from pathfleet.core._fabric.impact.answer import Impact, Loss
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.graph import UsedDisk
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.report import Target
-from pathfleet.core._report.users import GROUP, Users
-from pathfleet.core.fabric.impact_summary import Summing
+from pathfleet.core.fabric.answers.impact_summary import Summarizer
+from pathfleet.core.fabric.impact.answer import Impact, Loss
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.matrix.causes import CauseEntry
+from pathfleet.core.report.cause_users import UsedDisk
+from pathfleet.core.report.fabric import Target
+from pathfleet.core.report.users import GROUP, Users
 from tests.core.fabric.reports import fc, node
 from tests.core.fabric.small_cluster import PORT_A, PORT_B, column, followed, running, unplugged
 
@@ -183,11 +182,6 @@ def test_possible_guests_of_a_silent_node_are_named_once():
 )
 def test_a_forgotten_node_may_need_a_fabric_unless_it_is_off(is_online, is_safe):
     assert followed(*HEALTHY, forgotten={"n9": is_online}).impact(["fabric:A"]).is_safe == is_safe
-
-
-def test_the_released_class_gives_the_same_answer():
-    arguments = refusal(lost=ON_N1), GRAPH, Names({}.get, {}), {}, [DEAD_PORT], (), ["n1"], ["n1 is off"], None
-    assert Summing(*arguments).result() == Summarizer(*arguments).result()
 
 
 def test_a_fabric_with_a_second_switch_still_carries_io():

@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.answers.lookup import find, find_lun, label_hint, refuse_label
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.notes import Notes
+from pathfleet.core.fabric.answers.lookup import find, find_lun, label_hint, refuse_label
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.notes import Notes
 from pathfleet.errors import BadRequest, NotFound
 from tests.core.fabric.reports import fc, iscsi, node
 from tests.core.fabric.small_cluster import INFO, column, followed

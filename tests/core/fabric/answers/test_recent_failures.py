@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.maintenance import records
-from pathfleet.core._fabric.report import Outage
-from pathfleet.core._fabric.windows import Window
+from pathfleet.core.fabric.maintenance import records
+from pathfleet.core.fabric.windows import Window
+from pathfleet.core.report.fabric import Outage
 from tests.core.fabric.reports import NOW
 from tests.core.fabric.small_cluster import PORT_A, PORT_B, column, followed
 

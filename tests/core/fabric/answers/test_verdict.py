@@ -2,10 +2,10 @@
 
 import pytest
 
-from pathfleet.core._fabric.answers.verdict import decide
-from pathfleet.core._fabric.san import Fabric
-from pathfleet.core._fabric.windows import Window
-from pathfleet.core._report import node
+from pathfleet.core.fabric.answers.verdict import decide
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.fabric.windows import Window
+from pathfleet.core.report import node
 from tests.core.fabric.published import NOW, PORT, SWITCH, columns, values
 
 

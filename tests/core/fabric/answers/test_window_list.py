@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.report import Impaired
+from pathfleet.core.report.fabric import Impaired
 from pathfleet.errors import Malformed
 from tests.core.fabric.reports import NOW, fc
 from tests.core.fabric.small_cluster import PORT_A, PORT_B, by_name, column, followed, unplugged

@@ -2,8 +2,8 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes.actions import action_of
-from pathfleet.core._fabric.causes.document import CauseEntry, Slowness
+from pathfleet.core.fabric.causes.actions import action_of
+from pathfleet.core.matrix.causes import CauseEntry, Slowness
 from tests.core.fabric.failures import SWITCH, table
 
 DOWN = CauseEntry(SWITCH, "switch", "down", True, "warning", "", "", "")

@@ -5,12 +5,12 @@ import random
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes import watch
-from pathfleet.core._fabric.causes.blame import blamed_parts
-from pathfleet.core._fabric.causes.flapping import Flaps, follow_flaps
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.notes import Notes
-from pathfleet.core._fabric.report import Outage, Target
+from pathfleet.core.fabric.causes import watch
+from pathfleet.core.fabric.causes.blame import blamed_parts
+from pathfleet.core.fabric.causes.flapping import Flaps, follow_flaps
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.fabric import Outage, Target
+from pathfleet.core.report.notes import Notes
 from tests.core.fabric.failures import PORT, table
 from tests.core.fabric.reports import NOW, fc, node
 

@@ -5,12 +5,11 @@ from collections.abc import Iterable
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes import entries, watch
-from pathfleet.core._fabric.causes.document import CauseEntry
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.notes import port_name
-from pathfleet.core.fabric.watch import is_settled
+from pathfleet.core.fabric.causes import entries, watch
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.matrix.causes import CauseEntry
+from pathfleet.core.report.notes import port_name
 from tests.core.fabric.san import Fault, San, topology
 
 
@@ -138,7 +137,7 @@ def seen(*moments: tuple[float, Iterable[Fault]]) -> tuple[watch.Seen, bool]:
     for now, faults in moments:
         graph = San(topology("demo"), faults).graph()
         found = watch.follow(found, graph, now)
-        settled = is_settled(found, graph, now)
+        settled = not found.unsettled(now)
     assert found
     return found, settled
 

@@ -1,8 +1,8 @@
 """The offsets of clocks."""
 
-from pathfleet.core._fabric.causes.clocks import offset_after, on_one_clock
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.report import Outage
+from pathfleet.core.fabric.causes.clocks import offset_after, on_one_clock
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.fabric import Outage
 from tests.core.fabric.failures import host, table
 from tests.core.fabric.reports import NOW
 

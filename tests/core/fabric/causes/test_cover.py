@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.core._fabric.causes.cover import explained, suspect
-from pathfleet.core._fabric.model.graph import Part, union
+from pathfleet.core.fabric.causes.cover import explained, suspect
+from pathfleet.core.fabric.model.graph import Part, union
 
 CASES = {
     "one unlikely part beats two likely ones": ({"host-port": 0b01, "array-port": 0b10, "node": 0b11}, {"node": []}),

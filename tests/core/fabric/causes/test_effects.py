@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.report import BareDisk, Omission
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.fabric import BareDisk, Omission
 from tests.core.fabric.failures import NAMES, PORT, san, shown, table, with_ports
 from tests.core.fabric.reports import fc, node, told
 

@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes import users
-from pathfleet.core._fabric.causes.document import Cells, without_io
-from pathfleet.core._fabric.causes.entries import ports
-from pathfleet.core._report.users import User, Users
+from pathfleet.core.fabric.causes.entries import ports
+from pathfleet.core.matrix.causes import Cells, without_io
+from pathfleet.core.report import cause_users as users
+from pathfleet.core.report.users import User, Users
 from tests.core.fabric.failures import (
     CONNECTION,
     CONTROLLER,

@@ -5,10 +5,10 @@ import shlex
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.answers import edits
-from pathfleet.core._fabric.causes.flapping import flapping
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.report import Outage, Target
+from pathfleet.core.fabric.answers import edits
+from pathfleet.core.fabric.causes.flapping import flapping
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.fabric import Outage, Target
 from tests.core.fabric.failures import table
 from tests.core.fabric.reports import NOW, asked, fc, iscsi, node, told
 

@@ -2,8 +2,8 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.report import Outage
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.fabric import Outage
 from tests.core.fabric.failures import CONTROLLER, PORT, SWITCH, TARGET, host, ids, sessions, table
 from tests.core.fabric.reports import NOW
 

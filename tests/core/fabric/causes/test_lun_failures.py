@@ -1,6 +1,6 @@
 """Where LUNs fail although their connections work."""
 
-from pathfleet.core._fabric.causes.causes import causes
+from pathfleet.core.fabric.causes.causes import causes
 from tests.core.fabric.failures import CONNECTION, CONTROLLER, TARGET, ids, san, table
 
 

@@ -3,12 +3,12 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes.causes import Cause
-from pathfleet.core._fabric.causes.remedies import remedy
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.report import Initiator, Target
-from pathfleet.core._maps.nvme import Association
+from pathfleet.core.fabric.causes.causes import Cause
+from pathfleet.core.fabric.causes.remedies import remedy
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.maps.nvme import Association
+from pathfleet.core.report.fabric import Initiator, Target
 from tests.core.fabric.failures import NAMES, san, sessions, shown, table, with_ports
 from tests.core.fabric.reports import fc, iscsi, node
 

@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes.replay import replay
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.report import Outage
+from pathfleet.core.fabric.causes.replay import replay
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.fabric import Outage
 from tests.core.fabric.failures import host, san, table
 
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from pathfleet.core._fabric.causes import watch
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.report import Outage
+from pathfleet.core.fabric.causes import watch
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.fabric import Outage
 from tests.core.fabric.failures import PORT, san, sessions, table
 from tests.core.fabric.reports import NOW, fc, iscsi, node
 

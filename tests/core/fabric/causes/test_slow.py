@@ -2,10 +2,10 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes.causes import causes
-from pathfleet.core._fabric.causes.document import Slowness
-from pathfleet.core._fabric.causes.slow import evidence
-from pathfleet.core._fabric.report import Impaired
+from pathfleet.core.fabric.causes.causes import causes
+from pathfleet.core.fabric.causes.slow import evidence
+from pathfleet.core.matrix.causes import Slowness
+from pathfleet.core.report.fabric import Impaired
 from tests.core.fabric.failures import CONTROLLER, PORT, TARGET, ids, san, shown, table
 from tests.core.fabric.reports import NOW
 

@@ -2,10 +2,10 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes.causes import causes
-from pathfleet.core._fabric.causes.successor import successor
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.report import StuckLun
+from pathfleet.core.fabric.causes.causes import causes
+from pathfleet.core.fabric.causes.successor import successor
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.fabric import StuckLun
 from tests.core.fabric.failures import host, ids, table
 
 DB, ALL = "stalled:lun:db", (0, 1, 2, 3)

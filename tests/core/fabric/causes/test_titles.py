@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.report import Impaired, Outage
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.fabric import Impaired, Outage
 from tests.core.fabric.failures import host, not_logged_in, san, shown, with_ports
 from tests.core.fabric.reports import NOW, fc, node
 

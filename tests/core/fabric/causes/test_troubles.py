@@ -2,8 +2,8 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes.troubles import NodeTrouble, StoreTrouble, of_node, of_store
-from pathfleet.core._maps.maps import Daemon
+from pathfleet.core.fabric.causes.troubles import NodeTrouble, StoreTrouble, of_node, of_store
+from pathfleet.core.maps.maps import Daemon
 from tests.core.fabric.failures import table
 
 

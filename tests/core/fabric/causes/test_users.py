@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.core._fabric.causes import users
-from pathfleet.core._report.users import HIDEPID, User, Users
+from pathfleet.core.report import cause_users as users
+from pathfleet.core.report.users import HIDEPID, User, Users
 from tests.core.fabric.failures import table
 
 VM = User("guest", "VM 1", frozenset({"db", "web"}))

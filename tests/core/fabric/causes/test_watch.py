@@ -1,6 +1,6 @@
 """What is remembered from one update of the causes to the next."""
 
-from pathfleet.core._fabric.causes import watch
+from pathfleet.core.fabric.causes import watch
 from tests.core.fabric.failures import CONTROLLER, PORT, san, table
 
 HEALTHY = san("uuuu", "uuuu")

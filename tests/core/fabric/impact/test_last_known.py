@@ -3,14 +3,14 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.impact.answer import Impact
-from pathfleet.core._fabric.impact.last_known import LastKnown
-from pathfleet.core._fabric.impact.residents import SilentNodeLuns
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.report import BareDisk, Impaired, Omission
-from pathfleet.core._report.examination import mark
-from pathfleet.core._report.report import NO_MAP, MapReport
-from pathfleet.core._report.users import GUEST, User, Users
+from pathfleet.core.fabric.impact.answer import Impact
+from pathfleet.core.fabric.impact.last_known import LastKnown
+from pathfleet.core.fabric.impact.residents import SilentNodeLuns
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.examination import mark
+from pathfleet.core.report.fabric import BareDisk, Impaired, Omission
+from pathfleet.core.report.report import NO_MAP, MapReport
+from pathfleet.core.report.users import GUEST, User, Users
 from tests.core.fabric.reports import NOW, fc, node
 from tests.core.fabric.work import (
     cases,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.core._fabric.report import BareDisk, PhysicalPort
+from pathfleet.core.report.fabric import BareDisk, PhysicalPort
 from tests.core.fabric.reports import asked, fc, iscsi, node
 
 EFFECTS = ("lost", "standby", "unsteady", "pathless", "single", "reduced", "leaving")

@@ -1,8 +1,8 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.impact.partners import Partners
-from pathfleet.core._fabric.model.building import build
+from pathfleet.core.fabric.impact.partners import Partners
+from pathfleet.core.fabric.model.building import build
 from tests.core.fabric.reports import fc, node
 
 AT_1, AT_2 = ((0, 2), (1, 3)), ((1, 3), (0, 2))

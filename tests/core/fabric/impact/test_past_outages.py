@@ -1,12 +1,12 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric import notes
-from pathfleet.core._fabric.answers import edits
-from pathfleet.core._fabric.maintenance import records
-from pathfleet.core._fabric.san import Fabric
-from pathfleet.core._fabric.window_outages import WindowOutage
-from pathfleet.core._fabric.windows import Window
+from pathfleet.core.fabric.answers import edits
+from pathfleet.core.fabric.maintenance import records
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.fabric.window_outages import WindowOutage
+from pathfleet.core.fabric.windows import Window
+from pathfleet.core.report import notes
 from tests.core.fabric.published import NOW, columns, values
 
 OUTAGE = WindowOutage("no-path", ("pve1", "pve2"), ("3600a",), NOW - 90, NOW - 60)

@@ -3,14 +3,14 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes.causes import Cause
-from pathfleet.core._fabric.causes.users import AffectedUser, Blocked
-from pathfleet.core._fabric.impact.answer import Loss
-from pathfleet.core._fabric.impact.impact import impact, with_users
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.report import BareDisk, Detour, Impaired, Omission, PhysicalPort
-from pathfleet.core._report.examination import mark
-from pathfleet.core._report.users import GUEST, Users
+from pathfleet.core.fabric.causes.causes import Cause
+from pathfleet.core.fabric.impact.answer import Loss
+from pathfleet.core.fabric.impact.impact import impact, with_users
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.cause_users import AffectedUser, Blocked
+from pathfleet.core.report.examination import mark
+from pathfleet.core.report.fabric import BareDisk, Detour, Impaired, Omission, PhysicalPort
+from pathfleet.core.report.users import GUEST, Users
 from tests.core.fabric.reports import NOW, asked, fc, iscsi, node
 from tests.core.fabric.work import (
     VM,

@@ -1,9 +1,9 @@
 """What `impact NODE` predicts for the next boot."""
 
-from pathfleet.core._boot.outlook import Fault, NextBoot, Outcome, Unmounted
-from pathfleet.core._fabric.impact.answer import Impact
-from pathfleet.core._fabric.impact.reboot import LossSinceBoot, RebootingNode, with_reboots
-from pathfleet.core._report.examination import mark
+from pathfleet.core.fabric.impact.answer import Impact
+from pathfleet.core.fabric.impact.reboot import LossSinceBoot, RebootingNode, with_reboots
+from pathfleet.core.facts.boot.outlook import Fault, NextBoot, Outcome, Unmounted
+from pathfleet.core.report.examination import mark
 from tests.core.fabric.work import (
     NAMES,
     cases,

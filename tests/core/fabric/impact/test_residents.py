@@ -2,12 +2,12 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes.causes import Cause
-from pathfleet.core._fabric.impact.answer import Impact
-from pathfleet.core._fabric.impact.residents import SilentNodeLuns, guests_on, runs_guests
-from pathfleet.core._fabric.report import BareDisk
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report.users import GROUP, MOUNT, Users
+from pathfleet.core.fabric.causes.causes import Cause
+from pathfleet.core.fabric.impact.answer import Impact
+from pathfleet.core.fabric.impact.residents import SilentNodeLuns, guests_on, runs_guests
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.fabric import BareDisk
+from pathfleet.core.report.users import GROUP, MOUNT, Users
 from tests.core.fabric.reports import fc, node
 from tests.core.fabric.work import (
     VM,

@@ -1,8 +1,8 @@
 import pytest
 
-from pathfleet.core._fabric.impact.takeover import takeover
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.report import BareDisk
+from pathfleet.core.fabric.impact.takeover import takeover
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.report.fabric import BareDisk
 from tests.core.fabric.reports import fc, node
 from tests.core.fabric.work import (
     cases,

@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.maintenance import downtime, records
-from pathfleet.core._report.boot import Boot
+from pathfleet.core.fabric.maintenance import downtime, records
+from pathfleet.core.report.boot import Boot
 from tests.core.fabric.reports import NOW, fc, node
 from tests.core.fabric.work import (
     bonded,

@@ -3,15 +3,14 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.causes.causes import Cause
-from pathfleet.core._fabric.causes.document import CauseEntry, Cells
-from pathfleet.core._fabric.causes.users import AffectedUser
-from pathfleet.core._fabric.impact.impact import impact
-from pathfleet.core._fabric.maintenance import records
-from pathfleet.core._fabric.maintenance.maintenance import Maintenance
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.graph import UsedDisk
-from pathfleet.core._report.users import GROUP, GUEST
+from pathfleet.core.fabric.causes.causes import Cause
+from pathfleet.core.fabric.impact.impact import impact
+from pathfleet.core.fabric.maintenance import records
+from pathfleet.core.fabric.maintenance.maintenance import Maintenance
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.matrix.causes import CauseEntry, Cells
+from pathfleet.core.report.cause_users import AffectedUser, UsedDisk
+from pathfleet.core.report.users import GROUP, GUEST
 from tests.core.fabric.reports import NOW, fc, node
 from tests.core.fabric.work import (
     NAMES,

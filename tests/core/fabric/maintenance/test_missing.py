@@ -3,12 +3,12 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.report import Omission
-from pathfleet.core._maps.health import Flag
-from pathfleet.core._maps.maps import Daemon
-from pathfleet.core._report.detail import MapDetail
-from pathfleet.core._report.examination import mark
-from pathfleet.core._report.report import MapReport
+from pathfleet.core.maps.health import Flag
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.examination import mark
+from pathfleet.core.report.fabric import Omission
+from pathfleet.core.report.report import MapReport
 from tests.core.fabric.reports import fc, iscsi, node, nvme
 from tests.core.fabric.work import (
     ON_DEMAND,

@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.maintenance import outlook
-from pathfleet.core._fabric.model.building import build
+from pathfleet.core.fabric.maintenance import outlook
+from pathfleet.core.fabric.model.building import build
 from tests.core.fabric.reports import node, nvme
 from tests.core.fabric.work import (
     NAMES,

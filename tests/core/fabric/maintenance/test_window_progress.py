@@ -3,13 +3,13 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.maintenance import records
-from pathfleet.core._fabric.maintenance.maintenance import Maintenance
-from pathfleet.core._fabric.maintenance.records import with_paths
-from pathfleet.core._fabric.maintenance.stopwatch import Stopwatch
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.windows import Window
+from pathfleet.core.fabric.maintenance import records
+from pathfleet.core.fabric.maintenance.maintenance import Maintenance
+from pathfleet.core.fabric.maintenance.records import with_paths
+from pathfleet.core.fabric.maintenance.stopwatch import Stopwatch
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.fabric.windows import Window
 from tests.core.fabric.reports import NOW, fc, node
 from tests.core.fabric.work import (
     n1,

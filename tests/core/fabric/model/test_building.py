@@ -7,13 +7,13 @@ from random import Random
 import pytest
 from msgspec.structs import asdict, replace
 
-from pathfleet.core._boot.left_out import Lacking, NotLoggedIn
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.model.redundancy import WeaknessFinder, weaknesses
-from pathfleet.core._fabric.notes import NO_NOTES
-from pathfleet.core._fabric.report import BareDisk, Detour, Impaired, Initiator, Omission, Outage, PhysicalPort, Target
-from pathfleet.core._report.examination import marks
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.fabric.model.redundancy import WeaknessFinder, weaknesses
+from pathfleet.core.facts.boot.left_out import Lacking, NotLoggedIn
+from pathfleet.core.report.examination import marks
+from pathfleet.core.report.fabric import BareDisk, Detour, Impaired, Initiator, Omission, Outage, PhysicalPort, Target
+from pathfleet.core.report.notes import NO_NOTES
 from tests.core.fabric.reports import NOW, fc, iscsi, node
 
 NAMES = Names({}.get, {})

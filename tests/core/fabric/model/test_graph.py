@@ -3,12 +3,12 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric import notes
-from pathfleet.core._fabric.answers import components, edits
-from pathfleet.core._fabric.causes.successor import successor
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.report import BareDisk, Initiator, PhysicalPort, Target
+from pathfleet.core.fabric.answers import components, edits
+from pathfleet.core.fabric.causes.successor import successor
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.report import notes
+from pathfleet.core.report.fabric import BareDisk, Initiator, PhysicalPort, Target
 from pathfleet.errors import Malformed
 from tests.core.fabric.reports import asked, fc, iscsi, node, told
 

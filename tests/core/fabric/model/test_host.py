@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.core._fabric.model.host import silence
-from pathfleet.core._maps.maps import Daemon
+from pathfleet.core.fabric.model.host import silence
+from pathfleet.core.maps.maps import Daemon
 
 
 @pytest.mark.parametrize(

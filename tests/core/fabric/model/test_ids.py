@@ -4,7 +4,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from pathfleet.core._fabric.model.ids import CauseId, Mode, PartId, nodes_among, without_kind
+from pathfleet.core.fabric.model.ids import CauseId, Mode, PartId, nodes_among, without_kind
 
 WORDS = ["node", "slow", "unsteady", "stalled", "lun", "later-kind", "fd00", "@", "a/1", ""]
 

@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.model.graph import Gap, members
-from pathfleet.core._fabric.model.lun_groups import gaps, group_of, lun_groups
-from pathfleet.core._fabric.report import Omission
-from pathfleet.core._report.examination import trait
+from pathfleet.core.fabric.model.graph import Gap, members
+from pathfleet.core.fabric.model.lun_groups import gaps, group_of, lun_groups
+from pathfleet.core.report.examination import trait
+from pathfleet.core.report.fabric import Omission
 from tests.core.fabric.reports import fc, node
 
 

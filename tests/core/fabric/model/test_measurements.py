@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.graph import members
-from pathfleet.core._fabric.report import Impaired
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.graph import members
+from pathfleet.core.report.fabric import Impaired
 from tests.core.fabric.reports import NOW, fc, node
 
 FIRST_NODE = node("n0", fc()[:1])

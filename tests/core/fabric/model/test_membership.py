@@ -3,11 +3,11 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.model.arrays import lasting_names
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.grouping import match_stored_names, updated_table
-from pathfleet.core._fabric.notes import Notes
-from pathfleet.core._fabric.report import BareDisk, Initiator, Target
+from pathfleet.core.fabric.model.arrays import lasting_names
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.grouping import match_stored_names, updated_table
+from pathfleet.core.report.fabric import BareDisk, Initiator, Target
+from pathfleet.core.report.notes import Notes
 from tests.core.fabric.reports import fc, iscsi, node
 
 PORT = Initiator("p", "fc")

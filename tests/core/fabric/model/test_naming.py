@@ -2,11 +2,11 @@
 
 import pytest
 
-from pathfleet.core._fabric.answers.lookup import find
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.graph import UsedDisk
-from pathfleet.core._fabric.model.naming import Names, disk_use, part_name, place_of, plugged_into, ports_of
-from pathfleet.core._fabric.report import Initiator, PhysicalPort, Target
+from pathfleet.core.fabric.answers.lookup import find
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import Names, disk_use, part_name, place_of, plugged_into, ports_of
+from pathfleet.core.report.cause_users import UsedDisk
+from pathfleet.core.report.fabric import Initiator, PhysicalPort, Target
 from tests.core.fabric.reports import node
 
 PAIRS = [

@@ -2,10 +2,10 @@
 
 import pytest
 
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.graph import members
-from pathfleet.core._fabric.notes import NO_NOTES, Notes
-from pathfleet.core._fabric.report import Detour, Initiator, PhysicalPort, Target
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.graph import members
+from pathfleet.core.report.fabric import Detour, Initiator, PhysicalPort, Target
+from pathfleet.core.report.notes import NO_NOTES, Notes
 from tests.core.fabric.reports import fc, node
 
 E0, E1 = PhysicalPort("e0", "up", "card0"), PhysicalPort("e1", "up", "card1")

@@ -6,20 +6,20 @@ A LUN has two paths. The one through port `a` has the state, and the one through
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.answers.lun_paths import paths_of
-from pathfleet.core._fabric.causes import effects, texts
-from pathfleet.core._fabric.causes.causes import Cause
-from pathfleet.core._fabric.causes.document import Slowness
-from pathfleet.core._fabric.impact.impact import impact
-from pathfleet.core._fabric.maintenance.maintenance import Maintenance
-from pathfleet.core._fabric.maintenance.records import with_paths
-from pathfleet.core._fabric.model import path_states
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.windows import Window
-from pathfleet.core._guests.destinations import Evidence, destinations
-from pathfleet.core._guests.located import Located
-from pathfleet.core._report.examination import trait
+from pathfleet.core.fabric.answers.destinations import Evidence, destinations
+from pathfleet.core.fabric.answers.lun_paths import paths_of
+from pathfleet.core.fabric.causes import effects, texts
+from pathfleet.core.fabric.causes.causes import Cause
+from pathfleet.core.fabric.impact.impact import impact
+from pathfleet.core.fabric.maintenance.maintenance import Maintenance
+from pathfleet.core.fabric.maintenance.records import with_paths
+from pathfleet.core.fabric.model import path_states
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.fabric.windows import Window
+from pathfleet.core.matrix.causes import Slowness
+from pathfleet.core.report.examination import trait
+from pathfleet.core.use.guests.located import Located
 from tests.core.fabric.reports import NOW, fc, node
 from tests.core.matrix import columns
 

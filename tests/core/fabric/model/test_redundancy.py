@@ -3,10 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.model.redundancy import weaknesses
-from pathfleet.core._fabric.report import Initiator, PhysicalPort, Target
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.fabric.model.redundancy import weaknesses
+from pathfleet.core.report.fabric import Initiator, PhysicalPort, Target
 from tests.core.fabric.reports import fc, iscsi, node
 
 

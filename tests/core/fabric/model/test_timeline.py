@@ -4,9 +4,9 @@ from math import inf
 
 from msgspec.structs import replace
 
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.graph import members
-from pathfleet.core._fabric.report import Outage
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.graph import members
+from pathfleet.core.report.fabric import Outage
 from tests.core.fabric.reports import NOW, fc, node
 
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.model.graph import members
-from pathfleet.core._fabric.model.unseen import UnseenCables
-from pathfleet.core._fabric.report import Detour, Initiator, PhysicalPort, Target
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.graph import members
+from pathfleet.core.fabric.model.unseen import UnseenCables
+from pathfleet.core.report.fabric import Detour, Initiator, PhysicalPort, Target
 from tests.core.fabric.reports import node
 
 E0, E1, E2 = (PhysicalPort(f"e{number}", "up", f"card{number}") for number in range(3))

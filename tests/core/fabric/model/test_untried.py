@@ -2,16 +2,16 @@
 
 import pytest
 
-from pathfleet.core._boot import left_out
-from pathfleet.core._boot.facts import BootFacts, Luns, Session
-from pathfleet.core._boot.left_out import Had, Lacking, NotLoggedIn
-from pathfleet.core._boot.outlook import Fate, Fault
-from pathfleet.core._fabric.causes.causes import causes
-from pathfleet.core._fabric.causes.titles import title as title_of
-from pathfleet.core._fabric.model import building, graph, untried
-from pathfleet.core._fabric.model.naming import Names
-from pathfleet.core._fabric.report import FabricReport, Initiator, Target
-from pathfleet.core._report.examination import marks
+from pathfleet.core.fabric.causes.causes import causes
+from pathfleet.core.fabric.causes.titles import title as title_of
+from pathfleet.core.fabric.model import building, graph, untried
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.facts.boot import left_out
+from pathfleet.core.facts.boot.facts import BootFacts, Luns, Session
+from pathfleet.core.facts.boot.left_out import Had, Lacking, NotLoggedIn
+from pathfleet.core.facts.boot.outlook import Fate, Fault
+from pathfleet.core.report.examination import marks
+from pathfleet.core.report.fabric import FabricReport, Initiator, Target
 from tests.core.fabric.reports import fc, node
 
 A, B = (Session("iscsi", "iqn.erp", address, "3260") for address in ("10.0.0.1", "10.0.1.1"))

@@ -3,12 +3,12 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._boot.left_out import Lacking, NotLoggedIn, NotMapped
-from pathfleet.core._boot.outlook import NextBoot
-from pathfleet.core._fabric.model.building import build
-from pathfleet.core._fabric.state.nodes import Nodes
-from pathfleet.core._report.examination import Examination, mark
-from pathfleet.core._report.node import Versions
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.state.nodes import Nodes
+from pathfleet.core.facts.boot.left_out import Lacking, NotLoggedIn, NotMapped
+from pathfleet.core.facts.boot.outlook import NextBoot
+from pathfleet.core.report.examination import Examination, mark
+from pathfleet.core.report.node import Versions
 from tests.core.fabric.reports import NOW
 from tests.core.fabric.small_cluster import INFO, by_name, column
 

@@ -3,13 +3,13 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core._boot.left_out import NotLoggedIn
-from pathfleet.core._fabric.model.naming import UNPLACED
-from pathfleet.core._fabric.report import UNNAMED
-from pathfleet.core._fabric.state.nodes import Nodes
-from pathfleet.core._matrix.column import WrongClock
-from pathfleet.core._report.examination import EMPTY, REJECTING, Examination
-from pathfleet.core._report.users import Users
+from pathfleet.core.fabric.model.naming import UNPLACED
+from pathfleet.core.fabric.state.nodes import Nodes
+from pathfleet.core.facts.boot.left_out import NotLoggedIn
+from pathfleet.core.matrix.column import WrongClock
+from pathfleet.core.report.examination import EMPTY, REJECTING, Examination
+from pathfleet.core.report.fabric import UNNAMED
+from pathfleet.core.report.users import Users
 from tests.core.fabric.reports import NOW
 from tests.core.fabric.small_cluster import HAD_LUN, INFO, by_name, column, running
 

@@ -6,13 +6,12 @@ from copy import copy
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster.fabric import Fabric as Recalling
-from pathfleet.core._fabric.causes.successor import CLOSED
-from pathfleet.core._fabric.maintenance.window_status import Planned
-from pathfleet.core._fabric.san import Fabric
-from pathfleet.core._fabric.state.nodes import Nodes
-from pathfleet.core._fabric.windows import Window
-from pathfleet.core._store.wire import STALE
+from pathfleet.core.fabric.causes.successor import CLOSED
+from pathfleet.core.fabric.maintenance.window_status import Planned
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.fabric.state.nodes import Nodes
+from pathfleet.core.fabric.windows import Window
+from pathfleet.core.wire.wire import STALE
 from pathfleet.errors import NotFound
 from tests.core.fabric.published import HOSTS, NOW, PORT, SWITCH, columns, values
 
@@ -148,11 +147,3 @@ def test_an_overridden_effect_reaches_impact_and_open_windows():
 def test_an_override_reaches_the_answers_that_build_on_it(member, override, question, answer):
     assert question(during_work()) != answer
     assert question(during_work(type("Custom", (Fabric,), {member: override}))) == answer
-
-
-@pytest.mark.parametrize("settled", [True, False])
-def test_recall_takes_the_start_of_a_cause_from_an_agent(settled):
-    fabric = during_work(Recalling)
-    followed = replace(fabric.causes(NOW).causes[0], since=NOW - 100, settled=settled)
-    fabric.recall([followed])
-    assert fabric.causes(NOW).causes == (followed,)

@@ -16,7 +16,7 @@ from typing import Any
 
 import msgspec
 
-from pathfleet.cluster import live
+from pathfleet.cluster.view import live
 from pathfleet.errors import StoreError
 from pathfleet.settings import load
 from pathfleet.store import open_store

@@ -7,7 +7,7 @@
   /** `subject`: that of the problem. A mute with another one covers more. */
   let { mute, subject }: { mute: Mute; subject: string | null } = $props();
   const t = texts.problems.mutes;
-  /** `FOREVER` of core/_doctor/mutes.py. */
+  /** `FOREVER` of core/doctor/mutes.py. */
   const FOREVER = 253_402_128_000;
   const scope = $derived(mute.accepted || mute.subject === subject ? "" : t.scope(mute.subject));
 </script>

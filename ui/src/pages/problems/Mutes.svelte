@@ -23,7 +23,7 @@
   const may = $derived(session.may("operator"));
   const mutes = $derived(stored.found?.filter(({ until }) => until * 1000 > clock.now));
   const unmuted = $derived(status.all.filter(({ mute }) => !mute));
-  /** The subjects that core/_doctor makes up for a set of LUNs. */
+  /** The subjects that core/doctor makes up for a set of LUNs. */
   const OF_LUNS = /^(luns-\w{5}|fewer-paths)$/;
 
   /** Return the title of the one problem that a mute covers now, or else that of its kind. */

@@ -1,1 +1,0 @@
-"""The released modules of `core.fabric` whose names are now in several modules of `core._fabric`."""

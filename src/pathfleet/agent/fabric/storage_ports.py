@@ -1,0 +1,135 @@
+"""The ports over which this node has had LUNs. They outlast the LUNs, for those that come on demand."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection, Mapping
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.fabric import layouts as _layouts
+from pathfleet.core.fabric.layouts import Layout, layout_of
+from pathfleet.core.fabric.observation import Known, Observation
+from pathfleet.core.report.fabric import GONE, UP, Initiator, Pair, Target, is_iscsi_connection, portal_of
+from pathfleet.errors import SettingsError
+from pathfleet.system.process.state_file import StateFile, written
+
+log = logging.getLogger(__name__)
+
+#: A plug-in logs in to one portal after the other.
+_ATTACH_SECONDS: Final = 25.0
+_MOST_DECOMMISSIONED: Final = 32
+
+
+class _Content(Struct, frozen=True):
+    """The file, with the attributes of `StoragePorts`."""
+
+    layouts: tuple[Layout, ...] = ()
+    initiators: dict[str, Initiator] = {}
+    targets: dict[str, Target] = {}
+    arrivals: dict[str, float] = {}
+    decommissioned: tuple[str, ...] = ()
+    version: int = 1
+
+
+class StoragePorts:
+    """The layouts of this node and their ports. Without a directory, a restart forgets them."""
+
+    def __init__(self, directory: Path | None) -> None:
+        self._file = StateFile(directory, "ports.json", _Content) if directory else None
+        stored = self._written = self._load()
+        self._layouts = stored.layouts
+        self.initiators = stored.initiators
+        #: By their names in the layouts.
+        self.targets = stored.targets
+        #: By WWID, when a LUN came with only a part of a layout. It stays here until `settle`.
+        self.arrivals = stored.arrivals
+        #: The iSCSI portals whose loss an administrator has accepted.
+        self.decommissioned = stored.decommissioned
+        self._observed = Observation(Known(), {}, {})
+
+    def learn(self, observed: Observation, earlier_luns: Collection[str], now: float) -> None:
+        """Add the layouts of a reading, and note the new LUNs that lack connections."""
+        self._observed, known = observed, observed.known
+        self._layouts = _layouts.learned(self._layouts, observed.luns.values())
+        initiators = {**self.initiators, **known.initiators}
+        targets = self.targets | {portal_of(name): target for name, target in known.targets.items()}
+        connections = self._connections()
+        self.initiators = {name: initiators[name] for name, _ in connections if name in initiators}
+        self.targets = {name: targets[name] for _, name in connections if name in targets}
+        arrivals = dict.fromkeys(known.luns.keys() - earlier_luns, now) | self.arrivals
+        self.arrivals = {wwid: time for wwid, time in arrivals.items() if wwid in observed.last or self._missing(wwid)}
+        if self.decommissioned:
+            working = {portal for _, portal in self._in_state(UP)}
+            self.decommissioned = tuple(portal for portal in self.decommissioned if portal not in working)
+
+    def through(self, initiators: Collection[str]) -> Layout:
+        """Return the connections of these initiator ports."""
+        return frozenset((near, far) for near, far in self._connections() if near in initiators)
+
+    def lacking(self, unlinked: Collection[str], now: float) -> Mapping[str, Layout]:
+        """Return the arrivals whose attachment is over, each with the connections that it lacks and that are not up.
+
+        `unlinked`: the initiator ports without link, over which no login can follow.
+        """
+        luns, working, without_link = self._observed.known.luns, self._in_state(UP), self.through(unlinked)
+        # an older LUN with the same connections, and none lost, shows that the array has such LUNs
+        usual = {connections for wwid, connections in luns.items() if wwid not in self.arrivals}
+        lacking = dict[str, Layout]()
+        for wwid in self.arrivals.keys() & luns.keys():
+            missing = self._missing(wwid)
+            if missing <= without_link or abs(now - self.arrivals[wwid]) >= _ATTACH_SECONDS:
+                lacking[wwid] = frozenset() if luns[wwid] in usual else missing - working
+        return lacking
+
+    def settle(self, wwids: Collection[str]) -> None:
+        """Stop treating these LUNs as arrivals."""
+        self.arrivals = {wwid: time for wwid, time in self.arrivals.items() if wwid not in wwids}
+
+    def accept(self, wwids: Collection[str] | None, unlinked: Collection[str]) -> None:
+        """Forget the connections that these LUNs have lost. None stands for all LUNs, and the `unlinked` ports."""
+        known = self._observed.known
+        if wwids is None:
+            lost = self._in_state(GONE) | self.through(unlinked)
+        else:
+            of_luns = layout_of(pair for wwid in wwids for pair in known.luns.get(wwid, ()))
+            lost = of_luns - self._in_state(UP)
+        portals = sorted(far for near, far in lost if self._is_iscsi(near, far))
+        self.decommissioned = tuple(dict.fromkeys((*portals, *self.decommissioned)))[:_MOST_DECOMMISSIONED]
+        self._layouts = _layouts.without(self._layouts, lost)
+
+    async def keep(self) -> None:
+        """Write the file if something changed. Raises SettingsError, CannotTell."""
+        content = _Content(self._layouts, self.initiators, self.targets, self.arrivals, self.decommissioned)
+        if self._file and content != self._written:
+            await written(partial(self._file.replace, content))
+            self._written = content
+
+    def _is_iscsi(self, initiator: str, portal: str) -> bool:
+        known = self._observed.known
+        port = known.initiators.get(initiator)
+        current = (target for name, target in known.targets.items() if portal_of(name) == portal)
+        target = self.targets.get(portal) or next(current, Target(portal))
+        return port is not None and is_iscsi_connection(port, target)
+
+    def _connections(self) -> Layout:
+        return frozenset[Pair]().union(*self._layouts)
+
+    def _missing(self, wwid: str) -> Layout:
+        connections = self._observed.known.luns.get(wwid)
+        return _layouts.missing(layout_of(connections), self._layouts) if connections else frozenset()
+
+    def _in_state(self, wanted: str) -> Layout:
+        return layout_of(pair for pair, state in self._observed.states.items() if state == wanted)
+
+    def _load(self) -> _Content:
+        """Read the ports from before a restart. An unreadable file is logged and left unchanged."""
+        try:
+            return (self._file and self._file.read()) or _Content()
+        except SettingsError as error:
+            log.warning("ports-unknown error=%s next=repair-or-remove-it-and-restart", error)
+            self._file = None
+            return _Content()

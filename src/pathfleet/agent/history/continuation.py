@@ -1,0 +1,61 @@
+"""Continue a history with what another node recorded after it ended."""
+
+from __future__ import annotations
+
+from sqlite3 import Connection
+from typing import Final
+
+from pathfleet.agent.history import faults, tables
+from pathfleet.core.history.changes import Change, CopiedEntry, Copy, Present
+from pathfleet.core.history.faults import within
+from pathfleet.decoding import decoded
+
+#: A page ends with the second in which its entries reach this number of names.
+_NAMES: Final = 50_000
+
+
+def end(db: Connection) -> int:
+    """Return the time until which the file is complete, 0 for an empty one."""
+    return tables.extent(db)[1]
+
+
+def page(db: Connection, after: int, now: int | None) -> Copy:
+    """Return the first entries after a time. `now` is None unless this node is recording."""
+    texts = {0: "", **dict(db.execute("SELECT id, text FROM name"))}
+    entries, count = list[CopiedEntry](), 0
+    for time, change, concerned in tables.after(db, after):
+        if count >= _NAMES and time > entries[-1].time:
+            until = entries[-1].time
+            return Copy(
+                until,
+                entries,
+                episodes=faults.ending(db, after, until),
+                watched=[*within(faults.watched(db), after, until)],
+            )
+        about = [[texts[name] for name in names] for names in decoded(concerned, list[list[int]])]
+        entries.append(CopiedEntry(time, decoded(change, Change), about))
+        count += 1 + sum(map(len, about))
+    nodes: dict[tuple[bytes, str], list[str]] = {}
+    for node, facts, luns in db.execute("SELECT node, facts, group_concat(lun) FROM present GROUP BY node, facts"):
+        nodes.setdefault((facts, luns), []).append(texts[node])
+    present = [Present(facts, [texts[int(lun)] for lun in luns.split(",")], of) for (facts, luns), of in nodes.items()]
+    watched = faults.watched(db)
+    if now and watched:
+        watched[-1] = watched[-1][0], now
+    episodes = faults.ending(db, after)
+    return Copy(now or end(db), entries, present, now is not None, episodes, [*within(watched, after, now or end(db))])
+
+
+def append(db: Connection, copy: Copy) -> None:
+    """Add a page that begins at the `end` of the file."""
+    ids = tables.Ids(db)
+    for entry in copy.entries:
+        tables.add(ids, entry.time, entry.change, *entry.about)
+    if copy.present is not None:
+        db.execute("DELETE FROM present")
+        for each in copy.present:
+            luns, nodes = ([ids[name] for name in names] for names in (each.luns, each.nodes))
+            for lun in luns:
+                tables.set_present(db, lun, nodes, each.facts)
+    faults.add(db, copy.episodes, copy.watched)
+    tables.alive(db, copy.until)

@@ -1,0 +1,539 @@
+"""Record the changes of the cluster on this node. No trouble with the file stops the agent."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import sqlite3
+import time
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from contextlib import suppress
+from functools import partial
+from operator import add
+from pathlib import Path
+from sqlite3 import Connection
+from typing import Final, TypeVar
+
+import msgspec
+from msgspec.structs import replace
+
+from pathfleet.agent.history import continuation, faults, gaps, node_events, tables
+from pathfleet.agent.history.peers import GapFiller
+from pathfleet.agent.history.tables import Seen
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.doctor.rules import OF_STORE
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.fabric.model import ids as san_ids
+from pathfleet.core.history.changes import HELD_SECONDS, Copy, History, Query, of_cell, of_head
+from pathfleet.core.history.changes import Source as Source  # noqa: PLC0414 - also a name of this module
+from pathfleet.core.history.episodes import STORE, Episode, Episodes
+from pathfleet.core.history.faults import Outages, Wanted
+from pathfleet.core.history.merge import Gap
+from pathfleet.core.history.no_alert import routing_of
+from pathfleet.core.matrix.causes import CauseEntry
+from pathfleet.core.matrix.change import CellChange, NodeChange
+from pathfleet.core.matrix.matrix import Document
+from pathfleet.core.view.view import Change, ProblemsChange
+from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable
+from pathfleet.store.common.worker import Worker
+from pathfleet.store.sqlite.database import SQLiteFile
+from pathfleet.system.process.mode_switch import Mode
+
+log = logging.getLogger(__name__)
+
+T = TypeVar("T")
+
+NAME: Final = "history.db"
+#: Changes are written once this time passed without another one, because one failure causes many.
+QUIET_SECONDS: Final = 10.0
+#: Changes of this time are read together.
+GATHER_SECONDS: Final = 1.0
+#: Recording starts after this time at the latest, while the agents start.
+STARTING_SECONDS: Final = 5
+#: A cause that is found this long after its beginning is what a repair left. It counts once it has settled.
+FOUND_SECONDS: Final = 2
+#: While nothing changes, only the time is written, this often.
+ALIVE_SECONDS: Final = 600.0
+
+#: A failed write is tried again after this number of quiet times.
+_AGAIN: Final = 6
+#: While writes fail, this number of ended problems waits in memory.
+_UNWRITTEN: Final = 200
+_DEADLINE_SECONDS: Final = 10.0
+_NODE_EVENTS_SECONDS: Final = 5.0
+_COPYING: Final = "changes are missing while this node copies the history from another; try again in a moment"
+_HELD: Final = "the latest changes are not in this list yet; try again in a minute"
+_DAMAGED: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
+
+#: A change is in the file after this time at the latest, even if its cause had to settle.
+_WRITTEN_SECONDS: Final = HELD_SECONDS + 30
+
+#: Returns the right time for one that a wrong clock may have given.
+_Correction = Callable[[int], int]
+
+
+class Recorder:
+    """The history in a directory. `run` records what `live` shows, `find` returns it.
+
+    `routes` returns those of alerts, None if they are unknown. `peers` returns the nodes that can fill gaps.
+    `correct_deliveries` is called after a clock that was ahead has been set back. `own_outages` returns those
+    that this node saw without the store.
+    """
+
+    def __init__(
+        self,
+        directory: Path,
+        live: Live,
+        *,
+        size_limit: int = tables.SIZE_LIMIT,
+        gather_seconds: float = GATHER_SECONDS,
+        quiet_seconds: float = QUIET_SECONDS,
+        alive_seconds: float = ALIVE_SECONDS,
+        clock: Callable[[], float] = time.time,
+        routes: Callable[[], Mapping[str, Route] | None] = lambda: None,
+        peers: Callable[[], Mapping[str, Source]] = dict,
+        correct_deliveries: Callable[[_Correction], Awaitable[None]] | None = None,
+        own_outages: Callable[[], Iterable[Episode]] = tuple,
+    ) -> None:
+        self._routes = routes
+        self._peers = peers
+        self._correct_deliveries = correct_deliveries
+        #: The correction that the file has, and the deliveries still need.
+        self._correction: _Correction | None = None
+        self._gap_filler = GapFiller(self._gaps, self._fill, self._now)
+        self._own_outages = own_outages
+        self._live = live
+        self._size_limit = size_limit
+        self._gather_seconds = gather_seconds
+        self._quiet_seconds = quiet_seconds
+        self._alive_seconds = alive_seconds
+        self._clock = clock
+        #: The clock minus the time since boot, which never jumps.
+        self._offset = clock() - _uptime()
+        self._path = directory / NAME
+        self._file = SQLiteFile(
+            self._path, tables.SCHEMA, version=tables.VERSION, read_only=False, patience_seconds=_DEADLINE_SECONDS / 2
+        )
+        self._worker = Worker(str(self._path), deadline_seconds=_DEADLINE_SECONDS, remedy="check its disk")
+        #: Why changes are not recorded now, and what happened to the earlier ones.
+        self._trouble: str | None = None
+        self._moved: str | None = None
+        #: False until the first write, and while writes fail: the next one records a gap.
+        self._is_recording = False
+        self._is_copying = False
+        #: The changes since the last write. If `whole`, some are missing, and the whole state is compared.
+        self._changes: list[tuple[int, Change]] = []
+        self._whole = True
+        #: The last event that was read from the journal.
+        self._last: str | None = None
+        #: The current causes as `_joined` returns them.
+        self._causes: dict[str, CauseEntry] = {}
+        #: The causes that a repair may have left for a moment.
+        self._left: set[str] = set()
+        self._viewed: float | None = None
+        #: The causes that ended, each with the time and its `unresolved`, until the file has them.
+        self._ended: list[tuple[CauseEntry, int, str | None]] = []
+        #: When recording began or went on, and the causes that the last write left for the next one.
+        self._began = 0
+        self._later: set[str] = set()
+        self._episodes = self._new_episodes()
+        #: The numbers of ended causes and episodes in the running transaction.
+        self._uncommitted = 0, 0
+
+    async def run(self, on_duty: Mode[bool] | None = None, sources: Callable[[], Iterable[Source]] = tuple) -> None:
+        """Record changes until cancelled, or only while `on_duty`. First copy what `sources` recorded meanwhile."""
+
+        async def shift(is_on: bool) -> None:
+            if is_on:
+                async with asyncio.TaskGroup() as tasks:
+                    tasks.create_task(self._gap_filler.run(self._peers))
+                    tasks.create_task(self._follow_node_events())
+                    await self._follow(sources)
+            else:
+                await self._worker.run(self._stop)
+
+        self._worker.open()
+        try:
+            await (on_duty.runs(shift) if on_duty else shift(True))
+        finally:
+            await self._worker.close(self._stop)
+
+    async def find(self, query: Query) -> History:
+        """Return recorded changes. Raises StoreError."""
+        now, copying = int(self._clock()), _COPYING if self._is_copying else None
+        held = (_HELD,) if _changed(self._unwritten()) else ()
+        entries, since = await self._do(lambda: self._file.read(lambda db: tables.find(db, query, now)))
+        return History(
+            entries=entries, since=since, trouble=self._trouble or copying or self._moved, unseen=self._unseen(held)
+        )
+
+    async def outages(self, wanted: Wanted) -> Outages:
+        """Return recorded outages and the errors that wait for a write, without deliveries. Raises StoreError."""
+        changes = self._unwritten()
+        is_held = self._whole or self._later or any(isinstance(change, ProblemsChange) for _, change in changes)
+        copying, held = _COPYING if self._is_copying else None, (_HELD,) if is_held or _changed(changes) else ()
+        latest = (*self._episodes.current.values(), *self._episodes.ended[::-1]) if held else ()
+        errors = [episode for episode in latest if episode.severity == "error" and not episode.is_passing]
+        errors += self._own_outages()
+        find = partial(faults.find, wanted=wanted, is_recording=self._is_recording, held=errors)
+        found = await self._do(partial(self._file.read, find))
+        return replace(found, trouble=self._trouble or copying or self._moved, unseen=self._unseen(held))
+
+    async def names(self) -> list[str]:
+        """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
+        return await self._do(lambda: self._file.read(tables.known_names))
+
+    async def copy(self, after: int) -> Copy:
+        """Return the first changes after a time, for another node. Raises StoreError."""
+        now = self._now() if self._is_recording else None
+        written_until = self._written_until()
+        page = await self._do(lambda: self._file.read(lambda db: continuation.page(db, after, now)))
+        return replace(page, written_until=written_until)
+
+    def _new_episodes(self) -> Episodes:
+        return Episodes(lambda: routing_of(self._routes()), self._successor)
+
+    def _successor(self, cause: str) -> str | None:
+        return self._live.fabric.successor(cause)
+
+    def _unseen(self, held: tuple[str, ...]) -> tuple[str, ...]:
+        return (*held, _COPYING) if self._gap_filler.is_waiting else held
+
+    def _written_until(self) -> int:
+        """Return the time before which the file has all changes."""
+        now = self._now()
+        if self._whole:
+            return now - _WRITTEN_SECONDS
+        waiting = [time for time, _ in self._changes[:1]]
+        waiting += [self._since(cause) for cause in self._causes.values() if cause.id in self._later]
+        waiting += [self._since(cause) for cause, *_ in self._ended if cause.id in self._later]
+        return max(min([now, *waiting]), now - _WRITTEN_SECONDS)
+
+    async def _gaps(self) -> list[Gap]:
+        return await self._do(partial(self._file.read, gaps.find)) if self._is_recording else []
+
+    async def _fill(self, gap: Gap, copy: Copy, peer: str) -> bool:
+        written_until = min(self._written_until(), copy.written_until or self._now() - _WRITTEN_SECONDS)
+        if copy.is_current:  # its clock can be behind
+            written_until = min(written_until, copy.until)
+
+        def fill(db: Connection) -> bool:
+            is_filled = gaps.fill(db, gap, copy, written_until)
+            return is_filled and gaps.add_witnessed(db, gap, copy, peer, written_until)
+
+        return await self._do(partial(self._file.write, fill, kept=False))
+
+    def _unwritten(self) -> list[tuple[int, Change]]:
+        """Return the changes since the last write, also those that `_follow` has not read yet."""
+        return [*self._changes, *((0, event.change) for event in self._live.journal.since(self._last) or ())]
+
+    async def _catch_up(self, source: Source) -> bool:
+        """Copy what another node recorded after this one. Return whether that reaches the present."""
+        try:
+            while True:
+                end = await self._do(lambda: self._file.read(continuation.end))
+                copy = await source(end)
+                if copy.until > end:
+                    await self._do(partial(self._file.write, partial(continuation.append, copy=copy), kept=False))
+                if copy.until <= end or copy.present is not None:
+                    return copy.is_current
+        except PathfleetError as error:
+            log.warning("history-not-copied error=%s", error)
+            return False
+
+    def _now(self) -> int:
+        """Return the time, without a jump of the clock that the file does not have yet."""
+        clock, expected = self._clock(), self._offset + _uptime()
+        if abs(clock - expected) > tables.JUMP_SECONDS:
+            return int(expected)
+        self._offset += clock - expected
+        return int(clock)
+
+    async def _follow_clock(self) -> None:
+        """Record a jump of the clock, and use its time from now on."""
+        seconds = int(self._clock()) - self._now()
+        if abs(seconds) < tables.JUMP_SECONDS:
+            return
+        self._offset, self._began = self._offset + seconds, 0
+        correct = partial(_corrected, now=self._now(), seconds=seconds) if seconds < 0 else partial(add, seconds)
+        self._episodes.correct_times(correct)
+
+        def record(db: Connection, now: int) -> bool:
+            if seconds > 0:  # else the faults that last would seem longer by the jump
+                faults.correct_times(db, now, correct)
+            self._undo_leap(db, now, seconds)
+            tables.jump(db, now, seconds)
+            self._began = now
+            return True
+
+        if self._is_recording:  # else it is part of the gap
+            await self._write(record)
+
+    def _undo_leap(self, db: Connection, now: int, seconds: int) -> None:
+        """If the clock was ahead until this jump, correct the episodes as `tables.jump` corrects the entries."""
+        if tables.undoes_leap(db, now, seconds):
+            self._correction = partial(_corrected, now=now, seconds=seconds)
+            faults.correct_times(db, now, self._correction)
+
+    async def _follow(self, sources: Callable[[], Iterable[Source]]) -> None:
+        journal, self._is_copying = self._live.journal, any(sources())
+        while not self._live.ready:
+            await journal.wait(journal.latest, 1.0)
+        self._allow_time()
+        for source in sources():
+            if await self._catch_up(source):
+                break
+        self._is_copying = False
+        while True:
+            if self._is_recording and not self._changes:  # a jump need not cause news, and the next has the new time
+                await self._follow_clock()
+            news, self._last = journal.since(self._last), journal.latest
+            now = self._now()
+            self._whole |= news is None
+            self._changes += ((now, event.change) for event in news or ())
+            self._look_at_problems(now, None if news is None else (event.change for event in news))
+            self._look_at_causes(now)
+            limit = HELD_SECONDS if self._began else STARTING_SECONDS
+            is_old = bool(self._changes) and now - self._changes[0][0] >= limit
+            if not is_old and await journal.wait(self._last, self._patience()):
+                await asyncio.sleep(self._gather_seconds)
+                continue
+            self._look_at_problems(self._now(), None)
+            self._look_at_causes(self._now())
+            self._allow_time()
+            seen = _all(self._live.document(), self._now()) if self._whole else _changed(self._changes)
+            may_end_gap = self._whole or any(episode.id == STORE for episode in self._episodes.ended)
+            self._whole = not await self._write(partial(self._record, seen, self._whole))
+            del seen  # it can have every cell of the cluster
+            self._changes = []
+            if may_end_gap:
+                self._gap_filler.wake()
+            await self._follow_clock()
+            correction, self._correction = self._correction, None
+            if correction and self._correct_deliveries:
+                await self._correct_deliveries(correction)
+
+    async def _follow_node_events(self) -> None:
+        """Record reboots and the nodes' own outages, which the journal does not have."""
+        recorded = node_events.NodeEvents()
+        while True:
+            await asyncio.sleep(_NODE_EVENTS_SECONDS)
+            if not (self._is_recording and self._live.ready):
+                continue
+            events = recorded.updated(self._live.view.matrix.columns.values())
+            if events != recorded:
+                record = partial(node_events.record, before=recorded, after=events, now=self._now())
+                with suppress(StoreError):  # `_write` reports the errors of the file
+                    await self._do(partial(self._file.write, record, kept=False))
+                    recorded = events
+
+    def _is_alone(self) -> bool:
+        """Return whether the view has only this node's lost LUNs. `own_outages` has them, without a guessed cause."""
+        return self._live.view.source.own_values is not None
+
+    def _allow_time(self) -> None:
+        """Give the file more time in a large cluster, because one write can have all their cells."""
+        seconds = _DEADLINE_SECONDS * max(1, len(self._live.view.online) / 25)
+        self._worker.deadline_seconds, self._file.patience_seconds = seconds, seconds / 2
+
+    def _patience(self) -> float:
+        """Return the time to wait for another change before the next write."""
+        if self._trouble:
+            return self._quiet_seconds * _AGAIN
+        if not self._is_recording:
+            return self._gather_seconds
+        is_idle = not (self._changes or self._whole or self._later or self._unsettled(self._now()))
+        return self._alive_seconds if is_idle else self._quiet_seconds
+
+    def _look_at_causes(self, now: int) -> None:
+        before, fabric = self._causes, self._live.fabric
+        found = {cause.id: _joined(cause, before.get(cause.id)) for cause in fabric.causes(now).causes}
+        if self._is_alone():
+            found = {name: cause for name, cause in found.items() if name in before or name == STORE}
+        if STORE in found and (problem := self._episodes.current.get(STORE)):  # it is a cause once it hides a node
+            found[STORE] = replace(found[STORE], since=problem.start)
+        new = {name for name, cause in found.items() if name not in before and cause.state != "unsteady"}
+        # an update in a large cluster takes seconds, so there a cause is late only if the last view could have had it
+        late, self._viewed = min(now - FOUND_SECONDS, self._viewed or now), fabric.pinned_at
+        left = {name for name in new if self._since(found[name]) < late} | self._left
+        left = {name for name in left if name in found and not found[name].settled}
+        # a cause that is now unknown or part of a larger one has not ended
+        self._causes = {name: each for name, each in before.items() if each.settled and self._goes_on(name)} | found
+        # one that gave way to another before it settled was an error, because not all nodes had reported
+        errors = self._left if new <= left else before.keys()
+        ended = (each for name, each in before.items() if name not in self._causes)
+        self._ended += (
+            (each, now, fabric.unresolved(each.id)) for each in ended if each.settled or each.id not in errors
+        )
+        self._left = left
+
+    def _look_at_problems(self, now: int, news: Iterable[Change] | None) -> None:
+        """Follow the harm. During a failure the problems come from the `news`, so that no rule runs again."""
+        view = self._live.view
+        changes = [view.findings(now)] if news is None else news
+        if found := [change for change in changes if isinstance(change, ProblemsChange)]:
+            problems = found[-1].problems
+            if self._is_alone():
+                known, codes = self._episodes.current, (IO_FAILED, *OF_STORE)
+                problems = tuple(problem for problem in problems if problem.id in known or problem.code in codes)
+            self._episodes.look(problems, view.examined(now), now)
+
+    def _unsettled(self, now: int) -> set[str]:
+        """Return the causes that began just now."""
+        recent = now - self._quiet_seconds  # a clock that was set back must not delay anything for long
+        return {each.id for each in self._causes.values() if not each.settled or recent < self._since(each) <= now}
+
+    def _since(self, cause: CauseEntry) -> int:
+        """Return when a cause began, or was found after a gap."""
+        return max(cause.since or 0, self._began)
+
+    def _is_late_report(self, cause: CauseEntry, end: int) -> bool:
+        """Return whether a node only seemed silent, because its report arrived just after this node first looked."""
+        return cause.kind == "report" and end <= max(self._began + STARTING_SECONDS, self._since(cause))
+
+    def _end_of(self, now: int, name: str) -> int | None:
+        """Return when a cause ended that nothing was known of for a while, None if it may go on."""
+        return None if name in self._causes or self._goes_on(name) else now
+
+    def _goes_on(self, name: str) -> bool:
+        """Return whether a former cause is hidden or has a successor. A stall ends when its part is down."""
+        former = san_ids.CauseId.parse(name)
+        if former.kind == STORE:
+            return STORE in self._episodes.current
+        if former.kind in ("report", "daemon"):
+            column = self._live.columns.get(former.name)
+            return column is not None and column.is_unheard
+        heir = self._live.fabric.successor(name)
+        return heir is not None and (
+            san_ids.mode_of(heir) is san_ids.Mode.STALLED or former.mode is not san_ids.Mode.STALLED
+        )
+
+    def _record(self, seen: list[Seen], whole: bool, db: Connection, now: int) -> bool:
+        if not self._is_recording:
+            self._undo_leap(db, now, now - continuation.end(db))
+            tables.begin(db, now)
+            self._began = self._began or now  # causes are followed while writes fail
+        if not tables.record(db, now, seen, whole=whole):
+            return False
+        current, causes, episodes = self._episodes.current, [*self._ended], [*self._episodes.ended]
+        self._uncommitted = len(causes), len(episodes)
+        for cause, end, unresolved in causes:
+            if not self._is_late_report(cause, end):
+                tables.record_causes(db, end, [replace(cause, since=min(self._since(cause), end))], lambda _: None)
+            tables.record_causes(db, now, [], {cause.id: end}.get, {cause.id: unresolved}.get)
+        self._later = self._unsettled(now)
+        settled = [
+            replace(each, since=min(self._since(each), now))
+            for name, each in self._causes.items()
+            if name not in self._later
+        ]
+        tables.record_causes(db, now, settled, partial(self._end_of, now), self._live.fabric.unresolved)
+        episodes += current.values()
+        faults.close_others(db, {episode.id for episode in episodes})
+        is_new_file = not continuation.end(db)  # it can have replaced a damaged one
+        faults.add(db, episodes, [(now if is_new_file else self._began, now)])
+        faults.trim(db, tables.trim(db, now, size_limit=self._size_limit))
+        tables.alive(db, now)
+        return True
+
+    async def _write(self, work: Callable[[Connection, int], bool]) -> bool:
+        """Return whether the file has all changes now. An error is logged once."""
+        now = self._now()
+
+        def commit() -> bool:
+            self._uncommitted = 0, 0
+            result = self._file.write(lambda db: work(db, now), kept=False)
+            del self._ended[: self._uncommitted[0]], self._episodes.ended[: self._uncommitted[1]]
+            return result
+
+        try:
+            is_complete = await self._do(commit)
+        except StoreError as error:
+            del self._ended[:-_UNWRITTEN], self._episodes.ended[:-_UNWRITTEN]
+            why = f"{error.store}: {error.why}" if error.store else str(error)
+            if self._trouble is None:
+                log.warning("history-not-recorded error=%s", why)
+            self._trouble, self._is_recording = f"changes are not recorded: {why}", False
+            return False
+        if self._trouble is not None:
+            log.info("history-recorded file=%s", self._path)
+        self._trouble, self._is_recording = None, True
+        return is_complete
+
+    async def _do(self, call: Callable[[], T]) -> T:
+        """Run a call in the thread of the file. A damaged file is moved aside, and the call runs on a new one."""
+
+        def run() -> T:
+            try:
+                return call()
+            except (StoreUnavailable, msgspec.DecodeError) as error:
+                if not _is_damage(error):
+                    raise
+                self._move_aside(error)
+                return call()
+
+        return await self._worker.run(run)
+
+    def _move_aside(self, error: Exception) -> None:
+        self._file.close()
+        aside = f"{self._path}.damaged"
+        for end in ("", "-wal", "-shm"):
+            with suppress(FileNotFoundError):
+                Path(f"{self._path}{end}").replace(f"{aside}{end}")
+        log.warning("history-damaged moved-to=%s error=%s", aside, error)
+        self._moved = f"the earlier history was damaged; it is in {aside}"
+
+    def _stop(self) -> None:
+        """Write what is left. After a whole state that was not written, the next start compares it."""
+
+        def last(db: Connection) -> None:
+            now = self._now()
+            if not self._whole:
+                self._record(_changed(self._changes), False, db, now)
+            tables.alive(db, now, stopped=True)
+
+        if self._is_recording:
+            with suppress(StoreError):
+                self._file.write(last, kept=False)
+        self._is_recording, self._changes, self._causes, self._ended, self._began = False, [], {}, [], 0
+        self._episodes, self._last = self._new_episodes(), None
+        self._file.close()
+
+
+def _corrected(moment: int, *, now: int, seconds: int) -> int:
+    """Return a time after the clock jumped back to `now`. Only times in the future were wrong."""
+    return min(moment + seconds, now) if moment > now + tables.JUMP_SECONDS // 2 else moment
+
+
+def _uptime() -> float:
+    return time.clock_gettime(time.CLOCK_BOOTTIME)
+
+
+def _joined(cause: CauseEntry, before: CauseEntry | None) -> CauseEntry:
+    """Return a cause with the most LUNs that it had, because they return one by one. It needs to settle only once."""
+    if before is None:
+        return cause
+    widest = before if len(before.luns) > len(cause.luns) else cause
+    return replace(widest, settled=before.settled or cause.settled)
+
+
+def _is_damage(error: Exception) -> bool:
+    code = getattr(error.__cause__, "sqlite_errorcode", 0) & 0xFF
+    return isinstance(error, msgspec.DecodeError) or code in _DAMAGED
+
+
+def _all(document: Document, now: int) -> list[Seen]:
+    cells = ((now, lun.wwid, node, of_cell(cell)) for lun in document.luns for node, cell in lun.nodes.items())
+    return [*((now, "", node.node, of_head(node)) for node in document.nodes), *cells]
+
+
+def _changed(changes: Iterable[tuple[int, Change]]) -> list[Seen]:
+    seen: list[Seen] = []
+    for now, change in changes:
+        match change:
+            case CellChange():
+                seen.append((now, change.wwid, change.node, of_cell(change.cell)))
+            case NodeChange():
+                seen.append((now, "", change.node, of_head(change.head)))
+    return seen

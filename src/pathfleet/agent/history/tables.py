@@ -1,0 +1,551 @@
+"""The tables of the history: entries by time, the names that they concern, and the last known facts.
+
+The thread waits for a busy interpreter after each row and each statement, so many LUNs go into one of these.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cache
+from sqlite3 import Connection
+from typing import Final, NamedTuple
+
+import msgspec
+from msgspec.structs import asdict, replace
+
+from pathfleet.core.fabric.model.ids import CauseId
+from pathfleet.core.history.changes import (
+    CLOCK,
+    SIMULATED,
+    Change,
+    CopiedEntry,
+    Entry,
+    Point,
+    Query,
+    completed,
+    grouped,
+    lun_changes,
+    node_changes,
+    steps,
+)
+from pathfleet.core.matrix.causes import CauseEntry
+from pathfleet.core.text import typed_names
+from pathfleet.decoding import decoded
+
+VERSION: Final = 1
+SCHEMA: Final = (
+    "CREATE TABLE name (id INTEGER PRIMARY KEY, text TEXT NOT NULL UNIQUE)",
+    # an id is the time in seconds with a number in that second; `about` has the ids of nodes, LUNs and other names
+    "CREATE TABLE entry (id INTEGER PRIMARY KEY, change TEXT NOT NULL, about TEXT NOT NULL)",
+    "CREATE TABLE about (name INTEGER, entry INTEGER, PRIMARY KEY (name, entry)) WITHOUT ROWID",
+    # a node has the LUN 0, a cause has the node 0
+    "CREATE TABLE present (lun INTEGER, node INTEGER, facts BLOB, PRIMARY KEY (lun, node)) WITHOUT ROWID",
+    "CREATE TABLE alive (time INTEGER NOT NULL, stopped INTEGER NOT NULL)",
+)
+
+KEPT_SECONDS: Final = 90 * 86400
+SIZE_LIMIT: Final = 190_000_000  # 200 MB with the log of SQLite
+
+_NUMBERS: Final = 16
+_LAST: Final = 1 << 62
+_LUNS_SHOWN: Final = 50
+_TRIMMED: Final = 20
+#: More than one write adds.
+_REMOVED: Final = 20_000
+#: The name of entries that concern every query.
+_GAP: Final = "(gap)"
+#: The name of entries from which on the clock may be ahead.
+_LEAP: Final = "(leap)"
+#: A smaller step of the clock is not recorded.
+JUMP_SECONDS: Final = 120
+#: A longer gap may be a node that started with a wrong date.
+_LONG_GAP_SECONDS: Final = 86400
+
+#: A time, a LUN, a node and the facts about them, None if they are gone. For a node itself, the LUN is empty.
+Seen = tuple[int, str, str, bytes | None]
+
+
+class Ids(dict[str, int]):
+    """The ids of names. A new name gets one."""
+
+    def __init__(self, db: Connection) -> None:
+        super().__init__({"": 0})
+        self.db = db
+
+    def __missing__(self, name: str) -> int:
+        known = self.get_known(name)
+        self[name] = known or self.db.execute("INSERT INTO name (text) VALUES (?)", (name,)).lastrowid or 0
+        return self[name]
+
+    def load(self, names: Iterable[str]) -> None:
+        """Read or make the ids of many names at once."""
+        # the JSON of SQLite ends a text at a null character
+        if new := [name for name in dict.fromkeys(names) if name not in self and "\0" not in name]:
+            self.db.execute("INSERT OR IGNORE INTO name (text) SELECT value FROM json_each(?)", (_json(new),))
+            query = "SELECT json_group_object(text, name.id) FROM json_each(?) CROSS JOIN name ON text = value"
+            self.update(decoded(self.db.execute(query, (_json(new),)).fetchone()[0], dict[str, int]))
+
+    def get_known(self, name: str) -> int | None:
+        """Return the id of a name, None for an unknown one."""
+        row = self.db.execute("SELECT id FROM name WHERE text = ?", (name,)).fetchone()
+        return row[0] if row else None
+
+
+def _json(value: object) -> str:
+    return msgspec.json.encode(value).decode()
+
+
+def begin(db: Connection, now: int) -> None:
+    """Record the time since the last `alive` as a gap, and remove names that no entry has."""
+    db.execute(
+        "DELETE FROM name WHERE NOT EXISTS (SELECT 1 FROM about WHERE name = id)"
+        " AND id NOT IN (SELECT lun FROM present UNION SELECT node FROM present)"
+    )
+    ended = db.execute("SELECT time, stopped FROM alive").fetchone()
+    if ended is None:
+        return
+    seconds = now - ended[0]
+    if seconds < -JUMP_SECONDS:
+        jump(db, now, seconds)
+    marks = (_GAP, _LEAP) if seconds > _LONG_GAP_SECONDS else (_GAP,)
+    add(Ids(db), now, not_recorded(seconds, is_exact=ended[1]), (), (), marks)
+
+
+def not_recorded(seconds: int, *, is_exact: bool) -> Change:
+    """Return the change that stands for a gap of this length."""
+    length = "an unknown time" if seconds < -JUMP_SECONDS else f"{'' if is_exact else 'up to '}{duration(seconds)}"
+    return Change("gap", f"not recorded for {length}", missed=max(seconds, 0))
+
+
+def undoes_leap(db: Connection, now: int, seconds: int) -> bool:
+    """Return whether a jump of the clock to `now` takes back its last jump ahead."""
+    leap = _last_leap(db)
+    before = db.execute("SELECT max(id) FROM entry WHERE id < ?", (leap,)).fetchone()[0] or 0
+    return bool(seconds < 0 and leap >> _NUMBERS > now and (leap - before >> _NUMBERS) + seconds > -JUMP_SECONDS)
+
+
+def jump(db: Connection, now: int, seconds: int) -> None:
+    """Record that the clock jumped to `now`. If this undoes a jump ahead, correct the times of the entries since."""
+    if undoes_leap(db, now, seconds):
+        leap = _last_leap(db)
+        ahead = db.execute("SELECT * FROM entry WHERE id >= ? ORDER BY id", (leap,)).fetchall()
+        _delete(db, [(number, concerned) for number, _, concerned in ahead])
+        for number, text, concerned in ahead:
+            change = decoded(text, Change)
+            if number == leap:  # the time that the clock skipped never passed
+                change = replace(change, missed=max((change.missed or 0) + seconds, 0))
+            _insert(db, min((number >> _NUMBERS) + seconds, now), change, concerned)
+    way, marks = ("ahead", (_GAP, _LEAP)) if seconds > 0 else ("back", (_GAP,))
+    text = f"the clock of this node jumped {duration(abs(seconds))} {way}"
+    add(Ids(db), now, Change("gap", text, tag=CLOCK, missed=max(seconds, 0)), (), (), marks)
+    alive(db, now)
+
+
+def _last_leap(db: Connection) -> int:
+    """Return the id of the last entry from which on the clock may be ahead, or 0."""
+    return next((number for number, *_ in _rows(db, (_LEAP,), 0, 1)), 0)
+
+
+def alive(db: Connection, now: int, *, stopped: bool = False) -> None:
+    """Record that the entries are complete until now."""
+    db.execute("DELETE FROM alive")
+    db.execute("INSERT INTO alive VALUES (?, ?)", (now, stopped))
+
+
+def record(db: Connection, now: int, seen: Sequence[Seen], *, whole: bool) -> bool:
+    """Record what differs from the last known facts. `whole`: LUNs and nodes that are not in `seen` are gone.
+
+    Returns False in an empty file, which needs the whole state first.
+    """
+    is_first = db.execute("SELECT 1 FROM present LIMIT 1").fetchone() is None
+    if is_first and not whole:
+        return False
+    ids, found = Ids(db), list[tuple[int, str, str, Change]]()
+    names = dict.fromkeys(name for _, lun, node, _ in seen for name in (lun, node))
+    ids.load(names)
+    known = _present(db, None if whole else [ids[name] for name in names])
+    fresh = dict[tuple[int, bytes], list[int]]()
+    for (lun, node), each in _of_whole(ids, now, seen, known) if whole else _points(seen).items():
+        key = ids[lun], ids[node]
+        before = old = known.get(key[1], {}).get(key[0])
+        for time, seen_then in steps(old, each) if lun and not whole else each:
+            facts = seen_then if lun else completed(before, seen_then)
+            if not is_first:
+                changes = lun_changes(before, facts) if lun else node_changes(before, facts)
+                found += ((time, lun, node, change) for change in changes)
+            before = facts
+        if before is None:
+            db.execute("DELETE FROM present WHERE lun = ? AND node = ?", key)
+        elif before != old:
+            fresh.setdefault((key[0], before), []).append(key[1])
+    alike = dict[tuple[bytes, str], list[int]]()
+    for (number, same), nodes in fresh.items():
+        alike.setdefault((same, _json(nodes)), []).append(number)
+    query = "INSERT OR REPLACE INTO present SELECT lun.value, node.value, ? FROM json_each(?) node, json_each(?) lun"
+    db.executemany(query, ((*shared, _json(luns)) for shared, luns in alike.items()))
+    if is_first:
+        add_start(ids, now, Change("gap", "recording starts"))
+    for group in grouped(found):
+        add(ids, group.time, group.change, group.nodes, group.luns)
+    return True
+
+
+def _points(seen: Iterable[Seen]) -> dict[tuple[str, str], list[Point]]:
+    """Return the facts by LUN and node."""
+    points: dict[tuple[str, str], list[Point]] = {}
+    for time, lun, node, facts in seen:
+        points.setdefault((lun, node), []).append((time, facts))
+    return points
+
+
+def _of_whole(
+    ids: Ids, now: int, seen: Iterable[Seen], known: dict[int, dict[int, bytes]]
+) -> Iterator[tuple[tuple[str, str], list[Point]]]:
+    """Yield the facts of one moment that differ from the `known` ones. Those that are not `seen` are gone."""
+    texts = _Texts(ids.db)
+    texts.update((number, name) for name, number in ids.items())
+    left = {texts[node]: {texts[lun]: facts for lun, facts in luns.items()} for node, luns in known.items()}
+    for time, lun, node, facts in seen:
+        if node not in left or left[node].pop(lun, None) != facts:
+            yield (lun, node), [(time, facts)]
+    gone: list[Point] = [(now, None)]
+    yield from (((lun, node), gone) for node, luns in left.items() for lun in luns)
+
+
+def _present(db: Connection, names: Sequence[int] | None) -> dict[int, dict[int, bytes]]:
+    """Return the facts by node and LUN: all, or those whose LUN and node are among `names`."""
+    every = (
+        "SELECT facts, nodes, group_concat(lun) FROM (SELECT lun, facts, group_concat(node) AS nodes FROM present"
+        " WHERE node != 0 GROUP BY lun, facts) GROUP BY facts, nodes"
+    )
+    # the plus keeps SQLite from trying each pair of names
+    some = every.replace("node != 0", "node != 0 AND lun IN named AND +node IN named")
+    named = "WITH named AS (SELECT value FROM json_each(?)) "
+    found: dict[int, dict[int, bytes]] = {}
+    for facts, nodes, luns in db.execute(every) if names is None else db.execute(named + some, (_json(names),)):
+        by_lun = dict.fromkeys(map(int, luns.split(",")), facts)
+        for node in nodes.split(","):
+            found.setdefault(int(node), {}).update(by_lun)
+    return found
+
+
+def set_present(db: Connection, lun: int, nodes: Sequence[int], facts: bytes) -> None:
+    """Set the last known facts of a LUN on several nodes."""
+    query = "INSERT OR REPLACE INTO present SELECT ?, value, ? FROM json_each(?)"
+    db.execute(query, (lun, facts, _json(nodes)))
+
+
+def _last_change(db: Connection, ids: Ids, cause: str, now: int) -> int:
+    query = (
+        "SELECT entry FROM about JOIN entry ON id = entry"
+        " WHERE name = ? AND entry < ? AND json_extract(change, '$.cause') = ? ORDER BY entry DESC LIMIT 1"
+    )
+    return next((number >> _NUMBERS for (number,) in db.execute(query, (ids[cause], now + 1 << _NUMBERS, cause))), 0)
+
+
+def record_causes(
+    db: Connection,
+    now: int,
+    causes: Iterable[CauseEntry],
+    end_of: Callable[[str], int | None],
+    unresolved: Callable[[str], str | None] = lambda _: None,
+) -> None:
+    """Record the causes that began or ended. `end_of` returns when a former cause ended, None if it may go on.
+
+    `unresolved` returns that field of its end.
+    """
+    query = "SELECT text, facts FROM present JOIN name ON id = lun WHERE node = 0"
+    known = {name: decoded(facts, Change) for name, facts in db.execute(query).fetchall()}
+    ids = Ids(db)
+    for cause in causes:
+        before = known.pop(cause.id, None)
+        if before is None or before.after != cause.state:
+            tag = "" if cause.maintenance is None else "planned"
+            change = Change("cause", cause.title, before.after if before else None, cause.state, cause.id, tag=tag)
+            names = (cause.id, CauseId.parse(cause.id).subject, *cause.ports)
+            # a cause that was hidden for a while returns with its first time, which can be before its recorded end
+            time = now if before or not cause.since else max(cause.since, _last_change(db, ids, cause.id, now))
+            add(ids, time, change, cause.nodes, cause.luns, names)
+            row = (ids[cause.id], msgspec.json.encode(change))
+            db.execute("INSERT OR REPLACE INTO present VALUES (?, 0, ?)", row)
+    for name, before in known.items():
+        end = end_of(name)
+        if end is None:
+            continue
+        number = ids[name]
+        last = (
+            "SELECT entry.about FROM entry JOIN about ON id = entry"
+            " WHERE name = ? AND json_extract(change, '$.cause') = ? ORDER BY id DESC LIMIT 1"
+        )
+        concerned = db.execute(last, (number, name)).fetchone() or (f"[[],[],[{number}]]",)
+        _insert(
+            db, end, Change("cause", before.text, before.after, None, name, unresolved(name), before.tag), *concerned
+        )
+        db.execute("DELETE FROM present WHERE lun = ? AND node = 0", (number,))
+
+
+def add(ids: Ids, time: int, change: Change, *concerned: Iterable[str]) -> None:
+    """Add an entry that concerns nodes, LUNs and other names."""
+    lists = [[*names] for names in concerned]
+    ids.load(name for names in lists for name in names)
+    _insert(ids.db, time, change, _json([[ids[name] for name in names] for names in lists]))
+
+
+def add_start(ids: Ids, time: int, change: Change) -> None:
+    """Add the first entry of a recording, which concerns every query."""
+    add(ids, time, change, (), (), (_GAP,))
+
+
+def _insert(db: Connection, time: int, change: Change, concerned: str) -> None:
+    last = db.execute("SELECT max(id) FROM entry WHERE id < ?", (time + 1 << _NUMBERS,)).fetchone()[0]
+    number = max(time << _NUMBERS, (last or 0) + 1)
+    while db.execute("SELECT 1 FROM entry WHERE id = ?", (number,)).fetchone():
+        number += 1
+    db.execute("INSERT INTO entry VALUES (?, ?, ?)", (number, msgspec.json.encode(change).decode(), concerned))
+    db.execute("INSERT INTO about SELECT value, ? FROM json_each(?)", (number, _json(_ids_in(concerned))))
+
+
+def _ids_in(concerned: str) -> set[int]:
+    return {name for names in decoded(concerned, list[list[int]]) for name in names}
+
+
+def trim(db: Connection, now: int, *, size_limit: int) -> int:
+    """Remove entries older than 90 days, and the oldest ones while the file is too large.
+
+    A call removes only a part of many, because a write must not take long. The next calls remove the rest.
+    After the clock leaped ahead, the age of earlier entries is unknown, so it counts from the leap.
+    Returns the time before which entries may be gone.
+    """
+    removed = 0
+    expired = now - KEPT_SECONDS if _last_leap(db) >> _NUMBERS < now - KEPT_SECONDS else 0
+    horizon = expired
+    while removed < _REMOVED:
+        oldest = db.execute("SELECT id, about FROM entry ORDER BY id LIMIT ?", (_TRIMMED,)).fetchall()
+        if not is_too_large(db, size_limit):
+            oldest = [row for row in oldest if row[0] >> _NUMBERS < expired]
+        if not oldest:
+            break
+        removed += _delete(db, oldest)
+        horizon = max(horizon, oldest[-1][0] >> _NUMBERS)
+    return horizon
+
+
+def _delete(db: Connection, entries: Sequence[tuple[int, str]]) -> int:
+    """Delete consecutive entries. Return the number of names that they concerned."""
+    pairs = [(name, number) for number, concerned in entries for name in _ids_in(concerned)]
+    db.executemany("DELETE FROM about WHERE name = ? AND entry = ?", pairs)
+    db.execute("DELETE FROM entry WHERE id BETWEEN ? AND ?", (entries[0][0], entries[-1][0]))
+    return len(pairs)
+
+
+def after(db: Connection, time: int) -> Iterable[tuple[int, str, str]]:
+    """Return the entries after a time, the oldest first: time, change and the ids of names."""
+    query = "SELECT id >> ?, change, about FROM entry WHERE id >= ? ORDER BY id"
+    return db.execute(query, (_NUMBERS, time + 1 << _NUMBERS))
+
+
+def entries_between(db: Connection, first: int, last: int) -> dict[int, CopiedEntry]:
+    """Return by id the entries from one second to another, the oldest first."""
+    query = "SELECT * FROM entry WHERE id >= ? AND id < ? ORDER BY id"
+    return _with_names(db, db.execute(query, (first << _NUMBERS, last + 1 << _NUMBERS)).fetchall())
+
+
+def gap_entries(db: Connection) -> dict[int, CopiedEntry]:
+    """Return by id the entries of all gaps, the oldest first."""
+    return _with_names(db, reversed(_rows(db, (_GAP,), 0, _LAST)))
+
+
+def cause_entries(db: Connection, cause: str, first: int, last: int) -> dict[int, CopiedEntry]:
+    """Return by id the entries of a cause from one second to another, and the next one."""
+    query = (
+        "SELECT entry.* FROM about CROSS JOIN entry ON id = entry WHERE name = ? AND entry >= ? AND entry < ?"
+        " AND json_extract(change, '$.cause') = ? ORDER BY entry LIMIT ?"
+    )
+    name, end = Ids(db).get_known(cause), last + 1 << _NUMBERS
+    inside = db.execute(query, (name, first << _NUMBERS, end, cause, _LAST)).fetchall()
+    return _with_names(db, inside + db.execute(query, (name, end, _LAST, cause, 1)).fetchall())
+
+
+def _with_names(db: Connection, rows: Iterable[tuple[int, str, str]]) -> dict[int, CopiedEntry]:
+    texts, entries = _Texts(db), {}
+    for number, change, concerned in rows:
+        about = [[texts[name] if name else "" for name in names] for names in decoded(concerned, list[list[int]])]
+        entries[number] = CopiedEntry(number >> _NUMBERS, decoded(change, Change), about)
+    return entries
+
+
+def replace_entries(db: Connection, numbers: Iterable[int], entries: Iterable[CopiedEntry]) -> None:
+    """Delete the entries with these ids, and add others."""
+    for number in numbers:
+        _delete(db, db.execute("SELECT id, about FROM entry WHERE id = ?", (number,)).fetchall())
+    ids = Ids(db)
+    for entry in entries:
+        add(ids, entry.time, entry.change, *entry.about)
+
+
+def has_entry(db: Connection, names: Sequence[str]) -> bool:
+    """Return whether an entry concerns all of at most three names."""
+    return bool(_rows(db, names[::-1], 0, 1))
+
+
+def is_open(db: Connection, cause: str) -> bool:
+    """Return whether a cause has begun and not ended."""
+    return bool(db.execute("SELECT 1 FROM present WHERE lun = ? AND node = 0", (Ids(db).get_known(cause),)).fetchone())
+
+
+def known_names(db: Connection) -> list[str]:
+    """Return all names that a query can ask for."""
+    return [text for (text,) in db.execute("SELECT text FROM name WHERE text NOT LIKE '(%)'")]
+
+
+def is_too_large(db: Connection, size_limit: int) -> bool:
+    """Return whether the used part of the file exceeds a limit in bytes."""
+    pages, free, size = (
+        db.execute(f"PRAGMA {name}").fetchone()[0] for name in ("page_count", "freelist_count", "page_size")
+    )
+    return bool((pages - free) * size > size_limit)
+
+
+def find(db: Connection, query: Query, now: int) -> tuple[tuple[Entry, ...], int]:
+    """Return the entries of a query, the newest first, and the time from which on they are complete.
+
+    An empty file is complete from `now` on.
+    """
+    since = query.since << _NUMBERS
+    end = _LAST if query.until is None else min(query.until + 1 << _NUMBERS, _LAST)
+    choices = [(each, *query.names) for each in query.any_of] or [query.names]
+    rows = [row for names in choices for row in _rows(db, names, since, query.limit, end)]
+    if any(choices):
+        rows = sorted({*rows, *_rows(db, (_GAP,), since, query.limit, end)}, reverse=True)[: query.limit]
+    oldest = rows[-1][0] if len(rows) == query.limit else db.execute("SELECT min(id) FROM entry").fetchone()[0]
+    ids, same = Ids(db), dict[object, list[_Row]]()
+    asked = {ids.get_known(name) for name in query.names}
+    for number, text, concerned in rows:
+        nodes, luns, *_ = (_only(asked, names) for names in decoded(concerned, list[list[int]]))
+        change = decoded(text, Change)
+        # paths of one failure can be lost in several steps, each with other LUNs
+        is_step = change.kind == "lun" and change.before != change.after and change.tag != SIMULATED
+        key = (change.before, change.after, tuple(nodes)) if is_step else (replace(change, missed=None), concerned)
+        same.setdefault(number if query.each else key, []).append(_Row(number, change, nodes, luns))
+    texts = _Texts(db)
+    return tuple(_entry(texts, alike) for alike in same.values()), max(
+        query.since, now if oldest is None else oldest >> _NUMBERS
+    )
+
+
+def extent(db: Connection) -> tuple[int | None, int]:
+    """Return the time of the first entry, and the time until which the file is complete."""
+    (first,) = db.execute("SELECT min(id) >> ? FROM entry", (_NUMBERS,)).fetchone()
+    return first, db.execute("SELECT coalesce(max(time), 0) FROM alive").fetchone()[0]
+
+
+def gaps(db: Connection, since: int) -> Iterator[tuple[int, int]]:
+    """Yield the start and the end of each gap that ended after a time."""
+    for number, text, _ in _rows(db, (_GAP,), since << _NUMBERS, _LAST):
+        gap, end = decoded(text, Change), number >> _NUMBERS
+        yield end - gap.gap_seconds, end
+
+
+def causes(db: Connection, since: int) -> list[Entry]:
+    """Return the changes of the causes that had not ended by a time, without their LUNs and the oldest first."""
+    texts = _Texts(db)
+
+    @cache
+    def entry(text: str, nodes: str) -> Entry:
+        names = tuple(typed_names.in_order(texts[node] for node in decoded(nodes, list[int])))
+        return Entry(**asdict(decoded(text, Change)), time=0, first=0, nodes=names)
+
+    later = (
+        "SELECT id, change, substr(about, 2, instr(about, ']') - 1) FROM entry"
+        " WHERE id >= ? AND json_extract(change, '$.kind') = 'cause' ORDER BY id"
+    )
+    found = {number: entry(text, nodes) for number, text, nodes in db.execute(later, (since << _NUMBERS,))}
+    lasted = dict(db.execute("SELECT text, 1 FROM name CROSS JOIN present ON id = lun WHERE node = 0"))
+    lasted |= {change.cause: change.before for change in reversed(found.values())}
+    earlier = (
+        "SELECT id, change, json_extract(entry.about, '$[0]') FROM about CROSS JOIN entry ON id = entry"
+        " WHERE name = ? AND entry < ? AND json_extract(change, '$.cause') = ? ORDER BY entry DESC"
+    )
+    for name in filter(lasted.get, lasted):
+        for number, text, nodes in db.execute(earlier, (Ids(db).get_known(name), since << _NUMBERS, name)):
+            found[number] = entry(text, nodes)
+            if not found[number].before:
+                break
+    return [replace(found[number], time=number >> _NUMBERS, first=number >> _NUMBERS) for number in sorted(found)]
+
+
+def causes_about(db: Connection, names: Iterable[str], since: int) -> set[tuple[str, int]]:
+    """Return the id and the time of each change of a cause that concerns one of these names."""
+    query = (
+        "SELECT json_extract(change, '$.cause') AS cause, id >> ? FROM about CROSS JOIN entry ON id = entry"
+        " WHERE name = ? AND entry >= ? AND cause IS NOT NULL"
+    )
+    return {row for name in names for row in db.execute(query, (_NUMBERS, Ids(db).get_known(name), since << _NUMBERS))}
+
+
+class _Row(NamedTuple):
+    number: int
+    change: Change
+    nodes: list[int]
+    luns: list[int]
+
+
+def _only(asked: set[int | None], names: list[int]) -> list[int]:
+    """Return the names that a query asks for, or all if it asks for none of them."""
+    return [name for name in names if name in asked] or names
+
+
+def _rows(
+    db: Connection, names: Sequence[str], since: int, limit: int, end: int = _LAST
+) -> list[tuple[int, str, str]]:
+    """Return the newest entries that concern all of at most three names."""
+    if not names:
+        query = "SELECT * FROM entry WHERE id >= ? AND id < ? ORDER BY id DESC LIMIT ?"
+        return db.execute(query, (since, end, limit)).fetchall()
+    numbers = [Ids(db).get_known(name) for name in names]
+    if None in numbers:
+        return []
+    query = (
+        "SELECT entry.* FROM about a CROSS JOIN entry ON id = a.entry WHERE a.name = ? AND a.entry >= ?"
+        " AND a.entry < ?"
+        " AND EXISTS (SELECT 1 FROM about WHERE name = ? AND entry = a.entry)"
+        " AND EXISTS (SELECT 1 FROM about WHERE name = ? AND entry = a.entry) ORDER BY a.entry DESC LIMIT ?"
+    )
+    return db.execute(query, (numbers[0], since, end, numbers[len(numbers) // 2], numbers[-1], limit)).fetchall()
+
+
+class _Texts(dict[int, str]):
+    """The names by id. Each is read once."""
+
+    def __init__(self, db: Connection) -> None:
+        super().__init__()
+        self._db = db
+
+    def __missing__(self, number: int) -> str:
+        self[number] = self._db.execute("SELECT text FROM name WHERE id = ?", (number,)).fetchone()[0]
+        return self[number]
+
+
+def _entry(texts: _Texts, alike: Sequence[_Row]) -> Entry:
+    """Return rows with the same change as one entry. It has the number of times that a LUN changed so."""
+    last, luns = alike[0], dict.fromkeys(lun for row in alike for lun in row.luns)
+    times = Counter(lun for row in alike for lun in row.luns[:_LUNS_SHOWN])
+    details = {row.change.text for row in alike}
+    return Entry(
+        **asdict(last.change if len(details) == 1 else replace(last.change, text="", tag="")),
+        time=last.number >> _NUMBERS,
+        first=alike[-1].number >> _NUMBERS,
+        times=max(times.values()) if times else len(alike),
+        nodes=tuple(typed_names.in_order(texts[name] for name in last.nodes)),
+        luns=tuple(texts[name] for name in [*luns][:_LUNS_SHOWN]),
+        lun_count=len(luns),
+    )
+
+
+def duration(seconds: int) -> str:
+    """Return a duration in its largest unit of which it has two or more."""
+    for length, unit in ((86400, "d"), (3600, "h"), (60, "min")):
+        if seconds >= 2 * length:
+            return f"{seconds // length} {unit}"
+    return f"{max(seconds, 0)} s"

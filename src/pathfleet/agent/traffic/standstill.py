@@ -1,0 +1,345 @@
+"""Find the connections of this node on which I/O stands still, and those that do not answer."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
+from types import MappingProxyType
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.agent.traffic.namespace_stalls import EpisodeItems, NamespaceStalls
+from pathfleet.agent.traffic.path_samples import PathSamples, SampledLun, SampledPath
+from pathfleet.core.load.traffic import standstill
+from pathfleet.core.load.traffic.hang import Hang, Holder
+from pathfleet.core.load.traffic.standstill import Commands, Wait
+from pathfleet.core.maps.health import usable
+from pathfleet.core.maps.nvme import Namespace
+from pathfleet.core.report.fabric import STALL_SECONDS, Pair
+
+#: The disks of each connection whose commands are counted.
+_WITNESSES: Final = 3
+#: multipathd checks a sound path every four polling intervals, which are usually 5 or 10 s.
+_BETWEEN_CHECKS_SECONDS: Final = 45
+#: Error recovery can leave a LUN that hangs without any open request for this long.
+_RECOVERY_SECONDS: Final = 120
+
+
+def _moves(path: SampledPath) -> bool:
+    return bool(path.rates and path.rates.read_bytes + path.rates.write_bytes)
+
+
+def _has_usable_path(lun: SampledLun) -> bool:
+    return any(usable(sampled.path) for sampled in lun.paths)
+
+
+class StallEvidence(Struct, frozen=True):
+    """The same fields of `Standstill` after a sample. Their counters and monotonic times are valid until a reboot."""
+
+    waits: dict[str, Wait]
+    commands: dict[str, Commands | None]
+    silent: frozenset[Pair]
+    answered_at: tuple[tuple[Pair, float], ...]
+    overdue: tuple[tuple[tuple[str, Pair], float], ...]
+    hangs: dict[str, Hang]
+    namespaces: EpisodeItems
+    disk_waits: tuple[tuple[tuple[str, Pair], Wait], ...]
+    unanswered_at: dict[str, float]
+
+
+class Standstill:
+    """`stalled`: the WWIDs whose I/O waits for each connection. A disk without a map has its name there.
+
+    `silent`: the connections that do not answer.
+    `stuck`: by WWID, the connections over which a LUN stands still although they work.
+    `unanswered`: the WWIDs with a read that hangs. The checker directio fails their paths as if they were unmapped.
+    """
+
+    def __init__(self, file: Callable[[str, str], bytes | None]) -> None:
+        self._file = file
+        self._waits: dict[str, Wait] = {}
+        self._commands: dict[str, Commands | None] = {}
+        self._silent: set[Pair] = set()
+        self._answering: set[Pair] = set()
+        self._moving: set[Pair] = set()
+        #: When each connection last answered although a read was hanging on it.
+        self._answered_at: dict[Pair, float] = {}
+        #: By WWID and connection, the start of each wait that has lasted too long.
+        self._overdue: dict[tuple[str, Pair], float] = {}
+        self._hangs: dict[str, Hang] = {}
+        self._namespaces = NamespaceStalls(file)
+        self._disk_waits: dict[tuple[str, Pair], Wait] = {}
+        #: The last `stat` of the maps that can be held by the error recovery of an initiator port.
+        self._map_stats: dict[str, bytes | None] = {}
+        self._unanswered_at: dict[str, float] = {}
+        self.unanswered: frozenset[str] = frozenset()
+        self.stuck: Mapping[str, frozenset[Pair]] = {}
+        self.stalled: Mapping[Pair, frozenset[str]] = {}
+        self.silent: frozenset[Pair] = frozenset()
+        #: For the connections that have been stalled since before a restart, the age of the stall at that restart.
+        self.resumed: Mapping[Pair, int] = {}
+        self._is_resuming = False
+
+    def evidence(self) -> StallEvidence | None:
+        """Return the evidence of the last sample, None unless I/O is stalled or may be about to be."""
+        if not (self.stalled or self._has_lasting_request()):
+            return None
+        return StallEvidence(
+            waits=self._waits,
+            commands=self._commands,
+            silent=frozenset(self._silent),
+            answered_at=tuple(self._answered_at.items()),
+            overdue=tuple(self._overdue.items()),
+            hangs=self._hangs,
+            namespaces=tuple(self._namespaces.episodes.items()),
+            disk_waits=tuple(self._disk_waits.items()),
+            unanswered_at=self._unanswered_at,
+        )
+
+    def _has_lasting_request(self) -> bool:
+        """Return whether a device with requests has made no progress between two samples."""
+        if any(wait.is_sent for wait in (*self._waits.values(), *self._disk_waits.values())):
+            return True
+        return any(episode.tried for episode in self._namespaces.episodes.values())
+
+    def resume(self, earlier: StallEvidence) -> None:
+        """Compare the next sample with one from before a restart. There is no verdict until then."""
+        self._waits = earlier.waits
+        self._commands = earlier.commands
+        self._silent = set(earlier.silent)
+        self._answered_at = dict(earlier.answered_at)
+        self._overdue = dict(earlier.overdue)
+        self._hangs = earlier.hangs
+        self._namespaces.episodes = dict(earlier.namespaces)
+        self._disk_waits = dict(earlier.disk_waits)
+        self._unanswered_at = earlier.unanswered_at
+        self._is_resuming = True
+
+    def follow(
+        self,
+        paths: PathSamples,
+        pauses: Mapping[Pair, int | None],
+        now: float,
+        disks: Mapping[str, Pair] = MappingProxyType({}),
+    ) -> None:
+        """Judge the LUNs that were read `now`, and the `disks` without a map.
+
+        A LUN with open requests is read again next time.
+        """
+        self._listen(paths, now)
+        if not self.silent:
+            self._map_stats.clear()
+        before, self._waits = self._waits, {}
+        overdue, hangs, namespaces = {}, {}, {}
+        for wwid, lun in paths.luns.items():
+            if lun.at != now:
+                continue
+            if isinstance(lun.map, Namespace):
+                namespaces[wwid] = lun
+            connections = set()
+            for pair, wait, is_sent in self._waits_of(lun, before, now):
+                goes_on = is_sent and self._overdue.get((wwid, pair)) == wait.since
+                if goes_on or wait.is_stall(now, pauses.get(pair), may_discard=is_sent and pair not in self.silent):
+                    overdue[wwid, pair] = wait.since
+                    connections.add(pair)
+            if hang := self._hang_of(lun, now):
+                if now - hang.since >= STALL_SECONDS and not _has_usable_path(lun):
+                    connections |= hang.answering  # error recovery has given up, so it was no long discard
+                hangs[wwid] = hang.after([*self._sent_over(lun, now)], frozenset(connections))
+                lun.is_busy = True
+        self._namespaces.follow(namespaces, self._waits, pauses, now)
+        self._overdue, self._hangs = overdue | self._overdue_disks(disks, now), hangs
+        self.stuck = {wwid: hang.answering for wwid, hang in hangs.items() if hang.points_to_lun(hangs.values(), now)}
+        self.stalled = self._stalled(paths)
+        self._unanswered_at = dict(self._last_unanswered(paths, now))
+        self.unanswered = frozenset(self._unanswered_at)
+        ages = self._ages(now) if self._is_resuming else self.resumed
+        self.resumed = {pair: age for pair, age in ages.items() if pair in self.stalled}
+        self._is_resuming = False
+
+    def _ages(self, now: float) -> dict[Pair, int]:
+        """Return the seconds of the oldest stall on each connection."""
+        starts = [(since, pair) for (_, pair), since in self._overdue.items()]
+        for hang in self._hangs.values():
+            starts += [(hang.since, pair) for pair in hang.stalled]
+        for episode in self._namespaces.episodes.values():
+            if episode.is_stall:
+                starts += [(episode.since, pair) for pair in episode.tried]
+        ages: dict[Pair, int] = {}
+        for since, pair in starts:
+            ages[pair] = max(ages.get(pair, 0), int(now - since))
+        return ages
+
+    def _overdue_disks(self, disks: Mapping[str, Pair], now: float) -> dict[tuple[str, Pair], float]:
+        """Read the disks without a map, and return the start of each wait that has lasted too long."""
+        before, self._disk_waits = self._disk_waits, {}
+        overdue = {}
+        for disk, pair in disks.items():
+            file = partial(self._file, disk)
+            wait = standstill.wait(before.get((disk, pair)), file("stat"), file, now)
+            # in other states its connection is down, which is an error already
+            if wait is None or (file("device/state") or b"").strip() not in (b"running", b"live"):
+                continue
+            self._disk_waits[disk, pair] = wait
+            goes_on = self._overdue.get((disk, pair)) == wait.since
+            if goes_on or wait.is_stall(now, None, may_discard=pair not in self.silent):
+                overdue[disk, pair] = wait.since
+        return overdue
+
+    def _last_unanswered(self, paths: PathSamples, now: float) -> Iterator[tuple[str, float]]:
+        """Yield the WWID of each LUN that hangs, with the time of the last sign of that."""
+        hanging_disks = {
+            disk for disk, wait in self._waits.items() if wait.reads and wait.last and wait.last.state == b"running"
+        }
+        if not (hanging_disks or self._unanswered_at):
+            return
+        for wwid, lun in paths.luns.items():
+            disks = [sampled.path.dev for sampled in lun.paths]
+            if hanging_disks.intersection(disks):
+                yield wwid, now
+            elif wwid in self._unanswered_at and not _has_usable_path(lun):
+                if now - self._unanswered_at[wwid] < _RECOVERY_SECONDS:
+                    yield wwid, self._unanswered_at[wwid]
+                elif any(map(self._is_given_up, disks)):
+                    yield wwid, now
+
+    def _is_given_up(self, disk: str) -> bool:
+        return (self._file(disk, "device/state") or b"").strip() == b"offline"
+
+    def _stalled(self, paths: PathSamples) -> dict[Pair, frozenset[str]]:
+        """Return the LUNs that wait for each connection. A map without a path waits for none, unless it is stuck."""
+        connections = defaultdict[str, set[Pair]](set)
+        for wwid, pair in self._overdue:
+            connections[wwid].add(pair)
+        for wwid, hang in self._hangs.items():
+            if wwid in self.stuck or _has_usable_path(paths.luns[wwid]):
+                connections[wwid] = set(hang.stalled)
+        for wwid, tried in self._namespaces.stalled():
+            connections[wwid].update(tried)
+        stalled = defaultdict[Pair, set[str]](set)
+        for wwid, pairs in connections.items():
+            for pair in pairs:
+                stalled[pair].add(wwid)
+        return {pair: frozenset(luns) for pair, luns in stalled.items()}
+
+    def _hang_of(self, lun: SampledLun, now: float) -> Hang | None:
+        """Return the hang of a map that has ended no request since the last sample."""
+        hang = self._hangs.get(lun.map.uuid)
+        # before Linux 6.10, a request that waits for its next path does not count as open
+        if hang and hang.progress == standstill.progress_in(self._file(lun.map.sysfs, "stat")):
+            return hang
+        wait = self._waits.get(lun.map.sysfs)
+        return Hang(wait.since, wait.progress) if wait and wait.since < now else None
+
+    def _sent_over(self, lun: SampledLun, now: float) -> Iterator[Holder]:
+        """Yield the connections whose drivers have had requests of a LUN since the last sample."""
+        if self._transitioning(lun):  # the array turns them away
+            return
+        for sampled in lun.paths:
+            pair, wait = sampled.pair, self._waits.get(sampled.path.dev)
+            if pair and wait and wait.is_sent:
+                answers = pair in self._answering
+                yield Holder(pair, now - wait.since, answers, moves_data=answers and pair in self._moving)
+
+    def _waits_of(self, lun: SampledLun, before: Mapping[str, Wait], now: float) -> list[tuple[Pair, Wait, bool]]:
+        """Return the connections for which a LUN waits, and whether their drivers have its requests."""
+
+        def wait(device: str, stat: bytes | None) -> Wait | None:
+            if found := standstill.wait(before.get(device), stat, partial(self._file, device), now):
+                self._waits[device], lun.is_busy = found, True
+            return found
+
+        waits = [
+            (each.pair, found) for each in lun.paths if each.pair and (found := wait(each.path.dev, each.content))
+        ]
+        dm, held = lun.map.sysfs, None
+        if not isinstance(lun.map, Namespace) and (waits or dm in before or not any(map(_moves, lun.paths))):
+            stat = self._file(dm, "stat")
+            held = wait(dm, stat) or self._wait_for_recovery(lun, stat, before.get(dm), now)
+        if not held or (self._file(dm, "dm/suspended") or b"").strip() == b"1":
+            return [(pair, found, True) for pair, found in waits]
+        if held.since < now and (changing := self._transitioning(lun)):
+            return [(pair, held, False) for pair in changing]
+        if any(found.is_sent for _, found in waits):
+            # a path also counts the sectors of a request that fails, and the map then tries it on the next
+            return [(pair, found._replace(since=min(found.since, held.since)), True) for pair, found in waits]
+        holders, held = self._holders(lun, held, [pair for pair, _ in waits])
+        may_be_sent = held.is_sent and self._has_uncounted_path(lun)
+        return [(pair, held, may_be_sent) for pair in holders]
+
+    def _has_uncounted_path(self, lun: SampledLun) -> bool:
+        return any((self._file(sampled.path.dev, "queue/iostats") or b"").strip() == b"0" for sampled in lun.paths)
+
+    def _wait_for_recovery(self, lun: SampledLun, stat: bytes | None, wait: Wait | None, now: float) -> Wait | None:
+        """Return the wait of a map that shows no open request, but has some queued for a recovering initiator port."""
+        if not (self.silent and self._recovering(lun)):
+            return None
+        dm = lun.map.sysfs
+        last_stat, self._map_stats[dm] = self._map_stats.get(dm), stat
+        progress = standstill.progress_in(stat)
+        # a request that was open in only one sample may have ended while the kernel printed `stat`
+        if wait is None or not wait.is_sent or wait.progress != progress:
+            if progress is None or not standstill.has_only_queued(last_stat, stat):
+                return None
+            wait = Wait(now, progress, reads=True)
+        self._waits[dm], lun.is_busy = wait, True
+        return wait
+
+    def _recovering(self, lun: SampledLun) -> list[Pair]:
+        """Return the silent connections of the initiator ports through which a LUN has usable paths."""
+        initiators = {sampled.pair[0] for sampled in lun.paths if sampled.pair and usable(sampled.path)}
+        return [pair for pair in self.silent if pair[0] in initiators]
+
+    def _transitioning(self, lun: SampledLun) -> list[Pair]:
+        """Return the connections whose ALUA state the array is changing, none if the LUN has no usable path.
+
+        Failed paths count too. Otherwise one transition would look like faults of several ports.
+        """
+        if not _has_usable_path(lun):
+            return []
+        running = (each for each in lun.paths if each.path.dev_st == "running")
+        states = ((each.pair, self._file(each.path.dev, "device/access_state") or b"") for each in running)
+        return [pair for pair, state in states if pair and state.strip() == b"transitioning"]
+
+    def _holders(self, lun: SampledLun, held: Wait, waiting: list[Pair]) -> tuple[list[Pair], Wait]:
+        """Return the connections for which a map waits although no driver has its requests, and its wait.
+
+        The map keeps them while an initiator recovers, and a path between retries while the array is transitioning.
+        """
+        paths = {each.pair: each.path.pri for each in lun.paths if each.pair and usable(each.path)}
+        if recovering := self._recovering(lun):
+            return recovering, held._replace(reads=True)
+        best = [pair for pair, priority in paths.items() if priority == max(paths.values()) and not lun.is_unknown]
+        return waiting or best, held
+
+    def _listen(self, paths: PathSamples, now: float) -> None:
+        before, self._commands, silent = self._commands, {}, set()
+        self._answering, self._moving = set(), set()
+        for pair, over in paths.over.items():
+            disks = [each.path.dev for each in over[:_WITNESSES]]
+            found = [standstill.commands(partial(self._file, disk)) for disk in disks]
+            self._commands.update(zip(disks, found, strict=True))
+            earlier = [*map(before.get, disks)]
+            if any(map(standstill.has_answered, earlier, found)):
+                self._answering.add(pair)
+                if any(map(self._has_hanging_read, over[:_WITNESSES])):
+                    self._answered_at[pair] = now
+            # a read that the array holds would make its connection seem silent between any two path checks
+            awaits_check = now - self._answered_at.get(pair, -math.inf) < _BETWEEN_CHECKS_SECONDS
+            if any(map(_moves, over)):
+                self._moving.add(pair)
+            elif not awaits_check and standstill.is_silent(earlier, found, was=pair in self._silent):
+                silent.add(pair)
+        # one sample longer, in which path checkers find the failed paths usable again, but not after a restart
+        lingering = self.silent & self._silent
+        self.silent, self._silent = lingering | silent, silent
+
+    def _has_hanging_read(self, sampled: SampledPath) -> bool:
+        """Return whether a disk has moved no data since the last sample, and has more than writes open."""
+        wait, commands = self._waits.get(sampled.path.dev), self._commands[sampled.path.dev]
+        if wait is None or commands is None:
+            return False
+        return commands.is_asked and wait.progress == standstill.progress_in(sampled.content)

@@ -1,0 +1,174 @@
+"""The last users of this node's LUNs, across a failure and across a boot. `core.use.ended` has the rules."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import time
+from collections.abc import Callable, Container, Iterable, Mapping
+from pathlib import Path
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.agent.use.kept_file import KeptFile
+from pathfleet.agent.use.order import Ended, Order
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.users import CRASHED, FORMER, GROUP, GUEST, PROGRAM, User, Users
+from pathfleet.core.use.ended import Memory, remembered, unusable_luns, with_mounts, with_released, without_records
+from pathfleet.system.maps.uevents import Uevent
+from pathfleet.system.use.scan import YOUNG_SECONDS
+
+#: A reading of the maps shows the loss of a last path within this time.
+_NOTICED_SECONDS: Final = 10.0
+#: A program can exit on an I/O error before the kernel tells of the failure, but not by this long.
+_OUTLAST_SECONDS: Final = 0.4
+#: A further wait, in which a loop that was busy hears the queued uevents.
+_QUEUED_SECONDS: Final = 0.1
+
+
+class _Content(Struct, frozen=True, rename="kebab"):
+    """The id of a boot, its `recent` users, and the `last` ones, which have a LUN open or have ended."""
+
+    boot: str = ""
+    recent: tuple[User, ...] = ()
+    last: tuple[User, ...] = ()
+    version: int = 1
+    running_guests: tuple[str, ...] = ()
+    last_guests: Mapping[str, str] = {}
+
+
+class LastUsers:
+    """Follows the readings of users. `wants_reading` is set if the last one may be out of date when that matters."""
+
+    def __init__(self, directory: Path | None, boot: str) -> None:
+        self.wants_reading = asyncio.Event()
+        self._file = KeptFile(directory, "last-users", _Content())
+        self._boot = boot
+        #: Until the first reading, nothing stands for the users that an unreadable file may have.
+        self._lacks_former = self._file.is_unreadable
+        stored = self._file.content
+        former = {
+            User(CRASHED if user.name in stored.running_guests else FORMER, user.name, user.luns)
+            for user in stored.recent
+        }
+        ended = stored.last if stored.boot == boot else former
+        seen_at = dict.fromkeys(stored.recent, time.monotonic())
+        self.memory = Memory(Users(ended=tuple(ended)), seen_at, last_guests=stored.last_guests)
+        self._kept = self.memory
+        self._lock = threading.Lock()
+        self._snapshot: Snapshot | None = None
+        self._unusable = frozenset[str]()
+        #: By device, until when a reading of the maps may lack its failure.
+        self._failing_until: dict[str | None, float] = {}
+        #: The last reading of the maps, which may not be published yet.
+        self._collected: Snapshot | None = None
+        #: Whether a disk exists now.
+        self.is_alive: Callable[[str], bool] = lambda _: True
+        self.order = Order(lambda user: self.memory.holds(user), self._release)  # noqa: PLW0108 - it is replaced
+
+    def hear(self, event: Uevent) -> None:
+        """Add a uevent."""
+        if event.from_kernel and (event.is_close or event.action == "remove"):
+            self._hear_leaving(event)
+        if event.valid_paths == 0 or (event.of_nvme and event.action == "remove"):
+            self._failing_until[event.device] = time.monotonic() + _NOTICED_SECONDS
+        elif event.action == "add":
+            self._failing_until.pop(event.device, None)
+        elif event.action == "change" and not (event.dm_action or event.of_volume or self._is_failing(event.device)):
+            self.wants_reading.set()
+
+    def _hear_leaving(self, event: Uevent) -> None:
+        """Release the users of a closed or removed device. A failure removes maps and disks, but no volume of LVM."""
+        users = self.memory.users_of(event.device)
+        leaving = frozenset(user for user in users if user.kind in (GUEST, PROGRAM))
+        if not (event.device and leaving and self._have_working_luns(leaving)):
+            return
+        if event.is_close:
+            self.order.note_close(event.device, leaving)
+            later = asyncio.get_running_loop().call_later
+            later(_OUTLAST_SECONDS, later, _QUEUED_SECONDS, self._judge_close, event.device, leaving)
+        elif any(user.kind == GROUP for user in users):
+            self._release(leaving)
+
+    def _judge_close(self, device: str, users: frozenset[User]) -> None:
+        if self._have_working_luns(users):
+            self.order.forget_close(device)
+            self._release(users)
+
+    def _have_working_luns(self, users: Iterable[User]) -> bool:
+        snapshot = self._snapshot
+        if snapshot is None or snapshot.failing:
+            return False
+        working = {wwid for wwid, device in snapshot.devices.items() if not self._is_failing(device)} - self._unusable
+        return all(user.luns <= working for user in users)
+
+    def _release(self, users: Iterable[User]) -> None:
+        """Note that users have left their LUNs in time, and ask for a second look."""
+        with self._lock:
+            self.memory = with_released(self.memory, users, time.monotonic())
+        self.wants_reading.set()
+
+    async def wait_for_order(self, snapshot: Snapshot, ended: Ended) -> None:
+        """Hold back a new reading of the maps while it is unknown whether users left its lost LUNs in time."""
+        before, self._collected = self._collected, snapshot
+        if before is None or before is snapshot:
+            return
+        wwids = unusable_luns(snapshot) - unusable_luns(before)
+        if lost := [verdict.map for verdict in before.luns.verdicts if verdict.map.uuid in wwids]:
+            self._failing_until |= {lun.sysfs: time.monotonic() + _NOTICED_SECONDS for lun in lost}
+            # a program that has just started counts only then
+            asyncio.get_running_loop().call_later(YOUNG_SECONDS, self.wants_reading.set)
+            await self.order.see_loss(lost, ended)
+
+    def _is_failing(self, device: str | None) -> bool:
+        return time.monotonic() < self._failing_until.get(device, 0.0)
+
+    def see(self, snapshot: Snapshot) -> None:
+        """Add a reading of the maps."""
+        self._snapshot = snapshot
+        before, self._unusable = self._unusable, unusable_luns(snapshot)
+        if self._unusable - before:
+            self.wants_reading.set()
+
+    def see_mounts(self, places: Container[str], snapshot: Snapshot, is_alive: Callable[[str], bool]) -> bool:
+        """Add a look at the mount points, and return whether it changes anything. Any thread may call it."""
+
+        def works(wwid: str) -> bool:
+            device = snapshot.devices.get(wwid)
+            if not device or self._is_failing(device):
+                return False
+            return is_alive(device) and wwid not in unusable_luns(snapshot)
+
+        with self._lock:
+            before, self.memory = self.memory, with_mounts(self.memory, places, works, time.monotonic())
+            return self.memory.released != before.released
+
+    def completed(self, users: Users, snapshot: Snapshot, began: float | None = None) -> Users:
+        """Add a reading of the users, and return it with those that have ended. Any thread may call it."""
+        failing = [wwid for wwid, device in snapshot.devices.items() if self._is_failing(device)]
+        failing += self._removed_under(set(self.memory.last.users).difference(users.users), snapshot)
+        with self._lock:
+            if self._lacks_former:
+                self.memory, self._lacks_former = without_records(snapshot), False
+            began = began or time.monotonic()
+            self.memory = remembered(self.memory, users, snapshot, began, failing)
+            self.order.see_users(users, began)
+            return self.memory.last
+
+    def _removed_under(self, left: Iterable[User], snapshot: Snapshot) -> list[str]:
+        """Return the LUNs of these users whose disk is gone. A busy agent can read users before it hears that."""
+        wwids = {wwid for user in left for wwid in user.luns}.intersection(snapshot.devices)
+        return [wwid for wwid in wwids if not self.is_alive(snapshot.devices[wwid])]
+
+    async def keep(self) -> None:
+        """Write the recent users if they have changed."""
+        if self._kept is self.memory:
+            return
+        self._kept = self.memory
+        last = self._kept.last.active + self._kept.last.ended
+        guests = tuple(user.name for user in self._kept.last.users if user.kind == GUEST)
+        recent, last_guests = tuple(self._kept.seen_at), self._kept.last_guests
+        content = _Content(self._boot, recent, last, running_guests=guests, last_guests=last_guests)
+        if recent or self._file.content.recent or self._file.content.last_guests:
+            await self._file.keep(content)

@@ -1,0 +1,136 @@
+"""Alerts of the cluster, and the routes that they take."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+from typing import Annotated, Final
+
+from msgspec import Meta, Struct
+
+from pathfleet.api.client.forward import Peers
+from pathfleet.api.server.operation import Call, DryRun, operation
+from pathfleet.cluster.alerts import routes as alert_routes
+from pathfleet.cluster.alerts.routes import Sent
+from pathfleet.cluster.alerts.store_failure import Elsewhere
+from pathfleet.cluster.client.node_tasks import Step
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.alerts import routes
+from pathfleet.core.alerts.overview import Overview
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.wire.cluster_size import SMALL
+from pathfleet.errors import PathfleetError
+
+_DEADLINE_SECONDS: Final = 3.0
+
+Name = Annotated[
+    str,
+    Meta(description="Name of the notification target.", extra_json_schema={"pattern": f"^{routes.NAME.pattern}$"}),
+]
+Url = Annotated[
+    str,
+    Meta(
+        description="A URL of Apprise, `mailto:root` or `proxmox:`. No response contains its secrets.",
+        extra_json_schema={"maxLength": routes.URL_LIMIT},
+    ),
+]
+
+
+class NewRoute(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab"):
+    """A notification target. `only_errors`: send no warnings. `remind_hours`: send open alerts again, 0 for never."""
+
+    name: Name
+    url: Url
+    only_errors: bool = False
+    remind_hours: Annotated[int, Meta(ge=0, le=routes.REMIND_LIMIT)] = 0
+    dry_run: DryRun = False
+
+
+class RouteRemoval(Struct, frozen=True, rename="kebab"):
+    """How to remove a route."""
+
+    dry_run: DryRun = False
+
+
+@operation(
+    "GET",
+    "/cluster/multipath/alerts",
+    needs=Role.AUDITOR,
+    summary="Current alerts and their notification targets",
+    tag="alerts",
+)
+async def alerts(call: Call) -> Overview:
+    """Return all alerts, the worst first, and for each notification target its last result."""
+    return await call.service.alerts.current()
+
+
+@operation(
+    "GET",
+    "/cluster/multipath/alerts/outage",
+    needs=Role.AUDITOR,
+    summary="Whether the cluster store works on this node, and which notification targets accepted its report of a "
+    "failure",
+    tag="alerts",
+    local=True,
+)
+async def outage(call: Call) -> Elsewhere:
+    """Return the facts that a node without the cluster store needs before it reports the failure."""
+    return Elsewhere(call.service.live.outage is None, call.service.alerts.outage.accepted)
+
+
+@operation(
+    "POST", "/cluster/multipath/alerts/routes", needs=Role.ADMIN, summary="Add a notification target", tag="alerts"
+)
+async def add(call: Call, body: NewRoute) -> None:
+    """Send alerts to this URL from now on. A password or token in it needs TLS, unless it has `insecure=1`."""
+    route = Route(body.url, int(time.time()), body.only_errors, body.remind_hours)
+    await alert_routes.add(call.service.store, body.name, route, call.consent)
+
+
+@operation(
+    "DELETE",
+    "/cluster/multipath/alerts/routes/{name}",
+    needs=Role.ADMIN,
+    summary="Remove a notification target",
+    tag="alerts",
+)
+async def remove(call: Call, name: str, query: RouteRemoval) -> list[Step] | None:
+    """Send nothing more to this notification target, not even waiting messages. Only a dry run returns steps."""
+    await alert_routes.remove(call.service.store, name, call.consent)
+    plan = call.consent.plan
+    return [Step(None, change) for change in plan.changes] if plan and query.dry_run else None
+
+
+@operation(
+    "POST",
+    "/cluster/multipath/alerts/routes/{name}/test",
+    needs=Role.ADMIN,
+    summary="Send a test message to a notification target",
+    tag="alerts",
+)
+async def test(call: Call, name: str) -> Sent:
+    """Send a message from this node. The response comes after the server accepted it."""
+    return await alert_routes.test(call.service.store, name, call.service.alerts.deliver, int(time.time()))
+
+
+async def elsewhere(
+    live: Live, peers: Peers, own: str, senders: Callable[[], list[str] | None] = lambda: None
+) -> Elsewhere:
+    """Return the answers of the other nodes about a failure of the store, or of the `senders` and some more."""
+
+    async def one(node: str) -> Elsewhere:
+        path = ("cluster", "multipath", "alerts", "outage")
+        try:
+            return await peers.ask(node, path, Elsewhere, deadline_seconds=_DEADLINE_SECONDS, may_be_offline=True)
+        except PathfleetError:
+            return Elsewhere()
+
+    first = senders()
+    nodes = live.columns if first is None else {*first, *sorted(live.columns)[:SMALL]}
+    found = await asyncio.gather(*(one(node) for node in nodes if node != own))
+    return Elsewhere.of(found)
+
+
+OPERATIONS = (alerts, outage, add, remove, test)

@@ -1,0 +1,398 @@
+"""The history of the cluster as this node recorded it."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Collection, Iterable
+from contextlib import suppress
+from functools import partial
+from typing import Annotated, Final
+
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from pathfleet.api.client.forward import Peers
+from pathfleet.api.incidents.reading import ALL, by_id, errors_since, incidents_in
+from pathfleet.api.lookup.operations import LookupQuery, search
+from pathfleet.api.server.operation import Call, operation
+from pathfleet.cluster.alerts import deliveries as alert_deliveries
+from pathfleet.cluster.config import revert
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.cluster.view.holders import Holders
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.fabric.answers.lookup import by_label
+from pathfleet.core.fabric.answers.messages import LastOutage
+from pathfleet.core.fabric.evidence import Grounds
+from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
+from pathfleet.core.fabric.model.ids import CauseId, node_id
+from pathfleet.core.history.changes import HELD_SECONDS, REBOOT, REBOOTS, Copy, Entry, History, Query, Source
+from pathfleet.core.history.faults import Outages, Wanted, last_ended, unannounced, with_deliveries
+from pathfleet.core.history.folding import incidents, of_window
+from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.text import quantities, typed_names
+from pathfleet.core.wire.wire import Time
+from pathfleet.errors import BadRequest, Malformed, NotFound, StoreError, Unreachable
+from pathfleet.store import Store
+
+_Moment = Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None
+#: A peer that does not hang responds within the first time, and has read a page of its history within the second.
+_PROBE_SECONDS: Final = 10.0
+_COPY_SECONDS: Final = 120.0
+
+
+class HistoryQuery(Struct, frozen=True):
+    """The changes to return. Without `since`, those of the last 24 hours.
+
+    `since` is in epoch seconds, or a time such as `90min` or `2026-12-24T09:12:00Z`. `lun` is a WWID or a name,
+    `cause` the id of a cause or the name of a port. `each`: return repeated changes one by one. `limit`: the number of
+    changes to read. `incidents`: return a cause or a maintenance window as one entry with its duration.
+    `until`: leave out later changes.
+    """
+
+    since: _Moment = None
+    lun: str | None = None
+    node: str | None = None
+    cause: str | None = None
+    each: bool = False
+    limit: Annotated[int, Meta(ge=1, le=10_000)] = 2000
+    incidents: bool = False
+    until: _Moment = None
+
+
+class OutagesQuery(Struct, frozen=True):
+    """The faults to return. `since`, `until`, `lun`, `node` and `cause` are as in the history.
+
+    `guest`: a name or an ID; faults whose guests are not recorded stay in the list. `id`: that of a fault, in the
+    place of `cause`. `named`: the number of LUNs and guests to list for each harm.
+    """
+
+    since: _Moment = None
+    until: _Moment = None
+    lun: str | None = None
+    node: str | None = None
+    cause: str | None = None
+    guest: str | None = None
+    id: str | None = None
+    limit: Annotated[int, Meta(ge=1, le=10_000)] = 1000
+    named: Annotated[int, Meta(ge=1, le=10_000)] = 3
+
+
+@operation(
+    "GET",
+    "/cluster/multipath/history",
+    needs=Role.AUDITOR,
+    summary="Changes of LUNs, nodes and causes, the newest first",
+    tag="cluster",
+)
+async def history(call: Call, query: HistoryQuery) -> History:
+    """Return the changes of the cluster as this node recorded them or copied them from others.
+
+    The same change of the same LUNs and nodes is one entry with the number of `times`. Entries of the kind `gap` show
+    when nothing was recorded.
+    """
+    live, (since, until) = _recording(call), _range(query)
+    is_narrow = bool(query.lun or query.node or query.cause)
+    meant = _Meant(live, await call.service.history.names() if is_narrow else ())
+    lun = await _lun(call, meant, query)
+    names = tuple(filter(None, (lun, query.node and meant.node(query.node))))
+    causes = meant.causes(query.cause) if query.cause else ()
+    found = await call.service.history.find(
+        Query(since, names, query.limit, query.each or query.incidents, causes, until)
+    )
+    columns, luns = live.columns.values(), {wwid for entry in found.entries for wwid in entry.luns}
+    aliases = {wwid: next(filter(None, (column.name_of(wwid) for column in columns)), None) for wwid in luns}
+    entries, unseen = found.entries, (*found.unseen, *_silent(live, names if query.node else ()))
+    if query.incidents:
+        asked = {*causes, *map(node_id, names)} if is_narrow else None
+        entries = tuple(incidents(entries, _windows(live, found.since, asked)))
+    changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, found.since)
+    return replace(
+        found,
+        entries=tuple(_until((*entries, *changes), until)),
+        trouble="; ".join(filter(None, (found.trouble, trouble))) or None,
+        unseen=unseen,
+        unknown=meant.unknown,
+        names={wwid: alias for wwid, alias in aliases.items() if alias},
+        given_names={wwid: name for wwid, name in live.notes.lun_names.items() if wwid in luns},
+        labels={wwid: label for wwid, label in live.labels.items() if wwid in luns},
+        losses=_counted_losses(live, causes, since, until) if causes else {},
+    )
+
+
+def _counted_losses(live: Live, names: Iterable[str], since: int, until: int | None) -> dict[str, tuple[int, ...]]:
+    """Return the losses within a time range of the flapping parts that have one of these names."""
+    asked, by_part = set(names), {}
+    for cause in live.fabric.causes(time.time()).causes:
+        part = CauseId.parse(cause.id).subject
+        losses = tuple(loss for loss in cause.losses if since <= loss and (until is None or loss <= until))
+        if losses and not asked.isdisjoint((cause.id, part, *cause.ports)):
+            by_part[part] = losses
+    return by_part
+
+
+@operation(
+    "GET",
+    "/cluster/multipath/history/outages",
+    needs=Role.AUDITOR,
+    summary="Incidents of a time range with their faults, impact and alerts",
+    tag="cluster",
+)
+async def outages(call: Call, query: OutagesQuery) -> Outages:
+    """Return the faults that reach into a range, with windows, reboots, configuration changes and sent alerts."""
+    live, (since, until), now = _recording(call), _range(query), int(time.time())
+    if since > now:
+        return Outages(since, until or since, gaps=((since, until or since),))
+    until = now if until is None else min(until, now)
+    is_narrow = bool(query.lun or query.node or query.cause or query.guest or query.id)
+    meant = _Meant(live, await call.service.history.names() if is_narrow else ())
+    node, lun = meant.node(query.node) if query.node else None, await _lun(call, meant, query)
+    causes = (query.id,) if query.id else meant.causes(query.cause) if query.cause else ()
+    wanted = Wanted(
+        since, until, node, lun, query.guest, causes, query.limit, query.named, errors_since=errors_since(live)
+    )
+    found = await call.service.history.outages(wanted)
+    harms = [harm for outage in found.outages for harm in outage.harm or ()]
+    if query.guest and not any(harm.guests for harm in harms) and not (await live.find_guests(query.guest)).guests:
+        meant.unknown["guest"] = f"the cluster and these incidents have no guest {query.guest[:127]!r}"
+    changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, since)
+    windows = _windows(live, since, {*causes, f"node:{node}"} if is_narrow else None)
+    held = found.unseen if until >= now - 2 * HELD_SECONDS else ()
+    reboots = await _reboots(call, wanted) if node or not is_narrow else []
+    return replace(
+        await _with_alerts(call, found, now, only_theirs=is_narrow),
+        events=tuple(_until((*map(of_window, windows), *changes, *reboots), until)),
+        incidents=await incidents_in(call.service, found, wanted, now),
+        names=_labels(found, live),
+        trouble="; ".join(filter(None, (found.trouble, trouble, live.fabric.windows_trouble))) or None,
+        unknown=meant.unknown,
+        unseen=(*found.unseen, *_silent(live, [node] if node else ())) if until >= now else held,
+    )
+
+
+class IncidentsQuery(Struct, frozen=True):
+    """`id`: the short or full id of a problem or an alert. `at`: a time within 15 minutes of its fault."""
+
+    id: Annotated[str, Meta(min_length=1, max_length=1000)]
+    at: _Moment = None
+
+
+@operation(
+    "GET",
+    "/cluster/multipath/history/incidents",
+    needs=Role.AUDITOR,
+    summary="The incidents of a problem or an alert",
+    tag="cluster",
+)
+async def _incidents(call: Call, query: IncidentsQuery) -> Outages:
+    """Return the latest incidents with an id, or the one `at` a time. The list is empty if the history has none."""
+    live, now = _recording(call), int(time.time())
+    at = None if query.at is None else _moment(query.at, quantities.past_moment)
+    found = await by_id(call.service, query.id, at, now)
+    return replace(await _with_alerts(call, found, now, only_theirs=True), names=_labels(found, live))
+
+
+def _labels(found: Outages, live: Live) -> dict[str, str]:
+    wwids = (wwid for fault in found.outages for harm in fault.harm or () for wwid in harm.luns)
+    labels = live.labels
+    return {wwid: labels[wwid] for wwid in wwids if wwid in labels}
+
+
+class LastOutageQuery(Struct, frozen=True):
+    """`guest`: a name or an ID."""
+
+    guest: str | None = None
+
+
+@operation(
+    "GET",
+    "/cluster/multipath/history/last-outage",
+    needs=Role.AUDITOR,
+    summary="The last recorded interruption of I/O",
+    tag="internal",
+)
+async def last_outage(call: Call, query: LastOutageQuery) -> LastOutage | None:
+    """Return what `pathfleet status` mentions of the last 24 hours. Null does not prove that there was no outage."""
+    live = _recording(call)
+    since, _ = _range(OutagesQuery())
+    wanted = Wanted(since, int(time.time()), guest=query.guest, errors_since=errors_since(live))
+    recent = await call.service.history.outages(wanted)
+    return last_ended(recent.outages, since, needs_guest=bool(query.guest))
+
+
+async def _with_alerts(call: Call, found: Outages, now: int, *, only_theirs: bool) -> Outages:
+    deliveries = await alert_deliveries.read(call.service.store, now)
+    context = Outages(found.since, found.until)
+    if spans := unannounced(found, deliveries, now):
+        since = min(start for start, _ in spans)
+        context = await call.service.history.outages(Wanted(since, now, limit=ALL, named=ALL, during=spans))
+    return with_deliveries(found, deliveries, now, only_theirs=only_theirs, context=context.outages)
+
+
+async def _reboots(call: Call, wanted: Wanted) -> list[Entry]:
+    names = (REBOOTS, wanted.node) if wanted.node else (REBOOTS,)
+    changes = await call.service.history.find(Query(wanted.since, names, each=True, until=wanted.until))
+    return [entry for entry in changes.entries if entry.tag == REBOOT]
+
+
+def _recording(call: Call) -> Live:
+    """Return the view of this node. Raises Unreachable if it does not record."""
+    relay = call.service.relay
+    if relay and not relay.holders.on_duty.value:
+        holders = ", ".join(relay.holders.names) or "none yet"
+        raise Unreachable(f"cannot reach the nodes that record the history ({holders}); try again in 90 s")
+    return call.service.live
+
+
+def _silent(live: Live, nodes: Collection[str]) -> tuple[str, ...]:
+    silent = [node for node, column in live.columns.items() if column.doubt and (not nodes or node in nodes)]
+    return (Grounds.of(silent, "recent changes may be missing for").text(),) if silent else ()
+
+
+def _windows(live: Live, since: int, parts: set[str] | None) -> list[MaintenanceWindow]:
+    windows = () if live.fabric.windows_trouble else live.fabric.all_windows()
+    recent = (window for window in windows if window.ended is None or window.ended >= since)
+    return [window for window in recent if parts is None or parts.intersection(window.components)]
+
+
+def _until(entries: Iterable[Entry], until: int | None) -> list[Entry]:
+    return sorted((entry for entry in entries if until is None or entry.time <= until), key=lambda entry: -entry.time)
+
+
+@operation(
+    "GET",
+    "/cluster/multipath/history/after/{second}",
+    needs=Role.AUDITOR,
+    summary="A page of this node's history for another node",
+    tag="internal",
+    local=True,
+)
+async def copy(call: Call, second: Time) -> Copy:
+    """Return the first changes after a time, with which another node fills a gap in its history."""
+    return await call.service.history.copy(second)
+
+
+def sources(holders: Holders, peers: Peers) -> list[Source]:
+    """Return the ways to the histories of the current and the last holders."""
+    nodes = dict.fromkeys((*holders.predecessors, *holders.names))
+    return [partial(_ask, peers, node) for node in nodes if node != holders.node]
+
+
+def recording_peers(live: Live, peers: Peers, own: str, holders: Holders | None) -> dict[str, Source]:
+    """Return by node the ways to the other histories. The agent that has run longest is first."""
+    if not live.ready:
+        return {}
+    columns = live.view.matrix.columns
+
+    def agent_start(node: str) -> float:
+        info = columns[node].published.info if node in columns else None
+        return info.start if info else math.inf
+
+    nodes = holders.names if holders and holders.is_large else columns
+    return {node: partial(_ask, peers, node) for node in sorted(nodes, key=agent_start) if node != own}
+
+
+async def _ask(peers: Peers, node: str, after: int) -> Copy:
+    await peers.ask(node, ("version",), object, deadline_seconds=_PROBE_SECONDS)
+    path = ("cluster", "multipath", "history", "after", str(after))
+    return await peers.ask(node, path, Copy, deadline_seconds=_COPY_SECONDS)
+
+
+async def _configured(store: Store, since: int) -> tuple[list[Entry], str | None]:
+    """Return the changes of the configuration, which the store records, or why they are missing."""
+    try:
+        changes = await revert.changes(store)
+    except (StoreError, Malformed) as error:
+        return [], f"changes of the configuration are missing: {error}"
+    return [
+        Entry(
+            "configuration",
+            ": ".join(
+                filter(None, (f"changed by {change.author or 'an unknown author'}", change.comment or change.summary))
+            ),
+            time=change.time,
+            first=change.time,
+            nodes=(change.node,) if change.node else (),
+        )
+        for change in changes
+        if change.time >= since
+    ], None
+
+
+def _range(query: HistoryQuery | OutagesQuery) -> tuple[int, int | None]:
+    since = _moment("1d" if query.since is None else query.since, quantities.past_moment)
+    until = None if query.until is None else _moment(query.until, partial(quantities.past_moment, not_before=since))
+    if until is not None and until < since:
+        raise Unfit({"until": "the end of the range is before its start"})
+    return since, until
+
+
+def _moment(given: int | str, parse: Callable[[str, int], int]) -> int:
+    """Return epoch seconds. They may be in the future, because they come from the clock of a client."""
+    text, now = str(given), int(time.time())
+    return quantities.moment(f"@{text}", now) if text.isdecimal() else parse(text, now)
+
+
+async def _lun(call: Call, meant: _Meant, query: HistoryQuery | OutagesQuery) -> str | None:
+    """Return the WWID of the LUN that a query names, or of the only one below a device, volume or mount."""
+    if not query.lun:
+        return None
+    wwid = meant.lun(query.lun)
+    if "lun" in meant.unknown:
+        with suppress(NotFound, BadRequest):
+            if below := (await search(call, LookupQuery(query.lun, query.node, here=True))).only_lun:
+                del meant.unknown["lun"]
+                return below
+    return wwid
+
+
+class _Meant:
+    """Finds typed names in the cluster and among the `recorded` ones, and collects the `unknown` ones."""
+
+    def __init__(self, live: Live, recorded: Collection[str]) -> None:
+        self._live = live
+        self._recorded = {*recorded}
+        self.unknown: dict[str, str] = {}
+
+    def lun(self, text: str) -> str:
+        if self._live.lun(text):
+            return text
+        known = {lun.wwid: lun.alias for lun in self._live.document().luns}
+        names = [*known.items(), *self._live.notes.lun_names.items()]
+        found = typed_names.lun(text, names, parameter="lun")
+        if found not in known and found not in self._recorded:
+            found = typed_names.lun(text, dict.fromkeys(self._recorded).items(), parameter="lun")
+        if found not in known and found not in self._recorded:
+            if labeled := by_label(text, self._live.labels) or self._live.view.matrix.formerly_labeled(text):
+                return labeled
+            self._miss("lun", f"LUN {text[:127]!r}{typed_names.lun_hint(text, names)}")
+        return found
+
+    def node(self, text: str) -> str:
+        known = {*self._live.columns, *self._recorded}
+        found = typed_names.node(text, known)
+        if found not in known:
+            self._miss("node", f"node {text[:127]!r}{typed_names.hint(text, self._live.columns)}")
+        return found
+
+    def causes(self, text: str) -> tuple[str, ...]:
+        """Return the names of causes and ports. A connection is lost with each part that it runs through."""
+        parts = self._live.fabric.parts
+        ports = {part.id: part.name for part in parts.values() if part.kind.endswith("-port")}
+        known = dict.fromkeys((*parts, *ports.values(), *self._recorded))
+        found = self._live.fabric.stored_notes.owners(text) or typed_names.parts(text, known)
+        if parts.keys().isdisjoint(found):
+            with suppress(NotFound):  # a portal, or the former id of a part
+                found += [ports.get(part.id, part.id) for part in self._live.fabric.named(text)]
+        # the id of a cause that never occurred is valid if its node, LUN or part exists
+        subject = text.partition(":")[2]
+        if not found and text != "store" and not known.keys() & {subject, subject.partition("@")[0]}:
+            self._miss("cause", f"cause or port {text[:127]!r}{typed_names.part_hint(text, known)}")
+        lost = [parts[name].through for name in found if name in parts and parts[name].kind == "connection"]
+        return (*found, *(part.id for part in parts.values() for each in lost if part.through & each)) or (text,)
+
+    def _miss(self, parameter: str, what: str) -> None:
+        self.unknown[parameter] = f"the cluster and its history have no {what}"
+
+
+OPERATIONS = (history, outages, _incidents, last_outage, copy)

@@ -1,0 +1,127 @@
+"""The format of responses: `{"data": …}`, or `{"data": null, "errors", "message", "code", …}` with its status."""
+
+from __future__ import annotations
+
+import asyncio
+import gzip
+import logging
+import re
+from collections.abc import Sequence
+from typing import Final
+
+import msgspec
+from msgspec import UNSET, Struct, UnsetType
+from starlette.responses import Response
+
+from pathfleet.core.text.plan import ChangePlan
+from pathfleet.errors import NextStep, NotAllowed, PathfleetError, TooMany, Unauthorized
+
+log = logging.getLogger(__name__)
+
+#: Longer JSON is compressed if the client accepts it.
+_COMPRESS_BYTES: Final = 4096
+#: Longer JSON is compressed in a thread, because it takes some milliseconds.
+_THREAD_BYTES: Final = 64 * 1024
+_LEVEL: Final = 5
+
+
+class Failure(Struct, frozen=True, kw_only=True, rename="kebab"):
+    """An error. `errors` has the reason for each invalid parameter.
+
+    `code` is for programs and never changes. It distinguishes errors with the same status. A change that is
+    refused as `dangerous` has its `plan`. A form shows `cause`, which is the `message` without parameters and headers,
+    and offers the `next-step`.
+    """
+
+    data: None = None
+    errors: dict[str, str] = {}
+    message: str
+    code: str
+    cause: str
+    next_step: NextStep
+    plan: ChangePlan | UnsetType = UNSET
+
+
+class _Defect(PathfleetError, code="defect"):
+    """Stands for an unexpected error."""
+
+
+class JSONResponse(Response):
+    """A response with encoded JSON."""
+
+    media_type = "application/json"
+
+
+#: A boolean after its key. A quote after a letter always ends a key, because the quote that begins a string follows no
+#: letter, and a quote in a string follows a backslash.
+_TRUE: Final = re.compile(rb'true(?<=[a-z0-9]":true)')
+_FALSE: Final = re.compile(rb'false(?<=[a-z0-9]":false)')
+
+
+def with_numbers(document: bytes) -> bytes:
+    """Return JSON with 1 and 0 instead of true and false, as clients of Proxmox VE expect."""
+    return _FALSE.sub(b"0", _TRUE.sub(b"1", document))
+
+
+def envelope(data: object, warnings: Sequence[str] = (), plan: ChangePlan | None = None) -> bytes:
+    """Return the JSON of a response with `data`, and with `warnings` and the `plan` of a change if there are any."""
+    document = {"data": data}
+    if warnings:
+        document["warnings"] = warnings
+    if plan:
+        document["plan"] = plan
+    return with_numbers(msgspec.json.encode(document))
+
+
+async def answer(
+    data: object,
+    headers: dict[str, str],
+    accept_encoding: str,
+    warnings: Sequence[str] = (),
+    plan: ChangePlan | None = None,
+) -> Response:
+    """Return a response with `data`, compressed if it is long and the client accepts that."""
+    content = envelope(data, warnings, plan)
+    if len(content) < _COMPRESS_BYTES:
+        return JSONResponse(content, headers=headers)
+    headers = {**headers, "vary": "accept-encoding"}
+    if takes_gzip(accept_encoding):
+        headers["content-encoding"] = "gzip"
+        if len(content) < _THREAD_BYTES:
+            content = gzip.compress(content, _LEVEL, mtime=0)
+        else:
+            content = await asyncio.to_thread(gzip.compress, content, _LEVEL, mtime=0)
+    return JSONResponse(content, headers=headers)
+
+
+def failure(error: Exception) -> Response:
+    """Return the response for an error. An unexpected one is logged, and the client gets no details."""
+    if not isinstance(error, PathfleetError):
+        log.error("defect in=api", exc_info=error)
+        error = _Defect("internal error; see journalctl -u pathfleet-agent on this node")
+    headers: dict[str, str] = {}
+    match error:
+        case Unauthorized():
+            headers["www-authenticate"] = 'Bearer realm="pathfleet"'
+        case TooMany():
+            headers["retry-after"] = str(error.retry_seconds)
+        case NotAllowed():
+            headers["allow"] = ", ".join(error.allowed)
+    body = Failure(
+        message=str(error),
+        errors=getattr(error, "errors", {}),
+        code=error.code,
+        cause=error.cause,
+        next_step=error.next_step,
+        plan=getattr(error, "plan", UNSET),
+    )
+    return JSONResponse(msgspec.json.encode(body), error.status, headers)
+
+
+def takes_gzip(accept_encoding: str) -> bool:
+    """Return whether an Accept-Encoding header allows gzip."""
+    for choice in accept_encoding.lower().split(","):
+        coding, _, weight = choice.partition(";")
+        if coding.strip() == "gzip":
+            return weight.replace(" ", "") not in ("q=0", "q=0.0", "q=0.00", "q=0.000")
+    return False

@@ -1,0 +1,160 @@
+"""Parameters of requests: parse the path, the query and the body into typed values."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from functools import cache
+from typing import Any, Final
+from urllib.parse import parse_qsl
+
+import msgspec
+from msgspec import inspect
+from starlette.requests import Request
+
+from pathfleet import saved
+from pathfleet.api.server.allowed import allowed, alternatives
+from pathfleet.errors import BadRequest, TooBig
+
+#: The largest body, in bytes.
+BODY_LIMIT: Final = 1024 * 1024
+JSON: Final = "application/json"
+FORM: Final = "application/x-www-form-urlencoded"
+
+#: The values of a query or a form by name.
+Pairs = dict[str, str | list[str]]
+
+_BODY: Final = "pathfleet.body"
+_FIELDS_LIMIT: Final = 200
+_AT: Final = re.compile(r"^(?P<why>.*) - at `\$\.?(?P<where>[^`]*)`$", re.DOTALL)
+_INVALID: Final = "the value is invalid; allowed: {}"
+_FIELD: Final = re.compile(r"^Object (?P<what>missing required|contains unknown) field `(?P<name>.*)`$", re.DOTALL)
+
+
+def of_path(request: Request, types: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the typed parameters of the path. Raises BadRequest."""
+    return {name: _one(name, request.path_params[name], type_) for name, type_ in types.items()}
+
+
+def of_query(request: Request, type_: Any) -> Any:  # noqa: ANN401 - the operation's Struct, or None for none
+    """Return the query as `type_`, which is None if no parameter is allowed. Raises BadRequest."""
+    given = _pairs(request.scope["query_string"].decode("latin-1"), type_)
+    known = {field.encode_name for field in msgspec.structs.fields(type_)} if type_ is not None else set[str]()
+    unknown = sorted(given.keys() - known)
+    if unknown:
+        raise BadRequest(dict.fromkeys(unknown, "unknown parameter"))
+    return None if type_ is None else _converted(given, type_, "query")
+
+
+async def of_body(request: Request, type_: Any) -> Any:  # noqa: ANN401 - likewise
+    """Return the body as `type_`, which is None if no body is allowed. Raises BadRequest, TooBig."""
+    if type_ is None:
+        if request.headers.get("content-length", "0") != "0" or "transfer-encoding" in request.headers:
+            raise BadRequest({"body": "no body allowed"})
+        return None
+    content = await read(request)
+    media = request.headers.get("content-type", "").partition(";")[0].strip().lower()
+    if not content:
+        return _converted({}, type_, "body")
+    if media == FORM:
+        return _converted(_form(content, type_), type_, "body")
+    if media == JSON:
+        return _converted(_json(content), type_, "body")
+    raise BadRequest({"content-type": f"must be {JSON} or {FORM}"})
+
+
+async def read(request: Request) -> bytes:
+    """Return the body, also a second time. Raises TooBig."""
+    if _BODY in request.scope:
+        return bytes(request.scope[_BODY])
+    declared = request.headers.get("content-length", "0")
+    content = bytearray()
+    if len(declared) < 20 and int(declared) <= BODY_LIMIT:  # h11 has checked that these are digits
+        async for chunk in request.stream():
+            content += chunk
+            if len(content) > BODY_LIMIT:
+                break
+        else:
+            request.scope[_BODY] = content
+            return bytes(content)
+    raise TooBig(f"the body is longer than {BODY_LIMIT} bytes")
+
+
+def _json(content: bytes) -> object:
+    try:
+        found: object = msgspec.json.decode(saved.decoded(content, "the body"))
+    except (msgspec.DecodeError, saved.Unreadable, RecursionError) as error:
+        raise BadRequest({"body": f"invalid JSON: {error}"}) from error
+    return found
+
+
+def _form(content: bytes, type_: Any) -> Pairs:  # noqa: ANN401 - likewise
+    try:
+        return _pairs(content.decode("ascii"), type_)
+    except UnicodeDecodeError as error:
+        raise BadRequest({"body": "invalid form: write bytes beyond ASCII as %XX"}) from error
+
+
+def _pairs(text: str, type_: Any) -> Pairs:  # noqa: ANN401 - likewise
+    """Return the values of a query or a form. Raises BadRequest for a repeated parameter that is not a list."""
+    try:
+        pairs = parse_qsl(text, keep_blank_values=True, errors="strict", max_num_fields=_FIELDS_LIMIT)
+    except ValueError as error:
+        raise BadRequest({"parameters": f"must be up to {_FIELDS_LIMIT} name=value in UTF-8: {error}"}) from error
+    found: dict[str, list[str]] = {}
+    for name, value in pairs:
+        found.setdefault(name, []).append(value)
+    lists = _lists(type_)
+    twice = [name for name, values in found.items() if len(values) > 1 and name not in lists]
+    if twice:
+        raise BadRequest(dict.fromkeys(twice, "given more than once"))
+    return {
+        name: values if lists.get(name) == "list" or len(values) > 1 else values[0] for name, values in found.items()
+    }
+
+
+@cache
+def _lists(type_: Any) -> Mapping[str, str]:  # noqa: ANN401 - likewise
+    """Return the fields of a Struct that can be a list: `list`, or `either` if a single text is also valid."""
+    found = {}
+    for field in () if type_ is None else inspect.type_info(type_).fields:  # type: ignore[attr-defined]
+        kinds = [type(kind) for kind in alternatives(field.type)]
+        if inspect.ListType in kinds or inspect.VarTupleType in kinds:
+            found[field.encode_name] = "either" if inspect.StrType in kinds else "list"
+    return found
+
+
+@cache
+def fits_form(type_: Any) -> bool:  # noqa: ANN401 - likewise
+    """Return whether a form can represent a Struct: no list of objects, and no list above _FIELDS_LIMIT."""
+    kinds = [kind for field in inspect.type_info(type_).fields for kind in alternatives(field.type)]  # type: ignore[attr-defined]
+    lists = [kind for kind in kinds if isinstance(kind, inspect.ListType | inspect.VarTupleType)]
+    return not any(
+        isinstance(each.item_type, inspect.StructType) or (each.max_length or 0) > _FIELDS_LIMIT for each in lists
+    )
+
+
+def _one(name: str, text: str, type_: Any) -> Any:  # noqa: ANN401 - a type of the operation's
+    try:
+        return msgspec.convert(text, type_, strict=False)
+    except msgspec.ValidationError as error:
+        raise BadRequest({name: _INVALID.format(allowed(type_))}) from error
+
+
+def _converted(given: object, type_: Any, whole: str) -> Any:  # noqa: ANN401 - likewise
+    # Not strict, because clients of Proxmox VE send all values as text, and 1 or 0 for booleans.
+    try:
+        return msgspec.convert(given, type_, strict=False)
+    except (msgspec.ValidationError, RecursionError) as error:
+        raise BadRequest(_problem(str(error), type_, whole)) from error
+
+
+def _problem(text: str, type_: Any, whole: str) -> dict[str, str]:  # noqa: ANN401 - likewise
+    """Return the reason in a msgspec error, by the name of the parameter."""
+    at = _AT.match(text)
+    why, where = (at["why"], at["where"]) if at else (text, "")
+    field = _FIELD.match(why)
+    if field is None:
+        return {where or whole: _INVALID.format(allowed(type_, where))}
+    name = f"{where}.{field['name']}" if where else field["name"]
+    return {name: "required" if field["what"] == "missing required" else "unknown parameter"}

@@ -1,0 +1,170 @@
+"""The nodes of the cluster, the maps of each node with all their paths, and the LUNs that nodes see."""
+
+from __future__ import annotations
+
+from typing import TypeVar
+
+from msgspec.structs import asdict, replace
+
+from pathfleet.api.server.operation import Call, operation
+from pathfleet.api.view.matrix import ready
+from pathfleet.cluster.storage import lun_list
+from pathfleet.cluster.storage.lun_list import LunsSeen
+from pathfleet.cluster.store.tokens import NODE, Role
+from pathfleet.core.fabric.answers.lookup import by_label
+from pathfleet.core.facts.node_facts import Disk
+from pathfleet.core.load.path_names import named_map
+from pathfleet.core.maps.health import Flag
+from pathfleet.core.maps.listing import MapRow, with_known_commands
+from pathfleet.core.matrix.matrix import NodeRow
+from pathfleet.core.text import typed_names
+from pathfleet.errors import NotFound, PathfleetError, Unreachable
+
+T = TypeVar("T")
+
+_LATER_FLAGS = (Flag.STANDBY_ONLY, Flag.MIXED_PRIORITIES, Flag.READ_ONLY)
+
+
+class NodeEntry(NodeRow, frozen=True, kw_only=True, rename="kebab"):
+    """A node. `status` is online, offline or unknown, as in Proxmox VE. `local`: the node that responds."""
+
+    status: str
+    local: bool
+
+
+class NoMapsKnown(PathfleetError, code="no-maps-known", status=503):
+    """The maps of a node are unknown. `errors` has the reason."""
+
+    def __init__(self, message: str, reason: str) -> None:
+        super().__init__(message)
+        self.errors = {"multipathd": reason}
+
+
+@operation("GET", "/nodes", needs=Role.AUDITOR, summary="List the nodes with their versions", tag="nodes")
+async def nodes(call: Call) -> list[NodeEntry]:
+    """Return all nodes by name."""
+    ready(call.service.live)
+    return [_entry(row, local=row.node == call.asked_node) for row in call.service.live.document().nodes]
+
+
+@operation(
+    "GET",
+    "/nodes/{node}/disks/multipath",
+    needs=Role.AUDITOR,
+    summary="List the maps of a node with all their paths, the worst first",
+    tag="nodes",
+)
+async def maps(call: Call, node: str) -> list[MapRow]:
+    """Return the maps of the node. The list is empty if it has none, and the status is 503 if they are unknown."""
+    is_own = node == call.service.node
+    found = own_maps(call) if is_own else await forwarded(call, node, ("disks", "multipath"), list[MapRow])
+    found = found if is_own else [*map(with_known_commands, found)]
+    return [named_map(row, node, call.service.live.notes, call.service.live.labels) for row in found]
+
+
+@operation(
+    "GET",
+    "/nodes/{node}/disks/multipath/{wwid}",
+    needs=Role.AUDITOR,
+    summary="Show one map of a node with all its paths",
+    tag="nodes",
+)
+async def one_map(call: Call, node: str, wwid: str) -> MapRow:
+    """Return the map with this WWID, alias, given name or label."""
+    notes, labels = call.service.live.notes, call.service.live.labels
+    if node != call.service.node:
+        row = await forwarded(call, node, ("disks", "multipath", wwid), MapRow)
+        return named_map(with_known_commands(row), node, notes, labels)
+    found = _readable(call, call.service.maps().maps)
+    names = [(row.wwid, name) for row in found for name in (row.alias, row.device, notes.lun_name(row.wwid))]
+    meant = typed_names.lun(wwid, names)
+    if labels and meant not in dict(names):  # a node without the view has no labels, and must not fetch it
+        meant = by_label(wwid, labels) or call.service.live.view.matrix.formerly_labeled(wwid) or meant
+    for row in found:
+        if row.wwid == meant:
+            return named_map(row, node, notes, labels)
+    own_maps(call)  # namespaces are known without multipathd, but an absent map is not
+    hint = typed_names.lun_hint(wwid, names)
+    raise NotFound(f"node {node} has no map {wwid!r}{hint}; GET /nodes/{node}/disks/multipath lists all maps")
+
+
+def own_maps(call: Call) -> list[MapRow]:
+    """Return the maps that this node found last. Raises NoMapsKnown."""
+    answer = call.service.maps()
+    if answer.answer not in ("maps", "no-maps"):
+        raise NoMapsKnown(
+            f"the maps of node {call.service.node} are unknown: multipathd is {answer.answer}",
+            answer.reason or "no reason reported",
+        )
+    return _readable(call, answer.maps)
+
+
+def _readable(call: Call, rows: list[MapRow]) -> list[MapRow]:
+    """Return the rows, for a node of release 0.2 without the flags for which it rejects the whole response."""
+    info = call.service.info_of(call.principal.name.removeprefix(NODE)) if call.principal.is_node else None
+    if info is None or info.nvme:
+        return rows
+    return [replace(row, flags=tuple(flag for flag in row.flags if flag not in _LATER_FLAGS)) for row in rows]
+
+
+async def forwarded(
+    call: Call,
+    node: str,
+    path: tuple[str, ...],
+    kind: type[T],
+    *,
+    content: bytes | None = None,
+    deadline_seconds: float | None = None,
+) -> T:
+    """Return the response of another node to the path below it: to GET, or to POST with `content` in JSON.
+
+    Raises NotFound, Unreachable and its kinds, Malformed. A request from a node is never forwarded again.
+    """
+    if call.principal.is_node:
+        raise Unreachable(
+            f"this is node {call.service.node}, not {node}: the address that node {node} published leads here"
+        )
+    path = ("nodes", node, *path)
+    role = Role.AUDITOR if content is None else call.principal.role
+    return await call.service.peers.ask(
+        node, path, kind, content=content, role=role, deadline_seconds=deadline_seconds
+    )
+
+
+@operation(
+    "GET",
+    "/cluster/multipath/luns",
+    needs=Role.AUDITOR,
+    summary="List all LUNs with the nodes that have a map or a disk of them",
+    tag="config",
+)
+async def luns_of_cluster(call: Call) -> LunsSeen:
+    """Query the disks of every node. `silent` has the reasons why those of a node are unknown."""
+    return await lun_list.seen(call.service.store, lambda node: disks(call, node))
+
+
+@operation(
+    "GET",
+    "/nodes/{node}/disks/luns",
+    needs=Role.AUDITOR,
+    summary="List the disks of a node that have a WWID",
+    tag="nodes",
+)
+async def luns_of_node(call: Call, node: str) -> tuple[Disk, ...]:
+    """Return the disks of the node, including paths of maps, without those that have no WWID in sysfs."""
+    return await disks(call, node)
+
+
+async def disks(call: Call, node: str) -> tuple[Disk, ...]:
+    """Return the disks of any node. Raises PathfleetError."""
+    if node != call.service.node:
+        return await forwarded(call, node, ("disks", "luns"), tuple[Disk, ...])
+    return await call.service.disks()
+
+
+def _entry(row: NodeRow, *, local: bool) -> NodeEntry:
+    status = {True: "online", False: "offline", None: "unknown"}[row.online]
+    return NodeEntry(**asdict(row), status=status, local=local)
+
+
+OPERATIONS = (nodes, maps, one_map, luns_of_cluster, luns_of_node)

@@ -1,0 +1,278 @@
+"""Problems as all commands print them: one row for each fault with its impact, and details on request."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.cli.terminal import render
+from pathfleet.cli.terminal.render import Line
+from pathfleet.cli.view.words import number
+from pathfleet.core.doctor.findings import SEVERITIES, listed
+from pathfleet.core.doctor.harm import Harm, ProblemImpact, needs_impact
+from pathfleet.core.doctor.mutes import FOREVER, Mute
+from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.silent_nodes import folded
+from pathfleet.core.fabric.model.ids import Mode
+from pathfleet.core.report.log_events import LogEvent
+
+STYLES: Final = {"error": "bold red", "warning": "yellow", "info": "cyan"}
+
+#: The width of the word before a harm or a detail.
+_LABEL: Final = 9
+#: A list that is cut has this many lines, and this many problems with one code. Advice has one.
+_MOST, _MOST_ALIKE = 15, 5
+_UNEXAMINED_SHOWN: Final = 2
+#: Without a terminal, longer titles do not move the actions of the others.
+_ALIGNED: Final = 70
+_NOUNS: Final = {"advice": "suggestion", "info": "notice"}
+
+
+def problem_lines(
+    found: Sequence[Problem],
+    harm: Sequence[Harm],
+    width: int | None,
+    *,
+    impacts: Sequence[ProblemImpact] = (),
+    details: bool = False,
+    rest: str | None = None,
+    folds: bool = True,
+) -> Iterator[Line]:
+    """Yield the problems by severity, each with its own impact. Advice comes last.
+
+    The total `harm` appears where the rows do not state all of it. With `rest`, the command that lists all, long lists
+    are cut. With `folds`, nodes that fell silent together share a row, and so do the problems of a flapping port.
+    """
+    sections = _sections(_with_flapping_joined(found) if folds and not details else found)
+    rows = {name: folded(problems) if folds else problems for name, problems in sections.items()}
+    shown = {name: _some(problems) if rest else problems for name, problems in rows.items()}
+    column = _column(problem for problems in shown.values() for problem in problems)
+    by_id = {impact.problem: impact for impact in impacts}
+    # the row of several silent nodes has the id of the first, but no short id
+    stated = {row.id for problems in shown.values() for row in problems if row.id in by_id and row.short_id}
+    harmful = {problem.id for problems in sections.values() for problem in problems if needs_impact(problem)}
+    short_ids = {problem.id: problem.short_id for problem in found}
+    for name, problems in sections.items():
+        totals = [line for line in harm if line.severity == name] if name == "info" or harmful - stated else []
+        heads = [_harm_text(line, details=details) for line in totals]
+        heads += [number(len(problems), _NOUNS.get(name, "problem"))] if problems else []
+        for text in heads:
+            yield from labeled(name, STYLES.get(name, "cyan"), text, width, style="bold")
+        for problem in shown[name]:
+            impact = (
+                _impact_texts(by_id[problem.id], short_ids, details=details)
+                if problem.id in stated and name in SEVERITIES
+                else ()
+            )
+            yield from _row(problem, impact, column, width)
+            yield from _details(problem, width) if details else ()
+        if more := len(rows[name]) - len(shown[name]):
+            yield [(f"  and {more} more; to show them: `{rest}`", "dim")]
+
+
+def advice_in_brief(advice: Sequence[Problem], width: int | None) -> Iterator[Line]:
+    """Yield only the number of suggestions, so that a fault fits on the screen."""
+    if advice:
+        text = f"{number(len(advice), 'suggestion')}; see `pathfleet status --problems`"
+        yield from labeled("advice", "cyan", text, width)
+
+
+def _sections(problems: Iterable[Problem]) -> dict[str, list[Problem]]:
+    sections: dict[str, list[Problem]] = {name: [] for name in (*SEVERITIES, "advice")}
+    for problem in sorted(problems, key=lambda problem: problem.mute is not None):
+        sections["advice" if problem.advice else "info" if problem.mute else problem.severity].append(problem)
+    return sections
+
+
+def _with_flapping_joined(problems: Sequence[Problem]) -> list[Problem]:
+    """Return the problems with one for a flapping component that is down now."""
+    ongoing = {problem.id: problem for problem in problems if not problem.mute and problem.severity != "info"}
+    rows = []
+    joined = set()
+    for problem in problems:
+        flapping = ongoing.get(Mode.UNSTEADY.value + problem.id) if problem.id in ongoing else None
+        if flapping and problem.severity in ("error", flapping.severity):
+            joined.add(flapping.id)
+            rows.append(replace(problem, title=f"{problem.title}, and flapping ({flapping.short_id or '-'})"))
+        else:
+            rows.append(problem)
+    return [row for row in rows if row.id not in joined]
+
+
+def _harm_text(harm: Harm, *, details: bool) -> str:
+    return harm.text if details else harm.brief or harm.text
+
+
+def _impact_texts(impact: ProblemImpact, short_ids: Mapping[str, str], *, details: bool) -> Iterator[tuple[str, str]]:
+    """Yield the sentences about the impact of a problem, each with its style."""
+    partners = listed(short_ids.get(other, other) for other in impact.together_with)
+    lines = impact.harm if impact.harm_once is None else impact.harm_once
+    if partners and all(harm.kind != "no-path" for harm in lines):
+        yield f"adds to the outage under {partners}", ""
+    share = "this took the last path, after" if impact.took_last_path else "together with"
+    for harm in lines:
+        is_outage = harm.kind == "no-path"
+        end = f" ({share} {partners})" if is_outage and partners else ""
+        yield _harm_text(harm, details=details) + end, STYLES["error"] if harm.severity == "error" else ""
+        if is_outage and (queue := impact.queue_text(int(time.time()))):
+            yield queue, ""
+
+
+def unexamined_lines(found: Sequence[Unchecked], width: int | None, *, details: bool = False) -> Iterator[Line]:
+    """Yield what is not examined. Without `details`, it takes at most two lines."""
+    texts = [f"{each.what} on {listed(each.nodes)}: {each.why}" for each in found]
+    if found[_UNEXAMINED_SHOWN:] and not details:
+        nodes = listed(dict.fromkeys(node for each in found for node in each.nodes))
+        texts = [f"{listed(dict.fromkeys(each.what for each in found))} on {nodes}"]
+    for text in texts:
+        whole = f"not examined: {text}"
+        lines = [render.cut(whole, width)] if width and not details else render.wrapped(whole, width, 0)
+        yield from ([(line, "dim")] for line in lines)
+
+
+def labeled(
+    label: str, label_style: str, text: str, width: int | None, *, style: str = "", indent: int = 0
+) -> Iterator[Line]:
+    """Yield a text that wraps beside a word."""
+    for place, line in enumerate(render.wrapped(text, width, indent + _LABEL)):
+        yield [(" " * indent + ("" if place else label).ljust(_LABEL), label_style), (line, style)]
+
+
+def io_errors(problems: Iterable[Problem]) -> dict[str, set[str]]:
+    """Return by WWID the nodes with recent logged errors that nobody has acknowledged. Their paths can be optimal."""
+    nodes: dict[str, set[str]] = {}
+    for problem in problems:
+        is_accepted = problem.mute and problem.mute.accepted
+        if problem.code != IO_FAILED or problem.severity != "error" or is_accepted or not problem.events:
+            continue
+        for cells in problem.cells:
+            if cells.reason != IO_FAILED:
+                continue
+            for wwid in cells.luns:
+                nodes.setdefault(wwid, set()).update(cells.nodes)
+    return nodes
+
+
+def other_sizes(problems: Iterable[Problem]) -> dict[str, set[str]]:
+    """Return by WWID the nodes whose map has the wrong size. Their paths can be optimal."""
+    nodes: dict[str, set[str]] = {}
+    for problem in problems:
+        if problem.code not in ("size-differs", "map-size-differs") or problem.advice or problem.mute:
+            continue
+        for cells in problem.cells:
+            for wwid in cells.luns:
+                nodes.setdefault(wwid, set()).update(cells.nodes)
+    return nodes
+
+
+def event_text(event: LogEvent) -> str:
+    """Return messages with their node, count and time."""
+    how_often = "once" if event.count == 1 else f"{event.count} times"
+    return f"{event.node}: {event.text}, at least {how_often} {_period(event)}"
+
+
+def _period(event: LogEvent) -> str:
+    if event.first is None or event.last is None:
+        return event.period or "at an unknown time"
+    first, last = time.localtime(event.first), time.localtime(event.last)
+    start = time.strftime("%F %T", first)
+    end = time.strftime("%T" if first[:3] == last[:3] else "%F %T", last)
+    return f"at {start}" if first == last else f"from {start} to {end}"
+
+
+def mute_word(mute: Mute) -> str:
+    """Return `acknowledged` or `muted`."""
+    return "acknowledged" if mute.accepted else "muted"
+
+
+def mute_text(mute: Mute) -> str:
+    """Return the end of a mute with its reason."""
+    end = "no date" if mute.until == FOREVER else f"until {last_day(mute.until)}"
+    return f"{end}: {mute.reason}" if mute.reason else end
+
+
+def last_day(until: int) -> str:
+    """Return the last day before `until` (epoch seconds)."""
+    try:
+        return "no date" if until == FOREVER else time.strftime("%Y-%m-%d", time.localtime(until - 1))
+    except (OverflowError, ValueError, OSError):  # the store may have any number
+        return "?"
+
+
+def _some(found: Iterable[Problem]) -> list[Problem]:
+    """Return the first problems, but few with one code, so that many of these hide nothing else."""
+    seen, some = Counter[str](), []
+    for each in found:
+        seen[each.code] += 1
+        some += [each] if seen[each.code] <= (1 if each.advice else _MOST_ALIKE) else []
+    return some[:_MOST]
+
+
+def _start(problem: Problem) -> str:
+    return f"  {problem.short_id or '-':3}  "
+
+
+def _text(problem: Problem) -> str:
+    notes = [_age(int(time.time()) - problem.since)] if problem.since else []
+    # without a start time, this process has not watched for long enough to tell
+    notes += ["not settled yet"] if problem.since and not problem.settled else []
+    notes += [f"as of the doctor {_age(int(time.time()) - problem.as_of)} ago"] if problem.as_of else []
+    return ", ".join((problem.title, *notes)) + (f" ({mute_word(problem.mute)})" if problem.mute else "")
+
+
+def _age(seconds: int) -> str:
+    units = ((86400, "d", 2), (3600, "h", 2), (60, "min", 1))
+    return next(
+        (f"{seconds // of} {unit}" for of, unit, least in units if seconds >= of * least), f"{max(seconds, 0)} s"
+    )
+
+
+def _column(problems: Iterable[Problem]) -> int:
+    """Return where actions begin in a pipe."""
+    ends = (render.width_of(_start(problem) + _text(problem)) + 2 for problem in problems)
+    return max((end for end in ends if end <= _ALIGNED), default=0)
+
+
+def _row(problem: Problem, impact: Iterable[tuple[str, str]], column: int, width: int | None) -> Iterator[Line]:
+    """Yield the title, impact and action of a problem. In a pipe, the action is a column beside the title."""
+    start = _start(problem)
+    if width is None:
+        title = start + render.clean(_text(problem))
+        yield [(title + " " * max(column - render.width_of(title), 2) + problem.action, "")]
+    else:
+        yield from _title(problem, width)
+    for place, (text, style) in enumerate(impact):
+        yield from labeled("" if place else "impact", "dim", text, width, style=style, indent=len(start))
+    if width and problem.action:
+        yield from labeled("action", "dim", problem.action, width, indent=len(start))
+
+
+def _title(problem: Problem, width: int) -> Iterator[Line]:
+    start = _start(problem)
+    is_quiet = problem.mute or problem.advice
+    lines = render.wrapped(_text(problem), width, len(start))
+    if lines[1:] and (age := re.search(r" \d+$", lines[-2])) and problem.since:  # keep a number with its unit
+        lines[-2:] = lines[-2][: age.start()], *render.wrapped(f"{age[0].strip()} {lines[-1]}", width, len(start))
+    id_style, style = ("cyan", "") if is_quiet else (STYLES[problem.severity], "bold")
+    for place, text in enumerate(lines):
+        yield [(" " * len(start) if place else start, id_style), (text, style)]
+
+
+def _details(problem: Problem, width: int | None) -> Iterator[Line]:
+    texts = [
+        ("meaning", problem.meaning),
+        ("evidence", "" if problem.detail == problem.meaning else problem.detail),
+        *(("log", event_text(event)) for event in problem.events),
+        ("since", render.moment(problem.since) if problem.since else ""),
+        ("note", problem.note),
+        *([("muted", mute_text(problem.mute))] if problem.mute else []),
+        ("remedy", problem.remedy),
+    ]
+    for label, text in texts:
+        yield from labeled(label, "dim", text, width, indent=len(_start(problem))) if text else ()

@@ -1,0 +1,357 @@
+"""`pathfleet history`: what changed in the cluster, and how often."""
+
+from __future__ import annotations
+
+import asyncio
+import csv
+import io
+import re
+import sys
+import time
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+import click
+from click.core import ParameterSource
+from msgspec.structs import replace
+
+from pathfleet.agent.history.tables import duration
+from pathfleet.api.client.ask import Asker
+from pathfleet.api.client.client import Client
+from pathfleet.cli.client import this_node
+from pathfleet.cli.fabric.impact import component_id
+from pathfleet.cli.history import faults
+from pathfleet.cli.incidents import rows as incident_rows
+from pathfleet.cli.incidents.rows import INDENT, timestamp
+from pathfleet.cli.maps.maps import complete_wwid
+from pathfleet.cli.terminal import render
+from pathfleet.cli.terminal.render import STYLES, Line
+from pathfleet.core.history.changes import Entry, History
+from pathfleet.core.history.faults import Outage, Outages
+from pathfleet.core.history.incidents.summary import incidents_of
+from pathfleet.core.text import quantities
+from pathfleet.core.text.words import count, listed
+from pathfleet.errors import BadValue, NotFound, PathfleetError
+
+_COLUMNS = ("time", "first", "times", "kind", "nodes", "luns", "lun-count", "before", "after", "text", "cause")
+#: More guests than an incident has.
+_NAMED = 10_000
+#: The most changes in one response.
+_MOST_CHANGES = 10_000
+_PATH = ("cluster", "multipath", "history")
+
+
+class Moment(click.ParamType[int]):
+    """A time in epoch seconds, from a date or from a duration before now."""
+
+    name = "TIME"
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        """Return the time. Fails with a usage error."""
+        try:
+            if param and param.name == "since":
+                return _start(str(value), int(time.time()))
+            since = ctx.params.get("since") if ctx else None
+            return quantities.past_moment(str(value), int(time.time()), not_before=since or 0)
+        except BadValue as error:
+            self.fail(f"{error.value[:80]!r}: write {error.allowed}", param, ctx)
+
+
+def _start(text: str, now: int) -> int:
+    """Return the start of the range. One in the future raises BadValue on a terminal, and only warns a script."""
+    start = quantities.past_moment(text, now)
+    try:
+        return quantities.start(text, now)
+    except BadValue:
+        if sys.stdout.isatty():
+            raise
+    click.echo("warning: --since is in the future", err=True)
+    return start
+
+
+@click.command()
+@click.option(
+    "--since",
+    type=Moment(),
+    default="1d",
+    show_default=True,
+    is_eager=True,
+    help="Start at a time, or 90min or 7d ago.",
+)
+@click.option("--until", type=Moment(), help="End at a time, or 90min or 7d ago.")
+@click.option("--lun", shell_complete=complete_wwid, help="Show changes of this LUN (WWID, name or device).")
+@click.option("--node", help="Show changes on this node.")
+@click.option("--guest", help="Show the incidents that touched this guest (name or ID). Implies --outages.")
+@click.option("--cause", help="Show the problems of this component, or the incident of an ID.")
+@click.option(
+    "--limit",
+    type=click.IntRange(1, _MOST_CHANGES),
+    default=2000,
+    show_default="2000, or all for CSV",
+    help="Read this number of changes.",
+)
+@click.option("--each", is_flag=True, help="Show all changes one by one.")
+@click.option("--incidents", is_flag=True, help="Fold the changes of each problem in JSON and CSV, as the table does.")
+@click.option(
+    "--outages",
+    is_flag=True,
+    help="Show one row for each incident, maintenance window, reboot and configuration change.",
+)
+@click.option("-v", "--details", is_flag=True, help="Show each fault and guest of the incidents. Implies --outages.")
+@render.output_option("csv")
+@click.pass_context
+def history(
+    ctx: click.Context,
+    *,
+    since: int,
+    lun: str | None,
+    node: str | None,
+    cause: str | None,
+    limit: int,
+    each: bool,
+    output: str,
+    incidents: bool = False,
+    until: int | None = None,
+    guest: str | None = None,
+    outages: bool = False,
+    details: bool = False,
+) -> None:
+    """Show what changed in the cluster, and how often.
+
+    The agent on this node records changes for 90 days. The latest change is the last line. A problem is one
+    entry with its duration, its worst impact, the guests of that time, and who was notified or why not.
+    With --outages, the faults that belong together are one row, and changes of single LUNs and paths are left out.
+    -v shows each fault.
+    A time of day, such as 22:00, means its latest occurrence.
+
+    Exit code: 0; 69 if the agent does not respond, or if a name is unknown.
+    """
+    if each and incidents:
+        raise click.UsageError("--each and --incidents exclude each other")
+    outages = outages or details or guest is not None
+    if outages and (each or incidents or output == "csv"):
+        raise click.UsageError("--outages, --details and --guest exclude --each, --incidents and CSV")
+    _check_range(since, until)
+    client = Client(this_node.settings(ctx).api_socket_file)
+    asked = {
+        "since": str(since),
+        "limit": str(limit),
+        "lun": lun,
+        "node": node,
+        "cause": cause and component_id(this_node.settings(ctx), cause),
+        "until": None if until is None else str(until),
+        "guest": guest,
+        "named": str(_NAMED) if outages else None,
+    }
+    query = {name: value for name, value in asked.items() if value is not None}
+    is_folded = output == "table" and not each
+    has_limit = ctx.get_parameter_source("limit") is not ParameterSource.DEFAULT
+    if outages:
+        past = asyncio.run(client.get((*_PATH, "outages"), Outages, query))
+        found = History(entries=(), since=since, trouble=past.trouble, unknown=past.unknown, unseen=past.unseen)
+    else:
+        form = {"each": "1"} if each else {"incidents": "1"} if incidents or is_folded else {}
+        is_whole = output == "csv" and not has_limit
+        found = asyncio.run(
+            _whole_range(client, query | form, since, until) if is_whole else client.get(_PATH, History, query | form)
+        )
+        found, past = _with_faults(client, query, found) if is_folded else (found, Outages(since, since))
+    if cause and (is_folded or outages) and (of_id := _incidents_instead(ctx, cause, found, past)):
+        render.show(of_id, output, lambda: incident_rows.print_details(of_id))
+        return
+    if found.unknown:
+        raise NotFound("; ".join(filter(None, (*found.unknown.values(), found.trouble))))
+    if output == "csv":
+        _print_csv(found, with_seconds=incidents, may_be_cut=has_limit and found.since > since)
+    elif outages:
+        render.show(past, output, lambda: incident_rows.print_lines(_incident_lines(past, details=details)))
+    else:
+        render.show(found, output, lambda: _print(found, since, past))
+    for text in filter(None, (found.trouble, *found.unseen)):
+        render.say(f"warning: {text}", err=True)
+
+
+def _check_range(since: int, until: int | None) -> None:
+    if until is not None and until < since:
+        raise click.UsageError("--until is before --since, whose default is 1d")
+
+
+async def _whole_range(client: Client, query: dict[str, str], since: int, until: int | None) -> History:
+    """Return all changes of a range. A long one is read in parts, each of which folds only its own changes."""
+    query = query | {"limit": str(_MOST_CHANGES)}
+    entries: list[Entry] = []
+    while True:
+        newest = await client.get(_PATH, History, query | {"each": "1", "incidents": "0"})
+        start = since
+        if len(newest.entries) >= _MOST_CHANGES:  # the limit can have cut its oldest second
+            start = newest.since if newest.since == until else newest.since + 1
+        part = await client.get(_PATH, History, query | {"since": str(start)})
+        known = set(entries)  # a maintenance window can reach into two parts
+        entries += [entry for entry in part.entries if entry not in known]
+        if start <= since:
+            return replace(part, entries=tuple(entries))
+        until = start - 1
+        query["until"] = str(until)
+
+
+def _earlier_left_out(found: History) -> str:
+    return f"changes before {timestamp(found.since)} are not in this list"
+
+
+def _with_faults(client: Client, query: dict[str, str], found: History) -> tuple[History, Outages]:
+    """Return the changes with the faults of their range, or with the reason why these are missing."""
+    try:
+        return found, asyncio.run(client.get((*_PATH, "outages"), Outages, query))
+    except PathfleetError as error:  # for example, from an agent or a holder before release 0.5
+        missing = f"problems, their impact and alerts are not in this list: {error}"
+        return replace(found, unseen=(*found.unseen, missing)), Outages(found.since, found.since)
+
+
+def _incidents_instead(ctx: click.Context, cause: str, found: History, past: Outages) -> Outages | None:
+    """Return the incidents of any time that `--cause` means as an id, if it has found nothing as a name."""
+    limits = ("since", "until", "lun", "node", "guest")
+    is_limited = any(ctx.get_parameter_source(name) is not ParameterSource.DEFAULT for name in limits)
+    has_changes = any(entry.kind != "gap" for entry in found.entries)
+    is_empty = ctx.params["output"] == "table" and not (past.outages or has_changes or found.losses)
+    if "cause" in found.unknown or (is_empty and not is_limited):
+        return incident_rows.find(Asker(this_node.settings(ctx)), cause)
+    return None
+
+
+def _incident_lines(past: Outages, *, details: bool) -> Iterator[Line]:
+    """Yield incidents, windows, reboots and what was not recorded, the latest last."""
+    if past.cut:
+        yield _cut(past.cut)
+    # an agent before release 0.7 returns only the faults
+    incidents = past.incidents or incidents_of(past.outages, (), _NAMED, past.until)
+    shown = incident_rows.details if details else incident_rows.row
+    rows = [(incident.start, [*shown(incident, past)]) for incident in reversed(incidents)]
+    others = [(event.time, _line(event, {})) for event in reversed(past.events)]
+    others += [(moment, [(text, "")]) for moment, text in faults.others(past, with_gaps=True)]
+    rows += [(moment, [[(f"{timestamp(moment)}  ", ""), *text]]) for moment, text in others]
+    for _, row in sorted(rows, key=lambda row: row[0]):
+        yield from row
+    if not incidents:
+        yield [(f"no incident was recorded since {timestamp(past.since)}", "")]
+    elif render.terminal_width() and not details:
+        yield [("Add -v for the faults and all guests of each incident.", "dim")]
+
+
+def _cut(moment: int) -> Line:
+    return [(f"faults that ended by {timestamp(moment)} are not in this list; raise --limit", "dim")]
+
+
+def _print(found: History, since: int, past: Outages) -> None:
+    width = render.terminal_width()
+    shown = _lines(found, since, past, is_piped=width is None)
+    render.print_lines(part for line in shown for part in render.hanging(line, width, INDENT))
+
+
+def lines(found: History, since: int) -> Iterator[Line]:
+    """Yield the changes, the latest last, and where the list begins."""
+    return _lines(found, since, Outages(since, since), is_piped=True)
+
+
+def _lines(found: History, since: int, past: Outages, *, is_piped: bool) -> Iterator[Line]:
+    """Yield changes and faults. In a pipe, an entry is one line."""
+    if found.since > since:
+        yield [(_earlier_left_out(found), "dim")]
+    if past.cut:
+        yield _cut(past.cut)
+    rows = sorted(_rows(replace(found, labels={}) if is_piped else found, past), key=lambda row: row[0])
+    for moment, text, own in rows:
+        head, notes = [(f"{timestamp(moment)}  ", ""), *text], faults.notes(own, past, is_whole=False)
+        if is_piped:
+            yield [*head, *((f"; {note}", style) for note, style in notes)]
+        else:
+            yield from (head, *([(" " * INDENT + note, style)] for note, style in notes))
+    if not rows:
+        yield [(f"no change was recorded since {timestamp(max(found.since, since))}", "")]
+
+
+def _rows(found: History, past: Outages) -> Iterator[tuple[int, Line, Sequence[Outage]]]:
+    """Yield a time, a text, and the outages that it stands for."""
+    names, left = found.names | found.given_names | found.labels, defaultdict[str | None, list[Outage]](list)
+    for outage in reversed(past.outages):
+        left[outage.id].append(outage)
+    for entry in reversed(found.entries):
+        same = left[entry.cause] if entry.after else []
+        own = [outage for outage in same if faults.is_in(outage, entry)]
+        same[:] = (outage for outage in same if not faults.is_in(outage, entry))
+        yield entry.time, _line(entry, names), own
+    for outage in (outage for same in left.values() for outage in same if outage.severity != "info"):
+        yield outage.start, [(faults.title(outage), "")], [outage]
+    for part, losses in found.losses.items():
+        for number, moment in enumerate(losses, 1):
+            yield moment, [(f"loss {number} of {len(losses)} that count against {part}", "")], ()
+    for moment, text in faults.others(past, with_gaps=False):
+        yield moment, [(text, "")], ()
+
+
+def _line(entry: Entry, names: dict[str, str]) -> Line:
+    before, after = _words(entry)
+    details = _details(entry)
+    times = f"  ({entry.times} times since {timestamp(entry.first)})" if entry.times > 1 else ""
+    if entry.seconds is not None:
+        details += f", for {duration(entry.seconds)}{' in total' if times else ''}"
+        details += f", then {_ending(entry)}" if entry.unresolved else ""
+    return [
+        (_subject(entry, names), ""),
+        *([(before, STYLES.get(before, "")), (" -> ", ""), (after, STYLES.get(after, ""))] if before else []),
+        (f"{'  ' if before and details else ''}{details}{times}", ""),
+    ]
+
+
+def _words(entry: Entry) -> tuple[str, str]:
+    """Return the states before and after a change of a LUN or a node."""
+    if entry.kind not in ("lun", "node") or entry.before == entry.after:
+        return "", ""
+    return entry.before or "-", entry.after or "gone"
+
+
+def _subject(entry: Entry, names: dict[str, str]) -> str:
+    nodes = listed(entry.nodes) if len(entry.nodes) <= 3 else count(len(entry.nodes), "node")
+    match entry.kind:
+        case "lun":
+            lun = names.get(entry.luns[0], entry.luns[0]) if entry.lun_count == 1 else count(entry.lun_count, "LUN")
+            return f"{lun} on {nodes}  "
+        case "node":
+            word = "node " if len(entry.nodes) == 1 else "nodes " if len(entry.nodes) <= 3 else ""
+            return f"{word}{nodes}  {entry.text}{' ' if entry.text and entry.before != entry.after else ''}"
+        case "cause" | "configuration" | "maintenance":
+            return f"{entry.kind}  "
+    return ""
+
+
+def _details(entry: Entry) -> str:
+    if entry.kind == "configuration":
+        return f"{entry.text}  (on {nodes})" if (nodes := ", ".join(entry.nodes)) else entry.text
+    if entry.kind == "cause":
+        return entry.text if entry.after else f"{_ending(entry)}: {entry.text}"
+    return "" if entry.kind == "node" else entry.text
+
+
+def _ending(entry: Entry) -> str:
+    return (entry.unresolved or "resolved").replace("-", " ")
+
+
+def _print_csv(found: History, *, with_seconds: bool, may_be_cut: bool) -> None:
+    render.put(_csv(found, (*_COLUMNS, "seconds") if with_seconds else _COLUMNS).rstrip("\n"))
+    if may_be_cut:
+        render.say(f"warning: {_earlier_left_out(found)}", err=True)
+
+
+def _csv(found: History, columns: tuple[str, ...]) -> str:
+    """Return the changes as CSV, the latest last. Lists are separated by blanks."""
+    text = io.StringIO()
+    writer = csv.writer(text, lineterminator="\n")
+    writer.writerow(columns)
+    for entry in reversed(found.entries):
+        values = [getattr(entry, name.replace("-", "_")) for name in columns]
+        writer.writerow(_cell(" ".join(each) if isinstance(each, tuple) else str(each or "")) for each in values)
+    return text.getvalue()
+
+
+def _cell(value: str) -> str:
+    """Return a value that a spreadsheet does not take for a formula, even if it splits lines at semicolons."""
+    return re.sub(r"""(^|;)(?=[\s"]*[-=+@])""", r"\1'", render.clean(value))

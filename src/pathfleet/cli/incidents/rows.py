@@ -1,0 +1,117 @@
+"""The row of an incident, and its details."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from pathfleet.agent.history.tables import duration
+from pathfleet.api.client.ask import Asker
+from pathfleet.cli.history import faults as history_outages
+from pathfleet.cli.terminal import render
+from pathfleet.cli.terminal.render import STYLES, Line
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.history.faults import Outage, Outages
+from pathfleet.core.history.incidents.document import Incident, IncidentHarm
+from pathfleet.core.history.incidents.grouping import TOGETHER_SECONDS
+from pathfleet.core.text.words import and_more, count, listed
+
+#: A row continues beside the times.
+INDENT: Final = 21
+_GUESTS: Final = 3
+#: A shorter harm is given to the second.
+_EXACT_SECONDS: Final = 600
+#: The agent may have to read its whole history.
+_SEARCH_SECONDS: Final = 10.0
+
+
+def timestamp(seconds: int) -> str:
+    """Return a local time to the second."""
+    return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(seconds))
+
+
+def row(incident: Incident, past: Outages | None = None) -> Iterator[Line]:
+    """Yield an incident with its harm, and with its alerts if `past` is given. In a pipe, that is one line."""
+    faults = [past.outages[place] for place in (*incident.faults, *incident.drops)] if past else []
+    head = [(f"{timestamp(incident.start)}  ", ""), (f"{incident.short_id}  ", "bold"), (_title(incident, faults), "")]
+    notes = [*_notes(incident)]
+    if past and faults:
+        notes.append((history_outages.alerts_text(faults[0], faults, past), "dim"))
+    if render.terminal_width() is None:
+        yield [*head, *((f"; {note}", style) for note, style in notes)]
+    else:
+        yield head
+        yield from ([(" " * INDENT + note, style)] for note, style in notes)
+
+
+def details(incident: Incident, past: Outages) -> Iterator[Line]:
+    """Yield an incident, and then each of its faults with all its harm, its log and its alerts."""
+    faults = sorted((past.outages[place] for place in incident.faults), key=lambda fault: fault.start)
+    yield from row(incident)
+    for fault in faults:
+        yield [(f"  {timestamp(fault.start)}  ", "dim"), (history_outages.title(fault), "")]
+        notes = history_outages.notes([fault], past, is_whole=True)
+        yield from ([(" " * (INDENT + 2) + note, style)] for note, style in notes)
+    if drops := [past.outages[place] for place in incident.drops]:
+        yield [(f"  {timestamp(drops[0].start)}  ", "dim"), (_drops_text(drops), "")]
+
+
+def print_lines(lines: Iterable[Line]) -> None:
+    """Print rows or details."""
+    width = render.terminal_width()
+    render.print_lines(part for line in lines for part in render.hanging(line, width, INDENT + 2))
+
+
+def find(asker: Asker, text: str) -> Outages | None:
+    """Return the incidents that an id means, None unless the agent has one."""
+    past = asker.of_agent("history/incidents", Outages, {"id": text}, more_seconds=_SEARCH_SECONDS)
+    return past if past and past.incidents else None
+
+
+def print_details(past: Outages) -> None:
+    """Print incidents with their faults, the latest last."""
+    print_lines(line for incident in reversed(past.incidents) for line in details(incident, past))
+    if any(incident.end is None for incident in past.incidents):
+        render.say("The incident is ongoing. `pathfleet status` shows what to do now.")
+
+
+def _title(incident: Incident, faults: Iterable[Outage]) -> str:
+    title, length = incident.title, "for"
+    if incident.at - incident.start > TOGETHER_SECONDS:  # the time of the row is that of an earlier fault
+        title, length = f"{title} at {history_outages.clock(incident.at, incident.start)}", "in an incident of"
+    if incident.end is None:
+        return f"{title}, {'ended' if incident.remaining_title else 'ongoing'}"
+    text = f"{title}, {length} {duration(incident.end - incident.start)}"
+    last = next((fault for fault in faults if fault.end == incident.end), None)
+    return text + history_outages.ending(last) if last else text
+
+
+def _notes(incident: Incident) -> Iterator[tuple[str, str]]:
+    if incident.remaining_title:
+        yield f"ongoing: {incident.remaining_title}", ""
+    yield from ((f"also: {title}", "") for title in incident.other_titles[:2])
+    if more := len(incident.other_titles[2:]):
+        yield f"also: {count(more, 'more fault')}", ""
+    for harm in incident.harm:
+        yield _harm_text(harm, incident), STYLES["failed"] if harm.severity == "error" else ""
+    if incident.is_incomplete:
+        yield "not all of its impact was recorded", "dim"
+
+
+def _harm_text(harm: IncidentHarm, incident: Incident) -> str:
+    """Return a text such as `no path for 61 s on pve2: VM 102 (mail)`."""
+    text = harm.text
+    if harm.kind != IO_FAILED:
+        text += f" for {harm.seconds} s" if harm.seconds < _EXACT_SECONDS else f" for {duration(harm.seconds)}"
+        text += " so far" if harm.is_ongoing else ""
+    if harm.start - incident.start > TOGETHER_SECONDS:
+        text += f" from {history_outages.clock(harm.start, incident.start)}"
+    text += f" on {count(len(harm.nodes), 'node') if harm.nodes[3:] else listed(harm.nodes)}"
+    if guests := harm.guests[:_GUESTS]:
+        text += f": {', '.join(guests)}{and_more(harm.guest_count - len(guests))}"
+    return text
+
+
+def _drops_text(drops: list[Outage]) -> str:
+    return f"{count(len(drops), 'single drop')}, the last at {history_outages.clock(drops[-1].start, drops[0].start)}"

@@ -1,0 +1,229 @@
+"""`pathfleet baseline`: the LUNs and paths that are expected on a node because it had them."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import socket
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from typing import Final
+
+import click
+from click.shell_completion import CompletionItem
+from msgspec import Struct
+
+from pathfleet import library
+from pathfleet.agent.maps.collector import Collector
+from pathfleet.api.client.client import DEADLINE_SECONDS, Client
+from pathfleet.cli.client import this_node
+from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.terminal import confirm, render
+from pathfleet.cluster.config import record
+from pathfleet.cluster.doctor.accept import cover_following, not_covered
+from pathfleet.core.doctor.accepting import FOLLOWS
+from pathfleet.core.doctor.baseline_plan import plan_baseline
+from pathfleet.core.doctor.findings import listed
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.matrix.column import UNREAD_STATE
+from pathfleet.core.matrix.matrix import NodeRow
+from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.text import typed_names
+from pathfleet.core.text.words import plural
+from pathfleet.errors import NotFound, PathfleetError
+from pathfleet.settings import Settings
+
+_COMPLETION_SECONDS: Final = 2.0
+
+_node_option = click.option("--node", metavar="NAME", help="Use another node instead of this one.")
+
+
+class _Answer(Struct, frozen=True, omit_defaults=True):
+    """The JSON output of `accept`: the LUNs as they were expected before, and the steps that failed."""
+
+    accepted: bool
+    luns: Sequence[ExpectedLun]
+    warnings: Sequence[str] = ()
+
+
+@click.group()
+def baseline() -> None:
+    """Show or update the LUNs and paths expected on a node.
+
+    A lost LUN stays expected on its node until you decommission it. A LUN with fewer paths than before is
+    `below-expected` until you decommission the lost paths. More paths raise the baseline automatically.
+    Other nodes need their agents.
+    """
+
+
+@baseline.command("show")
+@_node_option
+@render.output_option()
+@click.pass_context
+def show(ctx: click.Context, node: str | None, output: str) -> None:
+    """Show the LUNs and paths expected on a node."""
+    found = asyncio.run(_expected(ctx, node))
+    paths = {lun.wwid: lun.paths_expected for lun in found}
+    render.show({"luns": found, "paths": paths}, output, lambda: _print(found))
+    for text in asyncio.run(_unread(this_node.settings(ctx), node)):
+        render.say(f"pathfleet: {text}", err=True)
+
+
+async def _unread(current: Settings, node: str | None) -> list[str]:
+    """Return the errors of the files in which a node keeps what it had."""
+    with suppress(PathfleetError):  # the list of LUNs does not need the store
+        if _is_without_agent(current, node):
+            return [f"{UNREAD_STATE}: {why}" for why in (await _read_here(current))[1].unread_state]
+        rows = {row.node: row for row in await Client(current.api_socket_file).get(("nodes",), list[NodeRow])}
+        if row := rows.get(typed_names.node(node or current.node, rows)):
+            return [*row.state_file_warnings]
+    return []
+
+
+def _complete(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
+    """Complete WWIDs and names."""
+    try:
+        found = asyncio.run(_expected(ctx, None, deadline_seconds=_COMPLETION_SECONDS))
+    except PathfleetError:
+        return []
+    return render.completions({name: None for lun in found for name in (lun.wwid, lun.name) if name}, incomplete)
+
+
+@baseline.command("accept")
+@click.argument("luns", nargs=-1, metavar="[WWID|NAME]...", shell_complete=_complete)
+@click.option("--all", "everything", is_flag=True, help="Expect all LUNs as they are now, and forget removed ones.")
+@_node_option
+@confirm.changes()
+@render.output_option()
+@click.pass_context
+def accept(
+    ctx: click.Context,
+    luns: tuple[str, ...],
+    *,
+    everything: bool,
+    node: str | None,
+    output: str,
+    consent: confirm.Asking,
+) -> None:
+    """Decommission lost paths or LUNs, and expect the current ones.
+
+    Without a LUN, only lists the LUNs that differ from what is expected.
+    """
+    if luns and everything:
+        raise click.UsageError("name LUNs or use --all, not both")
+    found = asyncio.run(_expected(ctx, node))
+    chosen = _named(found, luns) if luns else [lun for lun in found if lun.differs]
+    current = this_node.settings(ctx)
+    is_asked = bool(luns) or everything
+    if output == "table" and chosen:
+        _print(chosen)
+    warnings: list[str] = []
+    accepts = is_asked and consent.allows(plan_baseline(node or current.node, chosen))
+    if accepts:
+        done = _accept(ctx, node, None if everything else [lun.wwid for lun in chosen], warnings)
+        chosen = [lun for lun in done if luns or lun.differs]
+    for warning in warnings:
+        render.say(f"warning: {warning}", err=True)
+
+    def print_end() -> None:
+        if accepts:
+            render.say(f"accepted: {len(chosen)} {plural(len(chosen), 'LUN')}")
+            if not warnings and any(lun.is_thinned for lun in chosen):
+                render.say(f"also acknowledged: {FOLLOWS}", err=True)
+        elif not chosen:
+            unread = "; ".join(asyncio.run(_unread(this_node.settings(ctx), node)))
+            why = f", but {unread}" if unread else ": no expected LUN or path is gone"
+            render.say(f"nothing to accept{why}", err=True)
+        elif not is_asked:
+            render.say("nothing changed; to accept LUNs, name them or use --all", err=True)
+
+    render.show(_Answer(accepts, chosen, tuple(warnings)), output, print_end)
+
+
+def _accept(
+    ctx: click.Context, node: str | None, wwids: Sequence[str] | None, warnings: list[str]
+) -> tuple[ExpectedLun, ...]:
+    """Accept these LUNs or all, through the node's agent if one runs. Adds to `warnings`."""
+    current = this_node.settings(ctx)
+    if not _is_without_agent(current, node):
+        return asyncio.run(Peers(current).accept_luns(node or current.node, wwids, warnings.append))
+    accepted = asyncio.run(_accept_here(current, wwids))
+    warnings += _record(ctx, accepted)
+    return accepted
+
+
+async def _expected(
+    ctx: click.Context, node: str | None, *, deadline_seconds: float = DEADLINE_SECONDS
+) -> tuple[ExpectedLun, ...]:
+    current = this_node.settings(ctx)
+    if _is_without_agent(current, node):
+        collector, snapshot = await _read_here(current)
+        return collector.expected(snapshot)
+    client = Client(current.api_socket_file, deadline_seconds=deadline_seconds)
+    return await client.get(("nodes", node or current.node, "multipath", "expected"), tuple[ExpectedLun, ...])
+
+
+def _is_without_agent(current: Settings, node: str | None) -> bool:
+    """Return whether this node is meant, and no agent runs that would overwrite its files. A hung one still runs."""
+    with socket.socket(socket.AF_UNIX) as probe, suppress(OSError):
+        probe.setblocking(False)
+        if probe.connect_ex(str(current.api_socket_file)) in (errno.ENOENT, errno.ECONNREFUSED):
+            return typed_names.node(node or current.node, [current.node]) == current.node
+    return False
+
+
+async def _read_here(current: Settings) -> tuple[Collector, Snapshot]:
+    collector = library.collector(current, remembers=True)
+    snapshot = await collector.collect()
+    if snapshot.daemon is not Daemon.RUNNING:
+        raise PathfleetError(f"the maps of this node are unknown: {snapshot.reason}")
+    return collector, snapshot
+
+
+async def _accept_here(current: Settings, wwids: Sequence[str] | None) -> tuple[ExpectedLun, ...]:
+    collector, snapshot = await _read_here(current)
+    return await collector.accept(snapshot, wwids)
+
+
+def _record(ctx: click.Context, accepted: Sequence[ExpectedLun]) -> list[str]:
+    """Record who accepted a loss and accept what follows from it, as the agent does. Return the warnings."""
+    lost, node = [lun.name or lun.wwid for lun in accepted if lun.differs], this_node.settings(ctx).node
+    warnings = []
+    if lost:
+        try:
+            text = f"accepted the paths of {listed(lost)} on {node}"
+            this_node.in_store(ctx, lambda store: record.note(store, text))
+        except PathfleetError as error:
+            warnings.append(f"accepted, but not recorded: {error}")
+    if any(lun.is_thinned for lun in accepted):
+        try:
+            this_node.in_store(ctx, lambda store: cover_following(store, node, accepted))
+        except PathfleetError as error:
+            warnings.append(not_covered(node, error))
+    return warnings
+
+
+def _named(found: Iterable[ExpectedLun], names: Sequence[str]) -> list[ExpectedLun]:
+    """Return the LUNs with these WWIDs or names. Raises NotFound."""
+    by_wwid = {lun.wwid: lun for lun in found}
+    known = [(wwid, lun.name) for wwid, lun in by_wwid.items()]
+    wwids = dict.fromkeys(typed_names.luns(names, known))
+    if unknown := [name for name in wwids if name not in by_wwid]:
+        hint = typed_names.lun_hint(unknown[-1], known)
+        raise NotFound(f"not expected on this node: LUN {', '.join(unknown)}{hint}; nothing changed")
+    return [by_wwid[wwid] for wwid in wwids]
+
+
+def _print(luns: Iterable[ExpectedLun]) -> None:
+    rows = [
+        (
+            lun.wwid,
+            lun.name or "-",
+            "-" if lun.missing_since is None else render.moment(lun.missing_since),
+            str(lun.paths_expected),
+            str(lun.paths_total),
+        )
+        for lun in luns
+    ]
+    render.print_table(None, ("WWID", "NAME", "MISSING SINCE", "PATHS EXPECTED", "PATHS NOW"), rows)

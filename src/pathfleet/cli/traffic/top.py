@@ -1,0 +1,262 @@
+"""`pathfleet top`: I/O, throughput and latency by guest, LUN, port and path, and how long I/O stalls."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import sys
+import time
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from typing import TypeVar
+
+import click
+from msgspec.structs import replace
+
+from pathfleet.api.client.client import Client
+from pathfleet.cli.client import this_node
+from pathfleet.cli.fabric.impact import complete_component, component_id
+from pathfleet.cli.load import tables
+from pathfleet.cli.terminal import render
+from pathfleet.cli.terminal.cells import cluster_lun_cell, port_cell
+from pathfleet.cli.terminal.render import Line
+from pathfleet.core.load.document import SLOW_VERDICTS, ClusterLoad
+from pathfleet.core.load.traffic.document import INTERVAL, ClusterIo, LunIo, Pace, PortIo, Series
+from pathfleet.core.load.traffic.rates import Rates
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import listed
+from pathfleet.errors import NotFound, PathfleetError
+
+_RATES = ("IOPS", "READ MB/S", "WRITE MB/S", "MS")
+_STYLES = {"slow": "bold yellow", "lossy": "bold yellow", "partly-slow": "yellow", "not-measured": "dim"}
+_BAD = ("slow", "lossy", "partly-slow")
+#: The agent asks all nodes.
+_DEADLINE_SECONDS = 150
+_SILENT_SHOWN = 5
+
+_Document = TypeVar("_Document", ClusterIo, ClusterLoad)
+
+
+@click.command()
+@click.argument("components", metavar="[NAME]...", nargs=-1, shell_complete=complete_component)
+@click.option("--guests", is_flag=True, help="List guests, the busiest first.")
+@click.option("--luns", is_flag=True, help="List LUNs, the busiest first.")
+@click.option("--paths", is_flag=True, help="List the paths of each LUN instead of ports.")
+@click.option("--stalls", is_flag=True, help="List how long the I/O of each LUN stalls when paths drop.")
+@click.option("--once", is_flag=True, help="Print one page and exit, as without a terminal.")
+@render.output_option()
+@click.pass_context
+def top(
+    ctx: click.Context,
+    components: tuple[str, ...],
+    output: str,
+    *,
+    paths: bool,
+    stalls: bool,
+    once: bool,
+    guests: bool = False,
+    luns: bool = False,
+) -> None:
+    """Show I/O and latency by guest, LUN, port or path.
+
+    For the NAME of a guest, LUN or storage, one sentence tells where its time goes: in the host's queue, on a path, or
+    at the array. Its figures are the mean of 30 seconds. QUEUE MS is the part of the latency that is a wait in the
+    host. A `-` means too few requests, and a `?` no samples.
+
+    Without a NAME, or with those of nodes and components as for `impact`, ports are listed. Slow ones come first, then
+    the busiest. MS is the mean latency. REL LATENCY (in a pipe: PACE) is the relative latency, compared with other
+    paths of the same LUNs.
+
+    Exit code: 0 nothing is known to be slow; 1 a port is slow or lossy, or a guest, LUN or storage is slow; 3 the
+    I/O of a node is unknown, or pathfleet cannot tell.
+    """
+    if paths and stalls:
+        raise click.UsageError("use either --paths or --stalls")
+    if guests + luns + (paths or stalls) > 1:
+        raise click.UsageError("use only one of --guests, --luns, --paths and --stalls")
+    if (guests or luns) and components[1:]:
+        raise click.UsageError("--guests and --luns take one NAME")
+    client = Client(this_node.settings(ctx).api_socket_file, deadline_seconds=_DEADLINE_SECONDS)
+    names = tuple(component_id(this_node.settings(ctx), name) for name in components)
+    follows = output == "table" and sys.stdout.isatty() and not (once or stalls)
+    read_load = partial(_read_load, client, names)
+    if guests or luns:
+        table = tables.guest_table if guests else tables.lun_table
+        ctx.exit(_load_code(_show(read_load(), read_load, table, output, follows=follows)))
+
+    read_io = partial(_read_io, client, names, with_luns=paths or stalls)
+    try:
+        io = read_io()
+    except NotFound as no_component:
+        load = _of_other_name(read_load, names, no_component)
+        if not (paths or stalls):
+            ctx.exit(_load_code(_show(load, read_load, tables.page_of_subject, output, follows=follows)))
+        read_io = partial(_read_io_of_luns, client, load)
+        io = read_io()
+    _show(io, read_io, _stalls if stalls else _paths if paths else _ports, output, follows=follows)
+    ctx.exit(1 if any(port.pace in _BAD for port in io.ports) else 3 if io.silent else 0)
+
+
+def _read_io(client: Client, components: Sequence[str], *, with_luns: bool) -> ClusterIo:
+    query = {"component": tuple(components), "luns": str(int(with_luns))}
+    return asyncio.run(client.get(("cluster", "multipath", "io"), ClusterIo, query))
+
+
+def _read_load(client: Client, names: Sequence[str]) -> ClusterLoad:
+    return asyncio.run(client.get(("cluster", "multipath", "load"), ClusterLoad, {"name": names[0]} if names else {}))
+
+
+def _of_other_name(read: Callable[[], ClusterLoad], names: Sequence[str], no_component: NotFound) -> ClusterLoad:
+    """Return the load for a name that is no component. Raises NotFound with the hints about components."""
+    if len(names) != 1:
+        raise NotFound(f"a guest, LUN or storage must be the only NAME, and {no_component}") from no_component
+    if not names[0].strip():
+        raise no_component
+    try:
+        return read()
+    except NotFound as error:
+        raise NotFound(f"no running guest, LUN or storage has this name, and {no_component}") from error
+
+
+def _read_io_of_luns(client: Client, load: ClusterLoad) -> ClusterIo:
+    """Return the paths of the LUNs of a guest, LUN or storage. Those of a guest are on its node."""
+    nodes = sorted({diagnosis.node for diagnosis in load.diagnoses if diagnosis.guest})
+    io = _read_io(client, [f"node:{node}" for node in nodes], with_luns=True)
+    wwids = {lun.wwid for lun in load.luns}
+    luns = tuple(lun for lun in io.luns if lun.wwid in wwids)
+    used = {f"host-port:{lun.node}/{path.initiator}" for lun in luns for path in lun.paths}
+    return replace(io, luns=luns, ports=tuple(port for port in io.ports if port.id in used))
+
+
+def _load_code(load: ClusterLoad) -> int:
+    verdicts = {diagnosis.verdict for diagnosis in load.diagnoses}
+    is_list = not load.diagnoses
+    has_slow_rows = any(guest.trouble for guest in load.guests) or any(lun.trouble for lun in load.luns)
+    if verdicts.intersection(SLOW_VERDICTS) or (is_list and has_slow_rows):
+        return 1
+    return 3 if load.silent or "unknown" in verdicts else 0
+
+
+def _show(
+    first: _Document,
+    read: Callable[[], _Document],
+    table: Callable[[_Document], list[Line]],
+    output: str,
+    *,
+    follows: bool,
+) -> _Document:
+    """Print a document and return it. If the command `follows`, print new ones until Ctrl-C."""
+    if follows:
+        _follow([*_page(first, table)], lambda: [*_page(read(), table)])
+    render.show(first, output, lambda: render.print_lines(_page(first, table)))
+    return first
+
+
+def _follow(page: list[Line], next_page: Callable[[], list[Line]]) -> None:
+    while True:
+        room = max(shutil.get_terminal_size().lines - 2, 2)
+        more = f"; --once prints {len(page) - room} more lines" if page[room:] else ""
+        click.clear()
+        render.print_lines([[(f"{time.strftime('%H:%M:%S')}  press Ctrl-C to exit{more}", "dim")], *page[:room]])
+        time.sleep(INTERVAL / 2)
+        try:
+            page = next_page()
+        except PathfleetError as error:
+            page = [[(str(error), "bold red")]]
+
+
+def _page(found: _Document, table: Callable[[_Document], list[Line]]) -> Iterator[Line]:
+    texts = [f"unknown: {node}: {why}" for node, why in [*found.silent.items()][:_SILENT_SHOWN]]
+    if more := [*found.silent][_SILENT_SHOWN:]:
+        texts.append(f"unknown too: {listed(more)}")
+    yield from ([(line, "magenta")] for text in texts for line in render.wrapped(text, render.terminal_width(), 0))
+    yield from table(found)
+
+
+def _ports(found: ClusterIo) -> list[Line]:
+    rows = []
+    for port in sorted(found.ports, key=lambda each: _urgency(each.pace, _last(each.series))):
+        grown = ", ".join(f"{name} +{count}" for name, count in port.errors.items() if count)
+        errors = (grown, "yellow") if grown else ("0" if port.errors else "-", "dim")
+        pace = (port.outage, "red") if port.outage and render.terminal_width() else _pace(port.pace)
+        rows.append([(_port_label(port), ""), *_figures(_last(port.series)), pace, errors])
+    return render.table(("PORT", *_RATES, "REL LATENCY", "ERRORS IN 10 MIN"), rows, render.terminal_width())
+
+
+def _port_label(port: PortIo) -> str:
+    """Return a port like `pve3 host2`. A pipe gets its given name or its id."""
+    if not render.terminal_width() or port.label is None:
+        return port.name or port.id
+    kind, _, address = port.id.partition(":")
+    return port.label if kind == "array-port" else f"{address.partition('/')[0]} {port.label}"
+
+
+def _name(lun: LunIo) -> str:
+    return cluster_lun_cell(lun.wwid, lun.label, lun.given_name, lun.name) or lun.name
+
+
+def _paths(found: ClusterIo) -> list[Line]:
+    rows = []
+    devices = {port.id: port.device for port in found.ports}
+    paths = ((lun, path) for lun in found.luns for path in lun.paths)
+    for lun, path in sorted(paths, key=lambda each: _urgency(each[1].pace, each[1].rates)):
+        device = devices.get(f"host-port:{lun.node}/{path.initiator}")
+        ports = (
+            path.initiator_name or port_cell(path.initiator or "", device=device),
+            path.target_name or port_cell(path.target or ""),
+        )
+        names = ((name or "-", "") for name in (lun.node, _name(lun), path.device, *ports))
+        rows.append([*names, *_figures(path.rates), _pace(path.pace) if path.usable else ("not usable", "red")])
+    return render.table(
+        ("NODE", "LUN", "PATH", "INITIATOR", "TARGET", *_RATES, "REL LATENCY"), rows, render.terminal_width()
+    )
+
+
+def _stalls(found: ClusterIo) -> list[Line]:
+    single, endless = "no redundancy", "queues indefinitely"
+    if not render.terminal_width():  # scripts read these cells as they were released
+        single, endless = "no spare path", "waits indefinitely"
+    nodes: dict[tuple[str, ...], list[str]] = {}
+    for lun in found.luns:
+        stall = lun.stall
+        one = _time("pauses", stall.pause) if stall.has_spare else single
+        all_ = endless if stall.queues else _time("fails after", stall.fails_after)
+        if stall.hold and render.terminal_width():
+            one, all_ = "no path", str(stall.hold)
+        timers = " ".join(f"{name}={value}" for name, value in stall.timers.items())
+        nodes.setdefault((_name(lun), one, all_, timers), []).append(lun.node)
+    luns: dict[tuple[tuple[str, ...], ...], list[str]] = {}
+    for (name, *stalls), on in sorted(nodes.items()):
+        luns.setdefault((tuple(in_order(on)), tuple(stalls)), []).append(name)
+    rows = (
+        [(text, "") for text in (", ".join(in_order(names)), listed(on), *stalls)]
+        for (on, stalls), names in luns.items()
+    )
+    width = render.terminal_width()
+    table = render.table(("LUNS", "NODES", "ONE PATH DROPS", "ALL PATHS DROP", "TIMERS"), rows, width)
+    limits = {lun.stall.limit for lun in found.luns if lun.stall.limit}
+    return [*table, *([(line, "dim")] for limit in sorted(limits) for line in render.wrapped(limit, width, 0))]
+
+
+def _time(verb: str, seconds: int | None) -> str:
+    return "unknown" if seconds is None else f"{verb} {seconds} s"
+
+
+def _last(series: Series) -> Rates | None:
+    return series[-1] if series else None
+
+
+def _urgency(pace: Pace, rates: Rates | None) -> tuple[int, float]:
+    return _BAD.index(pace) if pace in _BAD else len(_BAD), -rates.iops if rates else 0
+
+
+def _pace(pace: Pace) -> tuple[str, str]:
+    return pace.replace("-", " "), _STYLES.get(pace, "")
+
+
+def _figures(rates: Rates | None) -> Line:
+    if rates is None:
+        return [("?", "")] * len(_RATES)
+    latency = "-" if rates.latency_ms is None else f"{rates.latency_ms:.2f}"
+    texts = f"{rates.iops:.0f}", f"{rates.read_bytes / 1e6:.1f}", f"{rates.write_bytes / 1e6:.1f}", latency
+    return [(text, "") for text in texts]

@@ -1,0 +1,257 @@
+"""The table of LUNs and nodes, fitted to the width of the terminal."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.cli.terminal import render
+from pathfleet.cli.terminal.render import STYLES, Line
+from pathfleet.cli.view.equal_rows import Nodes, lun_groups, node_groups
+from pathfleet.cli.view.words import counted, number
+from pathfleet.core.maps.health import Flag, rank
+from pathfleet.core.maps.nvme import is_namespace
+from pathfleet.core.matrix.matrix import WORST_FIRST, Cell, Document, Lun, NodeRow, State
+from pathfleet.core.text.typed_names import natural
+
+#: On a terminal, a LUN's name is cut to this width, which a WWID fits.
+_NAME_COLUMNS = 34
+_TAIL = 10
+#: Without a terminal, a page has a column for each node up to this number, which release 0.2 could have.
+_NODE_COLUMNS = 420
+
+#: A sign for each state, so that the color is not the only difference.
+_SIGNS = {State.OPTIMAL: " ", State.DEGRADED: "!", State.FAILED: "✗", State.MISSING: "—", State.UNKNOWN: "?"}
+_NOT_MAPPED = "·"
+_FLAGGED = "*"
+#: A flag that only this table has, and its sign.
+_IO_ERRORS = "I/O errors"
+_IO_ERRORS_SIGN = "E"
+_SIZE_DIFFERS = "size differs"
+#: The flags that follow from lost paths, and are then no other problem.
+_OF_LOST_PATHS = frozenset((Flag.SINGLE_DOMAIN, Flag.BELOW_EXPECTED, Flag.NON_PREFERRED_GROUP, Flag.QUEUEING))
+
+
+class Grid(Struct, frozen=True):
+    """The lines of the table and the LUNs in it.
+
+    `grouped`: LUNs or nodes that fare alike are shown once. `in_words`: no node fits, so each row lists its nodes.
+    """
+
+    lines: list[Line]
+    luns: frozenset[str]
+    legend: str = ""
+    grouped: bool = False
+    in_words: bool = False
+
+
+def in_shown_order(luns: Sequence[Lun], width: int | None) -> Sequence[Lun]:
+    """Return LUNs by state and label. A pipe shows no labels, and keeps the order."""
+    return sorted(luns, key=lambda lun: (rank(lun.cluster_state), natural(lun.label))) if width else luns
+
+
+def other_flags(flags: Iterable[str]) -> list[str]:
+    """Return the flags of a map with lost paths that do not follow from that loss."""
+    return [flag for flag in flags if flag not in _OF_LOST_PATHS]
+
+
+def with_io_errors(luns: Sequence[Lun], nodes_by_wwid: Mapping[str, Collection[str]]) -> tuple[Lun, ...]:
+    """Return LUNs with a flag in the cells whose requests have failed. Those follow the LUNs without a path."""
+    return _with_flag(luns, nodes_by_wwid, _IO_ERRORS)
+
+
+def with_other_sizes(
+    luns: Sequence[Lun], nodes_by_wwid: Mapping[str, Collection[str]], width: int | None
+) -> Sequence[Lun]:
+    """Return LUNs with a flag in the cells of the wrong size. A pipe has none, because scripts read the column."""
+    return _with_flag(luns, nodes_by_wwid, _SIZE_DIFFERS) if width else luns
+
+
+def _with_flag(luns: Sequence[Lun], nodes_by_wwid: Mapping[str, Collection[str]], flag: str) -> tuple[Lun, ...]:
+    if not nodes_by_wwid:
+        return tuple(luns)
+    flagged = []
+    for lun in luns:
+        cells = dict(lun.nodes)
+        for node in cells.keys() & nodes_by_wwid.get(lun.wwid, ()):
+            cells[node] = replace(cells[node], flags=(*cells[node].flags, flag))
+        flagged.append(replace(lun, nodes=cells))
+    lost = State.FAILED, State.MISSING
+    return tuple(sorted(flagged, key=lambda lun: lun.cluster_state not in lost and lun.wwid not in nodes_by_wwid))
+
+
+def grid(
+    luns: Sequence[Lun], document: Document, width: int | None, most: int | None, *, is_partial: bool = False
+) -> Grid:
+    """Return a table of these LUNs that fits, with up to `most` rows.
+
+    What fares alike is shown once where it would not fit. `is_partial`: nodes may have LUNs that were not examined.
+    """
+    nodes = document.nodes
+    for columns in _columns(luns, document, 0 if most and len(nodes) > _NODE_COLUMNS else width):
+        rows = _rows(luns, columns, most)
+        names = _names(rows, width)
+        lines = render.columns(
+            [
+                [(word, "bold") for word in ("LUN", "STATE", *(column.title for column in columns))],
+                *[
+                    [*_head(name, row[0], width), *(_cell(row[0], column, width) for column in columns)]
+                    for name, row in zip(names, rows, strict=True)
+                ],
+            ]
+        )
+        if width is None or _width(lines) <= width:
+            grouped = len(columns) < len(nodes) or any(len(row) > 1 for row in rows)
+            shown = [row[0] for row in rows]
+            return Grid(
+                _with_facts(lines, rows, names, width), _wwids(rows), _legend(shown, nodes, is_partial, width), grouped
+            )
+    words = [
+        [*_head(name, row[0], width), (_in_words(row[0], nodes), "")] for name, row in zip(names, rows, strict=True)
+    ]
+    return Grid(render.table(("LUN", "STATE", "NODES"), words, width), _wwids(rows), in_words=True)
+
+
+def _columns(luns: Sequence[Lun], document: Document, width: int | None) -> Iterator[list[Nodes]]:
+    """Yield the nodes, each alone if their names fit, and then in groups."""
+    if width is None or sum(render.width_of(node.node) + 2 for node in document.nodes) <= width:
+        yield [Nodes((node,)) for node in document.nodes]
+    with_luns = frozenset[str]().union(*(lun.nodes for lun in document.luns))
+    yield node_groups(luns, document.nodes, _text, with_luns=with_luns)
+
+
+def _rows(luns: Sequence[Lun], columns: Sequence[Nodes], most: int | None) -> list[tuple[Lun, ...]]:
+    if most is None or len(luns) <= most:
+        return [(lun,) for lun in luns]
+    return lun_groups(luns, columns, _text)[:most]
+
+
+def _wwids(rows: Sequence[tuple[Lun, ...]]) -> frozenset[str]:
+    return frozenset(lun.wwid for row in rows for lun in row)
+
+
+def _width(lines: Sequence[Line]) -> int:
+    return max((sum(render.width_of(text) for text, _ in line) for line in lines), default=0)
+
+
+def _names(rows: Sequence[tuple[Lun, ...]], width: int | None) -> list[str]:
+    """Return the name of each row. A LUN has its WWID too if another LUN has the same name."""
+    own = [row[0].known_as if width is None else row[0].label for row in rows]  # scripts read the column
+    times = Counter(own)
+    names = [_name(row, name, is_unique=times[name] == 1) for row, name in zip(rows, own, strict=True)]
+    return names if width is None else [_cut(name) for name in names]
+
+
+def _cut(name: str) -> str:
+    """Return a name that fits its column. Labels and the WWIDs of namespaces can differ only at their end."""
+    if (
+        name.startswith("nvme.subsystem:") and name.isascii() and len(name) > _NAME_COLUMNS
+    ):  # an NQN ends with its name
+        return render.cut(name, _TAIL) + render.cut(name[_TAIL - _NAME_COLUMNS :], _NAME_COLUMNS - _TAIL)
+    if (is_namespace(name) or "#" in name or "~" in name) and name.isascii() and len(name) > _NAME_COLUMNS:
+        return render.cut(name, _NAME_COLUMNS - _TAIL) + render.cut(name[-_TAIL:], _TAIL)
+    return render.cut(name, _NAME_COLUMNS)
+
+
+def _name(row: tuple[Lun, ...], name: str, *, is_unique: bool) -> str:
+    lun = row[0]
+    if len(row) > 1:
+        return number(len(row), "LUN") + (f" of {array}" if (array := lun.array_label or lun.array) else "")
+    return name if is_unique else f"{name} ({lun.wwid})"
+
+
+def _head(name: str, lun: Lun, width: int | None) -> Line:
+    state = lun.cluster_state.value
+    # in a pipe, scripts read the column
+    for flag in (_IO_ERRORS, _SIZE_DIFFERS):
+        if width and any(flag in cell.flags for cell in lun.nodes.values()):
+            return [(name, ""), (f"{state}, {flag}", STYLES["failed"])]
+    return [(name, ""), (state, STYLES[state])]
+
+
+def _state(lun: Lun, node: NodeRow) -> State | None:
+    """Return the state of a LUN on a node, None if it is not mapped there."""
+    if cell := lun.nodes.get(node.node):
+        return cell.state
+    return None if node.maps_known else State.UNKNOWN
+
+
+def _cell(lun: Lun, column: Nodes, width: int | None) -> tuple[str, str]:
+    """Return a cell. If only some nodes of the column have the LUN, their number is shown."""
+    having = column.having(lun)
+    text, style = _cell_on(lun, having[0] if having else column.nodes[0], width)
+    if 0 < len(having) < len(column.nodes):
+        return f"{'' if column.healthy else text} on {len(having)} of {len(column.nodes)}", style
+    return text, style
+
+
+def _text(lun: Lun, node: NodeRow) -> str:
+    return _cell_on(lun, node, None)[0]
+
+
+def _starred(cell: Cell, width: int | None) -> Sequence[str]:
+    """Return the flags that a cell marks. In a pipe these are all, because scripts read the column."""
+    has_lost_paths = cell.state in (State.DEGRADED, State.FAILED)
+    return other_flags(cell.flags) if width and has_lost_paths else cell.flags
+
+
+def _cell_on(lun: Lun, node: NodeRow, width: int | None) -> tuple[str, str]:
+    state, cell = _state(lun, node), lun.nodes.get(node.node)
+    if state is None:
+        return f" {_NOT_MAPPED}", "dim"
+    if cell is None or state is State.UNKNOWN:  # the last reported paths may be out of date
+        return _SIGNS[State.UNKNOWN], STYLES["unknown"]
+    if state is State.MISSING:
+        return f"{_SIGNS[state]}missing", STYLES["missing"]
+    text = f"{_SIGNS[state]}{cell.paths_active}/{cell.paths_total}"
+    if _IO_ERRORS in cell.flags:
+        return text + _IO_ERRORS_SIGN, STYLES["failed"]
+    text += _FLAGGED if cell.flags and _starred(cell, width) else ""
+    is_plain = state is State.OPTIMAL
+    return text, ("yellow" if cell.flags else "") if is_plain else STYLES[state.value]
+
+
+def _legend(luns: Sequence[Lun], nodes: Sequence[NodeRow], is_partial: bool, width: int | None) -> str:
+    """Return the meaning of the signs in the table."""
+    states = {_state(lun, node) for lun in luns for node in nodes}
+    shown = {node.node for node in nodes}
+    flagged = (cell for lun in luns for node, cell in lun.nodes.items() if cell.flags and node in shown)
+    flags = {flag for cell in flagged for flag in _starred(cell, width)}
+    words = [f"{_SIGNS[state]} {state}" for state in (State.FAILED, State.DEGRADED, State.UNKNOWN) if state in states]
+    words += [f"{_IO_ERRORS_SIGN} {_IO_ERRORS}"] if _IO_ERRORS in flags else []
+    words += [f"{_FLAGGED} other problem"] if flags - {_IO_ERRORS} else []
+    words += [f"{_NOT_MAPPED} not mapped{', or not examined' if is_partial else ''}"] if None in states else []
+    return "   ".join(["usable/all paths", *words])
+
+
+def _with_facts(
+    lines: list[Line], rows: Sequence[tuple[Lun, ...]], names: Sequence[str], width: int | None
+) -> list[Line]:
+    """Return the lines with as many further columns as fit. They are empty for several LUNs."""
+    luns = [row[0] if len(row) == 1 else None for row in rows]
+    facts = {
+        "SIZE": [render.size(lun.size) if lun else "" for lun in luns],
+        "TRANSPORT": [lun.transport or "?" if lun else "" for lun in luns],
+        "STORAGES": [", ".join(lun.storages) if lun else "" for lun in luns],
+        "WWID": [lun.wwid if lun and lun.wwid not in name else "" for name, lun in zip(names, luns, strict=True)],
+    }
+    for head, texts in facts.items():
+        if not any(texts):
+            continue
+        column = render.columns(
+            [[(head, "bold")], *[[(text or "-", "")] for text in texts]], [0] if head == "SIZE" else []
+        )
+        if width is not None and _width(lines) + 2 + _width(column) > width:
+            break
+        lines = [[*line, ("  ", ""), *fact] for line, fact in zip(lines, column, strict=True)]
+    return lines
+
+
+def _in_words(lun: Lun, nodes: Sequence[NodeRow]) -> str:
+    by_state: defaultdict[State | None, list[str]] = defaultdict(list)
+    for node in nodes:
+        by_state[_state(lun, node)].append(node.node)
+    return "; ".join(f"{counted(by_state[state], 'node')} {state.value}" for state in WORST_FIRST if by_state[state])

@@ -1,0 +1,50 @@
+"""Words for LUNs and nodes that several commands share."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+
+from pathfleet.core.matrix.matrix import WORST_FIRST, Lun, NodeRow
+from pathfleet.core.text.words import SHORT_DIGEST, plural
+
+_NAMES = 3
+ONLINE = {True: "online", False: "offline", None: "unknown"}
+
+
+def name_of(lun: Lun) -> str:
+    """Return the given name of a LUN, or its alias, or its WWID."""
+    return lun.known_as
+
+
+def counted(names: Iterable[str], what: str) -> str:
+    """Return up to three names, else their number (`12 LUNs`)."""
+    names = list(names)
+    return ", ".join(names) if len(names) <= _NAMES else f"{len(names)} {what}s"
+
+
+def number(count: int, what: str) -> str:
+    """Return a number with its noun (`1 LUN`, `12 LUNs`)."""
+    return f"{count} {plural(count, what)}"
+
+
+def tally(luns: Sequence[Lun]) -> str:
+    """Return the number of LUNs in each state, the worst first."""
+    states = Counter(lun.cluster_state for lun in luns)
+    return ", ".join(f"{states[state]} {state.value}" for state in WORST_FIRST if states[state])
+
+
+def short(digest: str | None) -> str:
+    """Return the first characters of a configuration's digest."""
+    return digest[:SHORT_DIGEST] if digest else "none"
+
+
+def needs_attention(node: NodeRow) -> bool:
+    """Return whether a node has a problem of its own."""
+    return not node.maps_known or bool(node.warnings) or bool(node.apply and node.apply.error)
+
+
+def daemon_of(node: NodeRow) -> str:
+    """Return the state of multipathd, as `was …` if the report is out of date."""
+    is_past = not (node.maps_known or node.by_proxmox) and node.daemon in ("running", "no-maps")
+    return f"was {node.daemon}" if (node.online is not True or is_past) and node.daemon != "unknown" else node.daemon

@@ -1,0 +1,401 @@
+"""Show and send the impact on this node while it cannot use the store, or while the cluster fails to send it.
+
+It also reports that the store fails, even if the agent has started without it.
+
+Three tasks share one state, so that a message waits for neither the store nor the disk: `run` decides and sends,
+`follow_store` copies the routes and hands the alerts over to the cluster, and `keep` writes the state file.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import Awaitable, Callable, Mapping
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import Final, Protocol
+
+from msgspec.structs import replace
+
+from pathfleet.cluster.alerts import deliveries as alert_deliveries
+from pathfleet.cluster.alerts.node_state import OwnStateFile, Unsent
+from pathfleet.cluster.alerts.node_view import OwnView, overdue_among
+from pathfleet.cluster.alerts.routes import change_record
+from pathfleet.cluster.alerts.sender import ClusterSender
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.alerts import deliveries, node_impact, outbox, record
+from pathfleet.core.alerts.aftermath import aftermath_of
+from pathfleet.core.alerts.conditions import Condition, expected_of
+from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.permits import Permit, Permits
+from pathfleet.core.alerts.record import Message, Record
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.report.notes import CLUSTER
+from pathfleet.core.view.view import Status
+from pathfleet.errors import PathfleetError
+from pathfleet.store import Store
+from pathfleet.system.alerts.deliver import PartlyDelivered
+
+log = logging.getLogger(__name__)
+
+_STEP_SECONDS: Final = 2.0
+#: In a large cluster, each node reads from the store, or asks for a permit, at most this often.
+_LARGE_SECONDS: Final = 30.0
+#: A new agent can take this long to find an impact again.
+_STARTING_SECONDS: Final = 10.0
+_DELIVERIES_KEPT: Final = 500
+
+
+class Report(Protocol):
+    """The readings of this node."""
+
+    @property
+    def is_unpublished(self) -> bool:
+        """Whether the store has not taken them for a long time."""
+
+    @property
+    def is_first(self) -> bool:
+        """Whether the store has not taken any since the agent started."""
+
+    @property
+    def store_error(self) -> str | None:
+        """Why the agent cannot open the store, None if it can."""
+
+    @property
+    def may_have_impact(self) -> bool:
+        """Whether they are worth judging."""
+
+    def values(self) -> Mapping[str, bytes] | None:
+        """Return them as the store would have them, None without any."""
+
+
+class OwnAlerts:
+    """The alerts of this node. In a large cluster, it asks for a permit first, and gives `permits` to others."""
+
+    def __init__(
+        self,
+        store: Store,
+        live: Live,
+        alerts: ClusterSender,
+        report: Report,
+        directory: Path,
+        *,
+        is_large: Callable[[], bool],
+        ask_permit: Callable[[Permits, bool], Awaitable[Permit]],
+        boot: str | None = None,
+    ) -> None:
+        self.permits = Permits()
+        self._node = store.node or ""
+        self._store = store
+        self._live = live
+        self._alerts = alerts
+        self._report = report
+        self._is_large = is_large
+        self._ask_permit = ask_permit
+        self._file = OwnStateFile(directory)
+        self._state = self._file.read().restarted(boot)
+        self._started_at = time.monotonic()
+        #: Without these, an agent that keeps crashing would never finish a wait.
+        self._overdue_at_start = overdue_among(self._state.unsent, self._started_at)
+        #: None while this node is healthy, to save time and memory.
+        self._own: OwnView | None = None
+        self._sending: dict[str, asyncio.Task[None]] = {}
+        self._next_permit_at = 0.0
+        self._next_read_at = 0.0
+        self._read_for: object = None
+        alerts.sent_alone = self._sent_alone
+
+    @property
+    def own_view(self) -> OwnView | None:
+        """This node's view of itself, None while it is healthy."""
+        return self._own
+
+    @property
+    def routes(self) -> Mapping[str, Route]:
+        """The routes as last read from the store."""
+        return self._state.routes
+
+    @property
+    def store_trouble(self) -> str | None:
+        """Why this node cannot use the store, None if it can."""
+        if self._live.outage:
+            return self._live.outage
+        return "the cluster store does not take its reports" if self._report.is_unpublished else None
+
+    def status(self) -> Status | None:
+        """Return the status of only this node, if it has an impact and cannot use the store."""
+        trouble = self.store_trouble
+        if trouble and self._own and self._own.conditions:
+            return self._own.status(trouble, time.time())
+        return None
+
+    def conditions(self) -> tuple[Condition, ...]:
+        """Return the current alerts of this node while it cannot use the store, with or without a route."""
+        if not (self._own and self.store_trouble):
+            return ()
+        present = (impact for impact in self._own.impacts.values() if impact.is_present)
+        return tuple(impact.condition for impact in present if impact.is_due(time.monotonic()))
+
+    async def run(self) -> None:
+        """Judge this node and send what is due, until cancelled."""
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(self._report_store_failures())
+            while True:
+                await asyncio.sleep(_STEP_SECONDS)
+                self._alerts.has_clock_stepped()  # else a step would be noticed only at the next outage
+                if own := self._judge():
+                    await self._decide(own)
+                self._note_unsent()
+                self._sending = {name: task for name, task in self._sending.items() if not task.done()}
+                for name, message in outbox.due(self._state.record, int(time.time())).items():
+                    if name not in self._sending and name in self._state.routes:
+                        self._sending[name] = tasks.create_task(self._send(name, self._state.routes[name], message))
+
+    async def _report_store_failures(self) -> None:
+        """Send a lasting failure of the store when it is this node's turn, until cancelled."""
+        while True:
+            await asyncio.sleep(_STEP_SECONDS)
+            why = self._live.outage or self._report.store_error
+            if not why or self._is_quorum_away():
+                continue
+            self._copy_from_cluster_sender()
+            senders = self._state.senders or (self._node,)
+            if self._node in senders:
+                known, is_old = Record(outages=self._state.store_failures), not self._alerts.has_record
+                now = replace(self._now(()), routes=self._routes_for_store_failure)
+                await self._alerts.outage.step(why, now, senders, known, is_known_old=is_old)
+
+    @property
+    def _routes_for_store_failure(self) -> Mapping[str, Route]:
+        """The routes. In a large cluster, the cluster's sender reads them sooner than this one."""
+        return self._alerts.routes or self._state.routes
+
+    def _is_quorum_away(self) -> bool:
+        """Return whether clean shutdowns have left no majority, as each reboot does in a cluster of two nodes."""
+        columns = self._live.columns.values() if self._live.has_view else ()
+        away = sum(column.is_away for column in columns)
+        return away > 0 and 2 * away >= len(columns)
+
+    async def send_store_failure(self, route: Route, message: Message) -> str | None:
+        """Deliver the message about a failure of the store. Return the reason if it needs another try."""
+        name = next((name for name, known in self._routes_for_store_failure.items() if known == route), route.target)
+        return await self._alerts.try_once(name, route, message)
+
+    def _now(self, conditions: tuple[Condition, ...]) -> Now:
+        zone = datetime.now().astimezone().tzinfo or UTC
+        now = Now(int(time.time()), conditions, self._state.routes, zone=zone, cluster=self._state.cluster)
+        return replace(now, has_clock_stepped=self._alerts.has_clock_stepped())
+
+    def _judge(self) -> OwnView | None:
+        """Return the current view of this node, None if it needs none. Pass lost LUNs on to the cluster's view."""
+        # after a repair, the store's last report must not return
+        is_shown = bool(self.store_trouble and self._live.own_values)
+        is_followed = bool(self._state.record.alerts or (self._own and self._own.impacts))
+        values = self._report.values() if is_shown or is_followed or self._report.may_have_impact else None
+        if values is None:
+            self._own = self._live.own_values = None
+            return None
+        now = time.time()
+        own = self._own = self._own or OwnView(self._node, now)
+        own.judge(values, self._state.files, now)
+        own.follow(
+            now,
+            time.monotonic(),
+            has_store=not self.store_trouble,
+            overdue=self._overdue_at_start,
+            may_lack_standby=self._alerts.may_lack_standby(),
+        )
+        if self._live.outage:
+            own.forget_unconfirmed_records()
+        self._live.own_values = values if is_shown or (self.store_trouble and own.conditions) else None
+        return own
+
+    def _note_unsent(self) -> None:
+        """Keep the start of each impact that still needs its message."""
+        clock, before = time.monotonic(), self._state.unsent
+        names = self._own.unannounced(self._state.routes, time.time()) if self._own else set()
+        if clock - self._started_at < _STARTING_SECONDS:
+            names |= before.keys() - (self._own.impacts if self._own else ())
+        else:
+            self._overdue_at_start.clear()
+        names -= self._state.record.alerts.keys()
+        if names != before.keys():
+            self._state = replace(self._state, unsent={name: before.get(name, Unsent(clock)) for name in names})
+
+    async def _decide(self, own: OwnView) -> None:
+        """Add the messages that are due to this node's record."""
+        new = await self._permitted(self._unannounced(own))
+        before = outbox.of_routes(self._state.record, self._state.routes)
+        present = (impact.condition for impact in own.impacts.values() if impact.is_present)
+        lasting = [condition for condition in present if condition.id in before.alerts]
+        now = replace(
+            self._now((*lasting, *new)),
+            unknown=frozenset(own.view.fabric.unknown),
+            expected=partial(expected_of, examined=own.view.examined(time.time())),
+            harm=partial(own.harm, now=time.time()),
+            queue=partial(own.queue, now=time.time()),
+            aftermath=partial(aftermath_of, columns=own.view.matrix.columns, offsets={}),
+        )
+        self._state = replace(self._state, record=follow(before, now))
+
+    def _unannounced(self, own: OwnView) -> list[Condition]:
+        """Return the impacts that are due, and that neither the cluster nor this node has sent."""
+        clock = time.monotonic()
+        unsent = (impact for name, impact in own.impacts.items() if name not in self._state.record.alerts)
+        ready = (impact for impact in unsent if impact.is_due(clock) and not impact.is_gathering(clock))
+        due = [impact for impact in ready if impact.uninformed(self._state.routes)]
+        if due and not self.store_trouble:
+            overdue = (impact for impact in due if impact.is_overdue(clock))
+            due = [impact for impact in overdue if not impact.informed(self._state.routes)]
+        return [impact.condition for impact in due if not self._is_muted_in_cluster(impact.condition)]
+
+    def _is_muted_in_cluster(self, own: Condition) -> bool:
+        """Return whether the cluster's view has the impact only under causes that are muted."""
+        if not self._live.ready:
+            return False
+        on_node = (condition for condition in self._alerts.conditions.current() if self._node in condition.nodes)
+        same = [condition for condition in on_node if node_impact.own_id(condition, self._node) == own.id]
+        return bool(same) and all(condition.muted for condition in same)
+
+    async def _permitted(self, new: list[Condition]) -> list[Condition]:
+        """Return the new impacts, unless too many nodes of a large cluster have just sent theirs."""
+        if not new or not self._is_large():
+            return new
+        if time.monotonic() < self._next_permit_at:
+            return []
+        is_unused = not any(map(node_impact.users_of, new))
+        permit = await self._ask_permit(self.permits, is_unused)
+        if not permit.granted:
+            self._next_permit_at = time.monotonic() + _LARGE_SECONDS
+            return []
+        return [replace(condition, note=permit.note) for condition in new]
+
+    async def _send(self, name: str, route: Route, message: Message) -> None:
+        """Deliver a message, and note the result."""
+        delivery = partial(deliveries.of_message, message, name)
+        try:
+            targets = await self._alerts.deliver(route, message)
+        except PathfleetError as error:
+            log.warning("alert-not-delivered route=%s message=%s error=%s", route.target, message.id, error)
+            if not isinstance(error, PartlyDelivered):
+                self._try_again_later(name, message, error, known_receivers=())
+            elif error.reached:
+                self._try_again_later(name, message, error, known_receivers=error.reached)
+            else:  # it is unknown which receivers have it, so another try would send them a copy
+                self._finish(message, delivery("partly", int(time.time()), str(error), targets=error.targets))
+        else:
+            log.info("alert-delivered route=%s message=%s title=%r", route.target, message.id, message.title)
+            self._finish(message, delivery("sent", int(time.time()), targets=targets))
+
+    def _try_again_later(
+        self, name: str, message: Message, error: PathfleetError, known_receivers: tuple[str, ...]
+    ) -> None:
+        now = int(time.time())
+        refused = outbox.refused(self._state.record, name, str(error), now, message.id, reached=known_receivers)
+        self._state = replace(self._state, record=refused)
+
+    def _finish(self, message: Message, delivery: deliveries.Delivery) -> None:
+        self._state = replace(
+            self._state,
+            record=outbox.accepted(self._state.record, delivery.route, message.id, delivery.time),
+            deliveries=(*self._state.deliveries, delivery)[-_DELIVERIES_KEPT:],
+        )
+
+    async def keep(self) -> None:
+        """Write the state file after each change, until cancelled."""
+        while True:
+            await asyncio.sleep(_STEP_SECONDS)
+            await self._file.keep(self._state)
+
+    async def follow_store(self) -> None:
+        """Exchange with the open store what each side lacks, until cancelled."""
+        while True:
+            await asyncio.sleep(_STEP_SECONDS)
+            try:
+                self._copy_files()
+                self._copy_from_cluster_sender()
+                await self._read()
+                if not self.store_trouble:
+                    await self._hand_over()
+            except PathfleetError as error:  # the heartbeat and the cluster's alerts report it
+                log.debug("own-alerts-without-store error=%s", error)
+
+    def _copy_files(self) -> None:
+        live = self._live
+        if live.files.contents is None:
+            return
+        first_node = min(live.view.online, default=self._node) if live.ready else self._node
+        cluster = live.notes.names.get(CLUSTER) or live.name or f"cluster of {first_node}"
+        self._state = replace(self._state, cluster=cluster, files=dict(live.files.contents))
+
+    def _copy_from_cluster_sender(self) -> None:
+        """Keep what all nodes need to send the same message about a failure of the store, and only one of them."""
+        if self._live.ready or self._is_large():
+            self._state = replace(self._state, senders=tuple(self._alerts.sender_names()))
+        if self._alerts.has_record:
+            self._state = replace(self._state, store_failures=self._alerts.record.outages)
+
+    async def _read(self) -> None:
+        """Read the routes after a change, and during an impact the cluster's alerts. Raises PathfleetError."""
+        sightings = self._own.impacts.values() if self._own else ()
+        # the first report of an overloaded node is late although the store works
+        is_starting = self._report.is_first and not self._live.outage
+        impacts = [impact for impact in sightings if impact.has_had_store or is_starting]
+        occasion = self._live.file_changes, [impact.first_seen for impact in impacts]
+        clock = time.monotonic()
+        soon = clock + 2 * _STEP_SECONDS
+        is_urgent = any(impact.is_overdue(soon) and not impact.is_overdue(clock) for impact in impacts)
+        if not is_urgent and (occasion == self._read_for or clock < self._next_read_at):
+            return
+        if self._is_large():
+            self._next_read_at = clock + _LARGE_SECONDS
+        unserved = [impact for impact in impacts if impact.uninformed(self._state.routes)]
+        if unserved:
+            file = await self._store.read(record.FILE)
+            for impact in unserved:
+                impact.shared = record.decode(file.content if file else None)
+                if file and record.FORM.is_later(file.content):  # nodes then send without writing it
+                    impact.is_decided = impact.has_had_store
+        current = await self._alerts.read_routes()
+        if current and not self._state.routes:  # the cluster's time to send begins with its first route
+            for impact in impacts:
+                impact.grown_at = clock
+        self._state = replace(self._state, routes=current)
+        self._read_for = occasion
+
+    def _sent_alone(self) -> Record:
+        """Return the delivered alerts that wait for `_hand_over`. This node's sender can run first."""
+        if self.store_trouble or not self._state.deliveries:
+            return Record()
+        return Record(alerts=self._state.record.alerts)
+
+    def _only_repeats_cluster(self) -> bool:
+        """Return whether all waiting messages begin alerts that the cluster has too."""
+        impacts = self._own.impacts if self._own else {}
+        known = {
+            name for name, impact in impacts.items() if node_impact.announcements(impact.shared, impact.condition)
+        }
+        messages = self._state.record.messages
+        return all(message.event == "begin" and item.id in known for message in messages for item in message.alerts)
+
+    async def _hand_over(self) -> None:
+        """Leave open alerts and waiting messages to the cluster, and list the deliveries. Raises StoreError."""
+        given = self._state
+        if not (given.record.alerts or given.record.messages or given.deliveries):
+            return
+        if self._alerts.later_senders():  # a write would drop what only their release knows
+            return
+        if self._sending and not given.deliveries:  # no route has the alert yet, and the cluster may be stuck
+            return
+        own = Record() if not given.deliveries and self._only_repeats_cluster() else given.record
+        before, after = await change_record(self._store, partial(node_impact.handed_over, own=own))
+        if self._state.record.alerts != given.record.alerts:  # the next step hands over the news
+            return
+        finished = self._state.deliveries
+        self._state = replace(self._state, record=Record(), deliveries=())
+        for impact in self._own.impacts.values() if self._own else ():
+            impact.shared = after
+            impact.is_handed_over |= impact.condition.id in given.record.alerts
+        await alert_deliveries.add(self._store, finished, before or Record(), after, int(time.time()))

@@ -1,0 +1,243 @@
+"""Judge this node alone by the usual rules, and follow its impact over time. Nothing here needs the store."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.cluster.alerts.node_state import Unsent
+from pathfleet.core.alerts import node_impact
+from pathfleet.core.alerts.conditions import Condition, harm_of, of_problems, problems_of
+from pathfleet.core.alerts.impact import LastMaps
+from pathfleet.core.alerts.record import Record
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.doctor.acknowledged_guests import covers_guests
+from pathfleet.core.doctor.harm import Harm, ProblemImpact
+from pathfleet.core.doctor.impacts import queue_of
+from pathfleet.core.doctor.problems.examined import Examined
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.view.view import Source, Status, View
+
+#: A shorter loss of paths sends no alert, as with the store.
+_BRIEF_SECONDS: Final = 10
+#: Until then, the cluster gets the chance to send an alert with a cause, because the store may just be restarting.
+_HEAD_START_SECONDS: Final = 20
+#: If the cluster has sent nothing after this time, its senders are stuck or do not get this node's reports.
+_OVERDUE_SECONDS: Final = 45
+#: An impact that has ended is kept for this time, because it takes a while to notice that the store fails.
+_KEPT_SECONDS: Final = 30
+#: If the cluster has seen an impact for this time, it has announced it, or an admin has muted it.
+_DECIDED_SECONDS: Final = 120
+#: An impact that was overdue at a restart waits this long, so that the agent can read what the cluster has sent.
+_RESUMED_SECONDS: Final = 4
+
+
+@dataclass
+class Sighting:
+    """An impact that may need an alert of this node. Its times are monotonic."""
+
+    condition: Condition
+    first_seen: float
+    last_seen: float
+    #: Since when it has not grown while the store worked.
+    shared_since: float
+    #: Since when it has a part that the cluster has yet to announce.
+    grown_at: float
+    is_handed_over: bool = False
+    is_present: bool = True
+    is_decided: bool = False
+    #: Whether the store has worked during it. If not, the cluster's alerts may be about an earlier impact.
+    has_had_store: bool = False
+    #: The cluster's record of alerts, as last read during this impact.
+    shared: Record = field(default_factory=Record)
+    #: Whether it is possible that no node steps in for a sender that hangs. Its end then does not stop its deadline.
+    may_lack_standby: bool = False
+
+    def is_due(self, clock: float) -> bool:
+        """Return whether it has lasted long enough for a message."""
+        return self.last_seen - self.first_seen >= _BRIEF_SECONDS and clock - self.first_seen >= _HEAD_START_SECONDS
+
+    def is_gathering(self, clock: float) -> bool:
+        """Return whether further failed I/O is so new that it may lack LUNs, which return one after the other."""
+        return self.condition.kind == IO_FAILED and clock - self.grown_at < _HEAD_START_SECONDS
+
+    def is_overdue(self, clock: float) -> bool:
+        """Return whether users are affected, and the cluster should have announced that by now."""
+        has_lasted = self.last_seen - self.first_seen >= _HEAD_START_SECONDS
+        counts = self.is_present or (self.may_lack_standby and has_lasted)
+        is_old = counts and clock - self.grown_at >= _OVERDUE_SECONDS
+        return is_old and bool(node_impact.users_of(self.condition)) and not self.is_handed_over
+
+    def informed(self, routes: Mapping[str, Route]) -> set[str]:
+        """Return those routes that the cluster is known to have served."""
+        if self.is_decided:
+            return routes.keys() - node_impact.waiting_routes(self.shared, self.condition)
+        return node_impact.informed_routes(self.shared, self.condition, routes)
+
+    def is_announced(self, routes: Mapping[str, Route]) -> bool:
+        """Return whether the cluster has sent it, or holds this node's own alert until a cause has settled."""
+        return node_impact.is_in_cluster_record(self.shared, self.condition) or bool(self.informed(routes))
+
+    def uninformed(self, routes: Mapping[str, Route]) -> set[str]:
+        """Return the routes that need a message. One that fails is no reason to repeat it to the others."""
+        informed = self.informed(routes)
+        if not informed:
+            return {*routes}
+        return routes.keys() - informed - node_impact.failing_routes(self.shared)
+
+    @property
+    def has_running_deadline(self) -> bool:
+        """Whether it has users that the cluster has yet to announce."""
+        if not node_impact.users_of(self.condition) or self.is_decided:
+            return False
+        return not node_impact.announcements(self.shared, self.condition)
+
+    def grow(self, clock: float) -> None:
+        """Note that further LUNs or users are affected. They share a deadline that is still running."""
+        if not self.has_running_deadline:
+            self.grown_at = clock
+        self.shared_since = clock
+        self.is_decided = self.is_handed_over = False
+
+
+def overdue_among(unsent: Mapping[str, Unsent], clock: float) -> set[str]:
+    """Return the ids of the impacts whose message a crash loop has held back.
+
+    After a single restart the wait starts over, because another node has probably sent the message meanwhile.
+    """
+    in_loop = {name: impact for name, impact in unsent.items() if impact.restarts > 1}
+    return {name for name, impact in in_loop.items() if clock - impact.since >= _OVERDUE_SECONDS}
+
+
+def _extent(condition: Condition) -> set[str]:
+    return {*condition.luns, *condition.marks, *node_impact.users_of(condition)}
+
+
+class OwnView:
+    """A `view` with only this node, and its `impacts` by id."""
+
+    def __init__(self, node: str, now: float) -> None:
+        self.view = View(node)
+        self.view.update(now)  # so that each cause has a start
+        self.view.online = {node: True}
+        self.impacts: dict[str, Sighting] = {}
+        #: The conditions behind the impacts, including those that are not due.
+        self.conditions: tuple[Condition, ...] = ()
+        self._node = node
+        self._files: Mapping[str, bytes] | None = None
+        self._last_maps = LastMaps()
+        self._began: dict[str, float] = {}
+
+    def judge(self, values: Mapping[str, bytes], files: Mapping[str, bytes], now: float) -> None:
+        """Update the view and the conditions from this node's values and the cluster's last known files."""
+        if files != self._files:
+            self.view.take_files(files, now)
+            self._files = files
+        self.view.source = Source(own_values=values, is_unread=True)
+        self.view.update(now)
+        examined = replace(self.view.examined(now), noticed=self.view.noticed)
+        earlier = self._last_maps.follow(examined.columns)
+        conditions = of_problems(self.view.problems(now), examined, self.view.for_alerts(now), earlier)
+        counting = (condition for condition in conditions if not condition.is_postponed)
+        self.conditions = tuple(condition for condition in counting if node_impact.own_id(condition, self._node))
+        self._began = {condition.id: self._began.get(condition.id, now) for condition in self.conditions}
+
+    def follow(
+        self,
+        now: float,
+        clock: float,
+        *,
+        has_store: bool,
+        overdue: Collection[str] = (),
+        may_lack_standby: bool = False,
+    ) -> None:
+        """Update the impacts from the conditions. Those that were `overdue` at a restart do not start over.
+
+        If the cluster's sender `may_lack_standby`, neither does failed I/O after its outage. Otherwise, that would
+        only race the cluster's own message.
+        """
+        present = {condition.id: condition for condition in self._joined(now, overdue, has_store=has_store)}
+        for name, condition in present.items():
+            start = clock - _OVERDUE_SECONDS + _RESUMED_SECONDS if name in overdue else clock
+            outage_start = self._start_of_outage_behind(condition) if may_lack_standby else None
+            grown_at = min(start, outage_start or start)
+            new = Sighting(condition, first_seen=start, last_seen=clock, shared_since=clock, grown_at=grown_at)
+            impact = self.impacts.setdefault(name, new)
+            before = impact.condition
+            if _extent(condition) - _extent(before):
+                impact.grow(clock)
+            impact.condition = replace(condition, since=before.since or int(now))
+            impact.last_seen = clock
+        for name, impact in tuple(self.impacts.items()):
+            impact.is_present = name in present
+            impact.has_had_store |= has_store
+            impact.may_lack_standby = may_lack_standby
+            if not has_store:
+                impact.shared_since = clock
+            if clock - impact.shared_since >= _DECIDED_SECONDS:
+                impact.is_decided = True
+            if clock - impact.last_seen > _KEPT_SECONDS:
+                del self.impacts[name]
+
+    def _start_of_outage_behind(self, condition: Condition) -> float | None:
+        """Return the start of an unannounced outage, whose failed I/O becomes a problem only when a path returns."""
+        outage = self.impacts.get(node_impact.paths_id(self._node))
+        if condition.kind != IO_FAILED or outage is None or not outage.has_running_deadline:
+            return None
+        return outage.grown_at
+
+    def forget_unconfirmed_records(self) -> None:
+        """Note that the store fails. If it has not worked during an impact, its record may be out of date."""
+        for impact in self.impacts.values():
+            if not impact.has_had_store:
+                impact.shared = Record()
+
+    def _joined(self, now: float, overdue: Collection[str], *, has_store: bool) -> list[Condition]:
+        examined = replace(self.view.examined(now), noticed=self.view.noticed)
+        groups: dict[str | None, list[Condition]] = {}
+        for condition in self.conditions:
+            name = node_impact.own_id(condition, self._node)
+            lasted = now - (condition.since or self._began[condition.id])
+            is_known = name in self.impacts or name in overdue
+            counts = is_known or lasted + _BRIEF_SECONDS >= node_impact.waiting_seconds(condition)
+            if counts and not self._is_silenced(condition, examined):
+                groups.setdefault(name, []).append(condition)
+        return [
+            node_impact.joined(group, self._node, self.view.problems(now), examined, has_store=has_store)
+            for group in groups.values()
+        ]
+
+    def _is_silenced(self, condition: Condition, examined: Examined) -> bool:
+        outage = {self._node: condition.luns}
+        mutes = (mute for mute in examined.mutes if covers_guests(mute, outage, examined.columns))
+        return node_impact.is_silenced(condition, self._node, mutes)
+
+    def harm(self, impacts: Collection[Condition], now: float) -> tuple[Harm, ...]:
+        """Return the harm of the conditions of some `impacts`."""
+        examined = replace(self.view.examined(now), noticed=self.view.noticed)
+        return harm_of(self._behind(impacts), self.view.problems(now), examined)
+
+    def queue(self, impacts: Collection[Condition], now: float) -> ProblemImpact:
+        """Return what happens to the I/O of the conditions of some `impacts`."""
+        return queue_of(problems_of(self._behind(impacts), self.view.problems(now)), self.view.examined(now))
+
+    def _behind(self, impacts: Collection[Condition]) -> list[Condition]:
+        names = {impact.id for impact in impacts}
+        return [condition for condition in self.conditions if node_impact.own_id(condition, self._node) in names]
+
+    def unannounced(self, routes: Mapping[str, Route], now: float) -> set[str]:
+        """Return the ids of the current impacts that the cluster is not known to have sent, even if none is due."""
+        examined = self.view.examined(now)
+        unmuted = (found for found in self.conditions if not self._is_silenced(found, examined))
+        current = {name for condition in unmuted if (name := node_impact.own_id(condition, self._node))}
+        return current - {name for name, impact in self.impacts.items() if impact.is_announced(routes)}
+
+    def status(self, trouble: str, now: float) -> Status:
+        """Return the status of this node, with the trouble of the store as a problem."""
+        view = self.view.copy()
+        view.source = replace(view.source, troubles=(f"only {self._node} is shown, because {trouble}",))
+        view.update(now)
+        return view.status(now)

@@ -1,0 +1,256 @@
+"""Add, remove and test the routes of alerts."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.cluster.alerts import deliveries as alert_deliveries
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.config.old_releases import why_unread
+from pathfleet.cluster.config.record import noted
+from pathfleet.cluster.platform.platform import platform_of
+from pathfleet.cluster.store import removals
+from pathfleet.cluster.store.losses import refuse_lost
+from pathfleet.core.alerts import deliveries, outbox, record, routes
+from pathfleet.core.alerts.decision import message_id
+from pathfleet.core.alerts.deliveries import Delivery
+from pathfleet.core.alerts.record import Message, Record, RouteState
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.text import typed_names
+from pathfleet.core.text.plan import ChangePlan
+from pathfleet.core.wire.losses import BLANK
+from pathfleet.errors import BadRequest, Busy, Conflict, NotFound, PathfleetError, Refused, StoreError
+from pathfleet.store import Store, change_file
+from pathfleet.stored import LaterRelease
+from pathfleet.system.alerts.deliver import PartlyDelivered, Result, check_url
+
+#: Delivers a message and returns after the server accepted it. Raises PathfleetError.
+#: Only for Proxmox VE, it has a result: the targets that accepted the message.
+Deliver = Callable[[Route, Message | None], Awaitable[tuple[str, ...] | None]]
+
+_LIKE_PROXMOX: Final = re.compile(r"\s*proxmox\b", re.IGNORECASE)
+_NAME: Final = "1 to 64 letters, digits, '.', '_' and '-', starting with a letter or digit"
+_ENDS_DEFAULT: Final = (
+    f"this ends the default of sending through Proxmox VE; to use both, add the target `{routes.PROXMOX}` too"
+)
+
+
+class Sent(Struct, frozen=True):
+    """The id of a test message that a server accepted.
+
+    `targets`: those that Proxmox VE named as notified, null for other notification targets.
+    """
+
+    message: str
+    targets: tuple[str, ...] | None = None
+
+
+async def add(
+    store: Store, name: str, route: Route, consent: Consent, check: Callable[[Route], Awaitable[Result]] = check_url
+) -> bool:
+    """Add a route after a check of its URL, and return whether it was added.
+
+    Raises BadRequest, Busy, Refused, StoreError.
+    """
+    if not routes.NAME.fullmatch(name):
+        raise BadRequest({"name": _NAME})
+    if len(route.url) > routes.URL_LIMIT:
+        raise BadRequest({"url": f"must have up to {routes.URL_LIMIT} characters"})
+    try:
+        checked = await (_check_proxmox(store, route) if _LIKE_PROXMOX.match(route.url) else check(route))
+    except Refused as error:
+        raise BadRequest({"url": str(error)}) from None
+    file = await store.read(routes.FILE)
+    known = routes.decode(file.content if file else None)
+    plan = _plan_addition(known, name, route, checked)
+    if file is None and platform_of(store).has_notifications and route.url != routes.PROXMOX:
+        plan = replace(plan, warnings=(*plan.warnings, _ENDS_DEFAULT))
+    if not consent.allows(plan):
+        return False
+    route = _secured(route, checked)
+    marks = await removals.read(store)
+    while routes.mark(name, route) in marks:  # its predecessor was added in the same second
+        route = replace(route, added=route.added + 1)
+
+    def change(content: bytes | None) -> bytes | None:
+        current = routes.decode(content)
+        if _is_there(current, name, route):
+            return content
+        _check_room(current, name, route)
+        return routes.encode({**current, name: route})
+
+    async with noted(store, f"added notification target {name}"):
+        await change_file(store, routes.FILE, change)
+    await _notify(store, name, RouteState(), is_first=not known)
+    return True
+
+
+def _plan_addition(known: Mapping[str, Route], name: str, route: Route, checked: Result) -> ChangePlan:
+    """Return the plan to add a route. Raises BadRequest, Busy."""
+    if _is_there(known, name, route) or _is_there(known, name, _secured(route, checked)):
+        warnings = (checked.exposure,) if checked.exposure and _is_there(known, name, route) else ()
+        return ChangePlan(no_change=f"notification target {name} exists already", warnings=warnings)
+    if checked.exposure and not checked.tls_options:
+        raise BadRequest({"url": checked.exposure})
+    _check_room(known, name, route)
+    return ChangePlan(
+        changes=(f"send alerts to {route.target}",),
+        warnings=checked.cautions,
+        question=f"Add notification target {name} anyway?" if checked.cautions else None,
+    )
+
+
+def _secured(route: Route, checked: Result) -> Route:
+    """Return a route that needs TLS for its password. That is in its URL, so that nodes of any release obey it."""
+    if not checked.tls_options:
+        return route
+    return replace(route, url=route.url + ("&" if "?" in route.url else "?") + checked.tls_options)
+
+
+def _is_there(known: Mapping[str, Route], name: str, route: Route) -> bool:
+    return name in known and replace(known[name], added=route.added) == route
+
+
+def _check_room(known: Mapping[str, Route], name: str, route: Route) -> None:
+    """Raise Busy if other routes prevent this one."""
+    if name in known:
+        raise Busy(f"notification target {name!r} already exists with other values: remove it, or use another name")
+    if twin := next((other for other in known if known[other].url == route.url == routes.PROXMOX), None):
+        raise Busy(
+            f"notification target {twin!r} already hands alerts to Proxmox VE, whose matchers choose the targets"
+        )
+    if len(known) >= routes.LIMIT:
+        raise Busy(f"there are already {routes.LIMIT} notification targets; remove one")
+
+
+async def _check_proxmox(store: Store, route: Route) -> Result:
+    """Raise Refused unless every agent can send to the route; StoreError."""
+    if not platform_of(store).has_notifications:
+        raise Refused(f"the cluster store is not that of Proxmox VE; use `{routes.LOCAL_ROOT}` or another URL")
+    if route.url != routes.PROXMOX:
+        raise Refused(f"write exactly `{routes.PROXMOX}`; the matchers of Proxmox VE choose the targets")
+    if why := await why_unread(store, "0.5", "cannot send to this notification target"):
+        raise Refused(why)
+    return Result()
+
+
+async def remove(store: Store, name: str, consent: Consent) -> bool:
+    """Remove a route and the messages that wait for it, and return whether it was removed.
+
+    Raises Refused, StoreError.
+    """
+    known = await _read(store)
+    if not consent.allows(_plan_removal(known, name)):
+        return False
+
+    def change(content: bytes | None) -> bytes | None:
+        current = _in_use(store, content)
+        if current.pop(name, known[name]) != known[name]:
+            raise Conflict(f"notification target {name} was replaced meanwhile; try again")
+        return routes.encode(current) or BLANK[routes.FILE]  # without a file, the default would return
+
+    async with noted(store, f"removed notification target {name}"):
+        await removals.note(store, routes.mark(name, known[name]), "removed")
+        await change_file(store, routes.FILE, change)
+    await _notify(store, name, None)
+    return True
+
+
+def _plan_removal(known: Mapping[str, Route], name: str) -> ChangePlan:
+    if name not in known:
+        return ChangePlan(no_change=f"there is no notification target {name[:64]!r}{typed_names.hint(name, known)}")
+    question = f"Remove notification target {name}?"
+    if len(known) == 1:
+        question = f"Remove the last notification target, {name}? pathfleet then sends no alert, even for an outage."
+    return ChangePlan(changes=(f"stop sending alerts to {known[name].target}",), question=question)
+
+
+async def _notify(store: Store, name: str, state: RouteState | None, *, is_first: bool = False) -> None:
+    """Write the change to the record as well: on Proxmox VE, agents do not see that a private file changed."""
+
+    def change(known: Record) -> Record:
+        others = {other: each for other, each in known.routes.items() if other != name}
+        return replace(known, routes={**others, name: state} if state else others)
+
+    with suppress(LaterRelease):  # the route is stored already
+        before, after = await change_record(store, change)
+        now = int(time.time())
+        dropped = (left for left in deliveries.waiting(before or after) if left.route == name and state is None)
+        ended = [deliveries.given_up(left, "the notification target was removed", now) for left in dropped]
+        # restored routes have no record, but may have got messages
+        await alert_deliveries.add(store, ended, before if is_first else before or Record(), after, now)
+
+
+async def change_record(store: Store, change: Callable[[Record], Record]) -> tuple[Record | None, Record]:
+    """Return the record before and after a change. Raises StoreError."""
+    before, after = None, Record()
+
+    def changed(content: bytes | None) -> bytes:
+        nonlocal before, after
+        before = None if content is None else record.decode(content)
+        after = change(before or Record())
+        return record.encode(after)
+
+    await change_file(store, record.FILE, changed, form=record.FORM)
+    return before, after
+
+
+async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
+    """Send a test message to a route. Return after the server accepted it. Raises NotFound, PathfleetError.
+
+    The route then gets the messages that wait for it, and those that it lost no longer count. After a refusal, it
+    is failing until it accepts a message.
+    """
+    route = await named(store, name)
+    text = f"Node {store.node} sent this message to test the notification target {name}.\n"
+    title = "Test message from pathfleet"
+    message = Message(message_id("test", name, str(now)), "test", "info", now, title, text, (name,))
+    try:
+        targets = await deliver(route, message)
+    except PathfleetError as error:
+        is_partly = isinstance(error, PartlyDelivered)
+        delivery = deliveries.of_message(message, name, "partly" if is_partly else "given-up", now, str(error))
+        await _keep_result(store, partial(failing, name=name, error=str(error), since=now), delivery)
+        raise
+    delivery = deliveries.of_message(message, name, "sent", now, targets=targets)
+    await _keep_result(store, partial(outbox.tested, route=name, now=now), delivery)
+    return Sent(message.id, targets)
+
+
+async def _keep_result(store: Store, result: Callable[[Record], Record], delivery: Delivery) -> None:
+    with suppress(StoreError):  # the caller gets the result of the test anyway
+        before, after = await change_record(store, result)
+        await alert_deliveries.add(store, [delivery], before or Record(), after, delivery.time)
+
+
+def failing(known: Record, name: str, error: str | None, since: int) -> Record:
+    """Return the record after a route refused a message that is not in it. The others keep their tries."""
+    before = known.routes.get(name, RouteState())
+    return replace(known, routes={**known.routes, name: replace(before, failing=before.failing or since, error=error)})
+
+
+async def _read(store: Store) -> dict[str, Route]:
+    await refuse_lost(store, [routes.FILE])
+    file = await store.read(routes.FILE)
+    return _in_use(store, file.content if file else None)
+
+
+def _in_use(store: Store, content: bytes | None) -> dict[str, Route]:
+    return routes.in_use(content, has_default=platform_of(store).has_notifications)
+
+
+async def named(store: Store, name: str) -> Route:
+    """Return a route. Raises NotFound, StoreError."""
+    known = await _read(store)
+    if name not in known:
+        hint = typed_names.hint(name, known)
+        raise NotFound(f"there is no notification target {name!r}{hint}; `pathfleet alerts routes` lists them")
+    return known[name]

@@ -1,0 +1,201 @@
+"""Report a failure of the store itself, when the record of alerts cannot be written.
+
+All nodes prepare the same message. In turn, they send it to the routes that did not accept it from another node. When
+the store is back, one of them writes the alert to the record, which sends what is left, and the end. So both arrive,
+whichever nodes crash. The message is repeated only if the node that sent it does not respond. A failure that ends
+before the first turn has no message.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from functools import partial
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.cluster.alerts.routes import failing
+from pathfleet.core.alerts import outbox
+from pathfleet.core.alerts.clock_steps import on_this_clock
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.decision import Now, follow, message_id
+from pathfleet.core.alerts.record import Message, Record, RouteState
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.matrix.causes import STORE_TITLE
+from pathfleet.errors import PathfleetError
+from pathfleet.system.process.state_file import StateFile, written
+
+log = logging.getLogger(__name__)
+
+#: A restart of the store takes less time.
+OUTAGE_SECONDS: Final = 90
+#: Nodes take turns with this interval, which is longer than a delivery. The first turn is one interval later, because
+#: nodes do not notice the failure at the same time.
+TURN_SECONDS: Final = 30
+_ID: Final = "store"
+_MEANWHILE: Final = "Until the cluster store works, each node reports only its own lost LUNs, stalls and failed I/O."
+
+
+class Elsewhere(Struct, frozen=True):
+    """Whether the cluster store `works` on other nodes, and the notification targets that `accepted` the message."""
+
+    works: bool = False
+    accepted: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, nodes: Sequence[Elsewhere]) -> Elsewhere:
+        """Return the answers of several nodes as one."""
+        return cls(any(each.works for each in nodes), tuple({route for each in nodes for route in each.accepted}))
+
+
+#: Delivers a message. Returns the reason if the server did not accept it.
+Try = Callable[[Route, Message], Awaitable[str | None]]
+#: Asks the other nodes.
+Ask = Callable[[], Awaitable[Elsewhere]]
+
+
+class Outage:
+    """The message about a failure of the store. `file` keeps it over a restart."""
+
+    def __init__(self, node: str, deliver: Try, ask: Ask, file: StateFile[Record] | None = None) -> None:
+        self._node = node
+        self._deliver = deliver
+        self._ask = ask
+        self._file = file
+        self._since: int | None = None
+        self._turn = -1
+        #: The report was prepared without the record, so its number of earlier outages may be out of date.
+        self._is_count_old = False
+        #: The record must not take the message over while this node sends it.
+        self._sending = asyncio.Lock()
+        #: The alert, its message for the routes that have not accepted it, and the number of earlier outages.
+        self._report = Record()
+        try:
+            self._report = (file and file.read()) or Record()
+        except PathfleetError as error:
+            log.warning("outage-unknown error=%s", error)
+
+    @property
+    def accepted(self) -> tuple[str, ...]:
+        """The routes that accepted the message about the current failure."""
+        waiting = {route for message in self._report.messages for route in message.to}
+        return tuple(route for alert in self._report.alerts.values() for route in alert.to if route not in waiting)
+
+    async def step(
+        self, why: str, now: Now, nodes: Sequence[str], known: Record, *, is_known_old: bool = False
+    ) -> None:
+        """Prepare the message if the failure lasts, and send it if it is the turn of this node.
+
+        `is_known_old`: the `known` record is from before the start of the agent.
+        """
+        async with self._sending:
+            self._is_count_old = is_known_old
+            await self._step(why, now, nodes, known)
+
+    async def _step(self, why: str, now: Now, nodes: Sequence[str], known: Record) -> None:
+        self._report, _ = on_this_clock(self._report, now)
+        self._since = min(self._since or now.time, now.time)
+        turn = (now.time - self._since - OUTAGE_SECONDS) // TURN_SECONDS
+        if turn < 0 or turn == self._turn or not now.routes:
+            return
+        self._turn = turn
+        is_next = turn > 0 and (turn - 1) % len(nodes) == nodes.index(self._node)
+        if self._report.alerts and not (is_next and self._report.messages):
+            return
+        other = await self._ask()
+        if other.works:
+            return
+        if not self._report.alerts:
+            await self._keep(self._prepared(why, now, known))
+        self._learn(other.accepted, now.time)
+        for route, message in outbox.due(self._report, now.time).items() if is_next else ():
+            if route not in now.routes:  # removed since the message was prepared
+                continue
+            error = await self._deliver(now.routes[route], message)
+            done = partial(outbox.refused, error=error) if error else partial(outbox.accepted, message=message.id)
+            await self._keep(done(self._report, route, now=now.time))
+
+    def condition(self, why: str) -> Condition:
+        """Return the failure as a problem."""
+        effect = f"{self._node} cannot use it: {why}."
+        remedy = f"Run `pathfleet store check` there. {_MEANWHILE}"
+        return Condition(_ID, _ID, "error", STORE_TITLE, effect, remedy, self._since)
+
+    def _prepared(self, why: str, now: Now, known: Record) -> Record:
+        """Return the alert and its message. Its id is the same on all nodes, and in no other cluster.
+
+        It has no link, because the web UI needs the store to check a token.
+        """
+        condition = self.condition(f"{why}. No other node responded with a working cluster store")
+        condition = replace(condition, action=f"run `pathfleet store check` on {self._node}", remedy=_MEANWHILE)
+        found = follow(Record(), replace(now, conditions=(condition,), page=None, history_page=None))
+        cluster = sorted(f"{name} {route.added}" for name, route in now.routes.items())
+        if self._is_count_old:  # with the id of an earlier failure, a mail program would hide the message
+            cluster.append(str(now.time // 3600))
+        name = message_id("begin", _ID, str(known.outages), *cluster)
+        return Record(
+            {_ID: replace(found.alerts[_ID], message=name)},
+            tuple(replace(message, id=name) for message in found.messages),
+            outages=known.outages,
+        )
+
+    def _learn(self, accepted: Iterable[str], now: int) -> None:
+        """Note what other nodes sent. They do not report when, so this uses the time of the message."""
+        for message in self._report.messages:
+            for route in {*accepted}.intersection(message.to):
+                self._report = outbox.accepted(self._report, route, message.id, min(message.time, now))
+
+    async def _keep(self, report: Record) -> None:
+        self._report = report
+        if self._file:
+            try:
+                await written(partial(self._file.replace, report))
+            except PathfleetError as error:
+                log.warning("outage-not-kept error=%s", error)
+
+    def into(self, known: Record) -> Record:
+        """Return the record with what could not be written to it, unless another node has done that."""
+        if not self._report.alerts or known.outages != self._report.outages:
+            return known
+        return replace(
+            self.with_results(known),
+            alerts={**known.alerts, **self._report.alerts},
+            messages=(*known.messages, *self._report.messages),
+            outages=known.outages + 1,
+        )
+
+    def with_results(self, known: Record) -> Record:
+        """Return the record with what the routes did with the message, unless it has a later success."""
+        for name, state in self._report.routes.items():
+            last = known.routes.get(name, RouteState()).accepted or 0
+            if state.accepted and state.accepted > last:
+                known = outbox.accepted(known, name, "", state.accepted)
+            elif state.failing and state.failing > last:
+                known = failing(known, name, state.error, state.failing)
+        return known
+
+    async def back(self, known: Record) -> None:
+        """Forget the failure after the store works again, unless the record still needs the report."""
+        async with self._sending:
+            if self._is_count_old and self._report.alerts and _ID not in known.alerts:  # it still needs its end
+                await self._keep(replace(self._report, outages=known.outages))
+            self._is_count_old = False
+            if self._report.alerts and (known.outages != self._report.outages or await self._was_never_due()):
+                await self._keep(Record())
+            if not self._report.alerts:
+                self._since, self._turn = None, -1
+
+    async def _was_never_due(self) -> bool:
+        """Return whether the failure ended before the first turn, and no other node has sent its message."""
+        is_from_before_restart = any(alert.since != self._since for alert in self._report.alerts.values())
+        if self._turn > 0 or is_from_before_restart or self.accepted:
+            return False
+        return not (await self._ask()).accepted
+
+    async def compare(self, now: int) -> None:
+        """Learn what other nodes sent, before the record takes the message over."""
+        if self._report.messages:
+            self._learn((await self._ask()).accepted, now)

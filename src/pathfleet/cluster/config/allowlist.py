@@ -1,0 +1,112 @@
+"""Add a LUN to the allowlist by WWID or name, and expect it on the nodes that see it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from msgspec.structs import replace
+
+from pathfleet.cluster.config import config_files, old_releases
+from pathfleet.cluster.config.plan import Plan
+from pathfleet.cluster.storage import lun_list
+from pathfleet.cluster.storage.lun_list import Ask, LunsSeen
+from pathfleet.cluster.view import live
+from pathfleet.core.config import configuration
+from pathfleet.core.fabric.answers.lookup import refuse_label
+from pathfleet.core.text import typed_names
+from pathfleet.errors import BadRequest
+from pathfleet.store import Store
+
+
+class Unseen(BadRequest, code="lun-unseen"):
+    """No node sees the LUN, so its name may be misspelled."""
+
+
+async def plan_addition(
+    store: Store,
+    ask: Ask,
+    name: str,
+    properties: Mapping[str, str],
+    *,
+    others: Sequence[str] = (),
+    digest: str | None = None,
+    may_be_unseen: bool = False,
+) -> Plan:
+    """Plan to add a LUN, given its WWID, its alias, or the name of its map on a node, and perhaps `others`.
+
+    If every node responds and only some see the LUN, sets `nodes` to those. A LUN that no node sees is a danger if it
+    `may_be_unseen`, and otherwise raises Unseen. Also raises what `config_files.plan` does.
+    """
+    seen = await lun_list.seen(store, ask)
+    current = await config_files.read(store)
+    allowed = current.configuration.wwids
+    new: dict[str, dict[str, str]] = {}
+    notes, unseen = [], []
+    for typed in (name, *others):
+        wwid = await _wwid(store, seen, typed)
+        if wwid in allowed and properties.items() <= allowed[wwid].items():
+            continue
+        new[wwid] = dict(properties)
+        having = _having(seen, wwid)
+        if not having:
+            if wwid == typed:
+                refuse_label(typed, (await live.look(store)).labels)
+            unseen.append(_unseen(seen, typed))
+        elif "nodes" not in properties:
+            nodes, note = await _expected(store, seen, having)
+            new[wwid] |= {"nodes": nodes} if nodes else {}
+            notes.append(note)
+    if not new:
+        return Plan(current, current, no_change=f"LUN {', '.join((name, *others))} is already on the allowlist")
+
+    def edit(text: str) -> str:
+        for wwid, values in new.items():
+            text = configuration.add_wwid(text, wwid, values)
+        return text
+
+    planned = await config_files.plan(store, edit, digest=digest)
+    if unseen and not may_be_unseen:
+        raise Unseen({"wwid": unseen[0]})
+    return replace(planned, warnings=(*planned.warnings, *dict.fromkeys(filter(None, notes))), dangers=tuple(unseen))
+
+
+async def _wwid(store: Store, seen: LunsSeen, name: str) -> str:
+    """Return the WWID for a WWID, an alias in the configuration, or the name of a map."""
+    names = [(lun.wwid, lun.alias) for lun in seen.luns]
+    if not any(name in pair for pair in names):
+        names += (
+            pair for values in (await store.all_values()).values() for pair in lun_list.map_names(values).items()
+        )
+    return typed_names.lun(name, names)
+
+
+def _having(seen: LunsSeen, wwid: str) -> list[str]:
+    """Return the nodes that have a disk or a map of the LUN."""
+    return [
+        node for lun in seen.luns if lun.wwid == wwid for node, there in lun.nodes.items() if there.disks or there.map
+    ]
+
+
+def _unseen(seen: LunsSeen, name: str) -> str:
+    silent = f"; {', '.join(seen.silent)} did not respond" if seen.silent else ""
+    hint = typed_names.lun_hint(name, ((lun.wwid, lun.alias) for lun in seen.luns if not lun.allowed))
+    return (
+        f"no node sees a LUN {name[:127]!r}{hint}{silent}. `pathfleet config lun list` lists the LUNs that nodes see,"
+        " and `pathfleet storage rescan` finds more"
+    )
+
+
+async def _expected(store: Store, seen: LunsSeen, having: list[str]) -> tuple[str | None, str | None]:
+    """Return the value of `nodes` for the LUN, or None to leave it unset, with a note for the admin."""
+    if seen.silent:
+        node, why = next(iter(seen.silent.items()))
+        others = f" ({len(seen.silent) - 1} more did not respond)" if len(seen.silent) > 1 else ""
+        return None, f"the LUN is not limited to certain nodes, because node {node} did not respond: {why}{others}"
+    if len(having) == len(seen.nodes):
+        return None, None
+    try:
+        await old_releases.refuse_unread(store, ("nodes",))
+    except old_releases.Unread as error:
+        return None, f"`nodes` is not set: {error}"
+    nodes = ",".join(having)
+    return nodes, f"`nodes` is set to {nodes} because only these nodes see the LUN; each one expects it from now on"

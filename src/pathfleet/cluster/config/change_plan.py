@@ -1,0 +1,104 @@
+"""Decide what a change of the configuration tells, when it asks, and when it is refused.
+
+| the change                                                                      | is          |
+|---------------------------------------------------------------------------------|-------------|
+| hides a map in use, or removes the LUN of a storage                             | a danger    |
+| renames a map that the configuration of a guest names                           | a danger    |
+| meets a node on which a reconfigure does harm                                   | a danger    |
+| hides a map whose users are unknown, or can hide one on a node without a reply  | unchecked   |
+| alters queueing, or how a map in use chooses and checks its paths               | a question  |
+| hides or renames a map, removes something, or replaces a node's own values      | a question  |
+| comes while paths are down, or during maintenance                               | a question  |
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from msgspec import Struct
+
+from pathfleet.cluster.config.plan import Plan
+from pathfleet.cluster.config.review import Review, named
+from pathfleet.core.config import record
+from pathfleet.core.config.renames import Rename
+from pathfleet.core.text.plan import ChangePlan
+
+
+class Harm(Struct, frozen=True):
+    """What a change does to the users of maps. `disturbs`: it alters the I/O of a map that may be in use."""
+
+    dangers: tuple[str, ...] = ()
+    unchecked: tuple[str, ...] = ()
+    affected: tuple[str, ...] = ()
+    disturbs: bool = False
+
+
+def of(plan: Plan, review: Review, harm: Harm, renames: Collection[Rename], warnings: Collection[str]) -> ChangePlan:
+    """Return the plan of a change that gives new names to the maps in `renames`. `warnings` can include dangers."""
+    if not plan.changes and not renames:
+        return ChangePlan(no_change=plan.no_change or _why_no_change(review))
+    dangers = (*plan.dangers, *harm.dangers, *review.dangers_on_nodes, *guests_losing_names(renames))
+    objections = {*dangers, *harm.unchecked}
+    question = None
+    if renames:
+        question = "Write this and rename the maps?" if plan.changes else "Rename these maps?"
+    elif plan.always_asks or harm.disturbs or _removes(plan) or _can_harm(plan, review):
+        question = "Write this for the whole cluster?"
+    return ChangePlan(
+        changes=(*_summary(plan), *review.sentences, *renaming(renames), *_keeping(plan, review, renames)),
+        affected=harm.affected,
+        warnings=(*(warning for warning in warnings if warning not in objections), *review.unknown_nodes),
+        dangers=dangers,
+        unchecked=harm.unchecked,
+        question=question,
+    )
+
+
+def _why_no_change(review: Review) -> str:
+    if review.renames:
+        return "the configuration has this alias, and no new name of a map is confirmed"
+    return "the cluster configuration is already like this"
+
+
+def _summary(plan: Plan) -> Iterator[str]:
+    if plan.changes:
+        yield f"cluster: {record.summary(plan.before.files, plan.after.files)}"
+
+
+def _keeping(plan: Plan, review: Review, renames: Collection[Rename]) -> Iterator[str]:
+    if plan.is_import and not renames:
+        nodes_by_names: dict[tuple[str, str], list[str]] = {}
+        for rename in review.renames:
+            nodes_by_names.setdefault((rename.before, rename.after), []).append(rename.node)
+        for (before, after), nodes in nodes_by_names.items():
+            yield f"{named(nodes)}: map {before} keeps its name, unless you confirm the name {after}"
+
+
+def _removes(plan: Plan) -> bool:
+    luns = plan.before.configuration.wwids.keys() - plan.after.configuration.wwids.keys()
+    return bool(luns or (plan.before.overrides and not plan.after.overrides))
+
+
+def _can_harm(plan: Plan, review: Review) -> bool:
+    may_replace_values = plan.is_first and review.unknown and not plan.after.configuration.empty
+    return bool(review.dangers or review.cautions or review.hidden or review.replaced or may_replace_values)
+
+
+def renaming(renames: Collection[Rename]) -> Iterator[str]:
+    """Yield a sentence for each new name, with the nodes that have the same users."""
+    nodes_by_rename: dict[tuple[str, str, tuple[str, ...]], list[str]] = {}
+    for rename in renames:
+        nodes_by_rename.setdefault((rename.before, rename.after, rename.used_by), []).append(rename.node)
+    for (before, after, users), nodes in nodes_by_rename.items():
+        use = f"; in use by: {'; '.join(users)}" if users else ""
+        yield f"{named(nodes)}: map {before} gets the name {after}{use}"
+
+
+def guests_losing_names(renames: Collection[Rename]) -> Iterator[str]:
+    """Yield the danger for each guest that cannot start after a rename."""
+    for rename in renames:
+        for guest in rename.needed_by:
+            yield (
+                f"{guest} on {rename.node} cannot start without /dev/mapper/{rename.before}; first change that path"
+                f" to /dev/disk/by-id/dm-uuid-mpath-{rename.wwid}"
+            )

@@ -1,0 +1,281 @@
+"""Read, plan and write the cluster configuration: `multipath.cfg` and `multipath-overrides.conf` in the store.
+
+Each file has its own digest and lock. A plan shows a change and rejects what multipathd cannot use. `write` writes it
+unless a file has changed since. A cleared file stays in the store, empty, because a missing one means a lost store.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection, Mapping
+from contextlib import AsyncExitStack
+
+from msgspec.structs import replace
+
+from pathfleet.cluster.config import namespaces, old_releases, rollout_state
+from pathfleet.cluster.config.plan import Current, Plan, Published, examined
+from pathfleet.cluster.config.record import recorded
+from pathfleet.cluster.platform import proxmox
+from pathfleet.cluster.store import losses
+from pathfleet.cluster.view import live
+from pathfleet.core.config import configuration, renames
+from pathfleet.core.config import proxmox as proxmox_files
+from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
+from pathfleet.core.config.record import Files
+from pathfleet.core.config.renames import Rename
+from pathfleet.core.fabric.answers.lookup import refuse_label
+from pathfleet.core.report import node
+from pathfleet.core.report import proxmox as proxmox_report
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.storage.storagecfg import Storage
+from pathfleet.core.text.typed_names import UnknownLun, lun_hint
+from pathfleet.core.text.words import SHORT_DIGEST
+from pathfleet.errors import BadRequest, Conflict, Malformed
+from pathfleet.store import File, Store
+from pathfleet.store.common.extras import extras, values_with
+
+#: Returns the changed text of multipath.cfg, like the functions of `core.config.configuration`.
+Edit = Callable[[str], str]
+
+
+async def read(store: Store) -> Current:
+    """Return both files. Raises StoreError."""
+    file, overrides = await store.read(FILE), await store.read(OVERRIDES_FILE)
+    by_proxmox = await proxmox.configures(store)
+    return Current(_content(file), _content(overrides), _revision(file), _revision(overrides), by_proxmox)
+
+
+async def read_to_show(store: Store) -> Current:
+    """Return both files, unless one only looks empty. Raises Lost, StoreError."""
+    await losses.refuse_lost(store, losses.CONFIGURATION)
+    return await read(store)
+
+
+async def published(store: Store) -> Published:
+    """Return the reports of all nodes about themselves, None for an invalid one. Raises StoreError."""
+    known: Published = {}
+    for name, value in sorted((await values_with(store, node.KEY)).items()):
+        try:
+            known[name] = node.decode(value)
+        except Malformed:
+            known[name] = None
+    return known
+
+
+async def plan(store: Store, edit: Edit, *, digest: str | None = None) -> Plan:
+    """Return a planned edit of multipath.cfg. `digest` is that of the file that the client has read.
+
+    Raises Conflict if the file has another digest, BadRequest for an alias that the overrides give to another LUN,
+    Unread for a property that a member does not support, Refused for one that Proxmox VE does not support, and what
+    `edit` raises; StoreError.
+    """
+    before = await read(store)
+    refuse_stale(FILE, before.digest, digest)
+    try:
+        after = _edited(before, before.overrides, edit)
+    except UnknownLun as error:
+        refuse_label(error.text, (await live.look(store)).labels)
+        raise
+    return await _examined(store, before, after)
+
+
+def _edited(before: Current, overrides: str, edit: Edit) -> Current:
+    text = before.text
+    if before.by_proxmox:
+        text, overrides = proxmox_files.edited(text, overrides, edit)
+        return replace(before, content=_written(text), overrides_content=_encoded(overrides))
+    return replace(before, content=_written(edit(text)))
+
+
+async def plan_overrides(store: Store, text: str, *, digest: str | None = None) -> Plan:
+    """Return a planned change of the overrides, without trailing spaces. Raises BadOverrides, Conflict, StoreError."""
+    before = await read(store)
+    refuse_stale(OVERRIDES_FILE, before.overrides_digest, digest)
+    if before.by_proxmox:
+        proxmox_files.refuse_luns(text)
+    return await _examined(store, before, replace(before, overrides_content=_encoded(text)), strict=True)
+
+
+async def plan_both(store: Store, before: Current, text: str, overrides: str) -> Plan:
+    """Return a planned change of both files from `before`. Raises BadOverrides, Unread, StoreError."""
+    if before.by_proxmox:
+        proxmox_files.refuse_luns(overrides)
+        after = _edited(before, overrides, lambda shown: _with_defaults_of(shown, text))
+    else:
+        after = replace(before, content=_written(text), overrides_content=_encoded(overrides))
+    return await _examined(store, before, after, strict=True)
+
+
+def _with_defaults_of(shown: str, text: str) -> str:
+    known = configuration.parse(shown).defaults
+    return configuration.set_defaults(text, known) if known else text
+
+
+async def plan_files(store: Store, before: Current, files: Files, *, digest: str | None = None) -> Plan:
+    """Return a planned change to earlier files. `digest` is the combined one that the client has read.
+
+    Raises Conflict, BadOverrides, Unread, StoreError.
+    """
+    refuse_stale("the configuration", before.combined_digest, digest)
+    after = replace(before, content=files.content, overrides_content=files.overrides)
+    if before.by_proxmox and after.content != before.content and after.configuration.has_defaults:
+        after = _edited(after, after.overrides, lambda same: same)  # Proxmox VE would drop them from multipath.cfg
+    return await _examined(store, before, after, strict=before.overrides_content != files.overrides)
+
+
+async def _examined(store: Store, before: Current, after: Current, *, strict: bool = False) -> Plan:
+    # Proxmox VE does not need pathfleet on the members
+    if not after.by_proxmox and (
+        news := old_releases.news(after.configuration) - old_releases.news(before.configuration)
+    ):
+        await old_releases.refuse_unread(store, news)
+    await namespaces.refuse_properties(store, before.configuration, after.configuration, by_proxmox=after.by_proxmox)
+    planned = await asyncio.to_thread(examined, before, after, await published(store), strict=strict)
+    return replace(planned, dangers=await _storages_losing_luns(store, before, after))
+
+
+async def plan_removal(store: Store, name: str, *, digest: str | None = None) -> Plan:
+    """Return the planned removal of a LUN, given its WWID or alias. Raises NotFound for a label, Conflict."""
+    before = await read(store)
+    configured = before.configuration
+    if configured.wwid_of(name) not in configured.wwids:
+        refuse_label(name, (await live.look(store)).labels)
+        hint = lun_hint(name, configured.names)
+        return Plan(before, before, no_change=f"the allowlist has no LUN with the WWID or alias {name[:127]!r}{hint}")
+    return await plan(store, lambda text: configuration.remove_wwid(text, name), digest=digest)
+
+
+async def plan_clear(store: Store, *, digest: str | None = None) -> Plan:
+    """Return a plan to empty both files. `digest` is the combined one. Raises Conflict, StoreError."""
+    before = await read(store)
+    refuse_stale("the configuration", before.combined_digest, digest)
+    if before.by_proxmox:
+        proxmox_files.refuse_unsupported(configuration.parse(""), before.configuration)
+    after = replace(before, content=b"", overrides_content=b"")
+    dangers = await _storages_losing_luns(store, before, after)
+    return Plan(
+        before,
+        after,
+        creates=before.revision is None or await losses.is_gone(store, FILE, before.content),
+        dangers=dangers,
+        always_asks=True,
+        no_change="the cluster store has no configuration",
+    )
+
+
+async def _storages_losing_luns(store: Store, before: Current, after: Current) -> tuple[str, ...]:
+    removed = before.configuration.wwids.keys() - after.configuration.wwids.keys()
+    used = await users(store) if removed else {}
+    return tuple(
+        f"storage {', '.join(used[wwid])} uses LUN {wwid}, which would lose its settings or its map;"
+        " remove the storage first"
+        for wwid in sorted(removed)
+        if used.get(wwid)
+    )
+
+
+async def users(store: Store) -> dict[str, list[str]]:
+    """Return the storages on each LUN, also those whose volume group Proxmox VE found there. Raises StoreError."""
+    found, known = await consumers(store), (await storages(store)).values()
+    for wwid, group in proxmox_report.groups(await store.all_values()) if extras(store).may_have_proxmox else ():
+        names = found.setdefault(wwid, [])
+        names += [each.id for each in known if each.vgname == group and each.id not in names]
+    return found
+
+
+async def consumers(store: Store) -> dict[str, list[str]]:
+    """Return the storages that name each LUN as their base, including disabled ones. Raises StoreError."""
+    known = await storages(store)
+    found: dict[str, list[str]] = {}
+    for storage in known.values():
+        if wwid := storagecfg.lun_below(known, storage.base):
+            found.setdefault(wwid, []).append(storage.id)
+    return found
+
+
+async def storages(store: Store) -> Mapping[str, Storage]:
+    """Return the storages by name. Raises StoreError."""
+    return storagecfg.parse(_content(await store.read(storagecfg.FILE)).decode(errors="replace")).storages
+
+
+async def write(store: Store, planned: Plan, *, no_canary: bool = False, confirmed: Collection[Rename] = ()) -> None:
+    """Write a plan and start its rollout, without a canary node if `no_canary`.
+
+    `confirmed` are the maps that get their configured names; all others keep the old ones. Raises Conflict if a file
+    has changed since the plan was made, and then writes nothing; StoreError.
+    """
+    await proxmox.refuse(store)
+    before, after = planned.before, planned.after
+    changed: dict[str, tuple[bytes, str | None]] = {}
+    # the overrides first: they may hide what the other file allows
+    if before.overrides_content != after.overrides_content:
+        changed[OVERRIDES_FILE] = after.overrides_content, before.overrides_revision
+    if before.content != after.content or planned.creates:
+        changed[FILE] = after.content, before.revision
+    async with AsyncExitStack() as locks:
+        for name in (*changed, *([renames.FILE] if confirmed else [])):
+            await locks.enter_async_context(store.lock(name))
+        # the first write detects its own conflict, but the others must not fail after it
+        await _refuse_changed(store, {name: changed[name][1] for name in [*changed][0 if confirmed else 1 :]})
+        if confirmed or FILE in changed:  # the confirmations of an alias that changes must end
+            await rollout_state.confirm(store, confirmed, after.configuration.aliases)
+        async with recorded(store, before.files, after.files, reverts=planned.reverts):
+            for name, (content, revision) in changed.items():
+                try:
+                    await store.swap(name, content, revision)
+                except Conflict as error:
+                    raise _conflict(name) from error
+    if not changed:
+        return
+    # another client may have written the file that this plan does not change
+    if FILE not in changed:
+        after = replace(after, content=_content(await store.read(FILE)))
+    elif OVERRIDES_FILE not in changed:
+        after = replace(after, overrides_content=_content(await store.read(OVERRIDES_FILE)))
+    # last, because nodes that find new files without it use a canary node, which is always safe
+    await rollout_state.begin(store, after.wanted_digest, no_canary=no_canary)
+
+
+async def _refuse_changed(store: Store, revisions: Mapping[str, str | None]) -> None:
+    for name, revision in revisions.items():
+        if _revision(await store.read(name)) != revision:
+            raise _conflict(name)
+
+
+def refuse_stale(name: str, digest: str, expected: str | None) -> None:
+    """Raise Conflict if the client has read another digest of `name`."""
+    if expected is not None and len(expected) == SHORT_DIGEST:
+        digest = digest[:SHORT_DIGEST]
+    if expected is not None and expected != digest:
+        raise _conflict(name, f": its digest is {digest}, not {expected}")
+
+
+def _conflict(name: str, why: str = "") -> Conflict:
+    return Conflict.advising(
+        f"{name} has changed since it was read{why}; nothing was written", "read it again, merge and retry"
+    )
+
+
+def trimmed(text: str) -> str:
+    """Return a text without spaces at the end of lines and without empty lines at its end."""
+    body = "\n".join(line.rstrip() for line in text.split("\n")).rstrip()
+    return f"{body}\n" if body else ""
+
+
+def _encoded(overrides: str) -> bytes:
+    try:
+        return trimmed(overrides).encode()
+    except UnicodeEncodeError as error:
+        raise BadRequest({"content": f"character {error.start + 1} cannot be written as UTF-8"}) from error
+
+
+def _written(text: str) -> bytes:
+    return text.encode(errors="surrogateescape")
+
+
+def _content(file: File | None) -> bytes:
+    return file.content if file else b""
+
+
+def _revision(file: File | None) -> str | None:
+    return file.revision if file else None

@@ -1,0 +1,180 @@
+"""Name the possible users of the maps that a change of the configuration renames, hides or alters."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import accumulate
+from typing import Final, TypeVar, cast
+
+from msgspec import Struct
+
+from pathfleet.cluster.client.node_tasks import REPAIR_NODE, Nodes
+from pathfleet.cluster.config.change_plan import Harm
+from pathfleet.cluster.storage import guard
+from pathfleet.cluster.view import live
+from pathfleet.core.config.effects import Effects
+from pathfleet.core.config.map_names import Kept
+from pathfleet.core.config.renames import Rename
+from pathfleet.core.config.rollout.map_changes import some
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.report.users import GROUP, User
+from pathfleet.core.storage.tasks import LunTask, Task
+from pathfleet.core.text import typed_names
+from pathfleet.core.use import reports
+from pathfleet.core.use.guests.last_known import title
+from pathfleet.core.use.guests.usage import Target, Usage
+from pathfleet.errors import CannotTell
+from pathfleet.store import Store
+
+_R = TypeVar("_R")
+
+#: Each query runs LVM on a node, so only reports and the configurations of guests count for further LUNs.
+_QUERIED_LUNS: Final = 16
+#: The users of further maps stay unknown. A LUN counts once for each node.
+_CHECKED_MAPS: Final = 2000
+#: A plan names this many guests and mounts.
+_AFFECTED: Final = 64
+_KEEP_OR_STOP: Final = "keep the map, or end that use first"
+_TOO_MANY: Final = "the change affects too many maps"
+
+
+async def of_renamed(store: Store, nodes: Nodes, renamed: Mapping[str, Collection[Kept]]) -> tuple[Rename, ...]:
+    """Return the renames of some maps by node, with the users of each map. Raises StoreError."""
+    maps = {node: {kept.wwid: kept.name for kept in of_node} for node, of_node in renamed.items()}
+    found = await _usages(store, nodes, maps, by_name=True)
+    renames = []
+    for node, of_node in renamed.items():
+        for kept in of_node:
+            usage = found[kept.wwid, kept.name]
+            guests = tuple(reference.guest.title for reference in usage.configured if reference.guest.node == node)
+            renames.append(Rename(node, kept.wwid, kept.name, kept.wanted, tuple(_on_node(usage, node)), guests))
+    return tuple(renames)
+
+
+def _on_node(usage: Usage, node: str) -> Iterator[str]:
+    yield from map(str, usage.holders.get(node, ()))
+    yield from (str(seen) for seen in usage.last_seen if seen.node == node and seen.named)
+    for reference in usage.configured:
+        if reference.guest.node == node:
+            yield f"{reference.guest.title} needs the old name for {reference.places}"
+    if node in usage.silent:
+        yield f"unknown: {usage.silent[node]}"
+    yield from (f"unknown: {why}" for why in usage.unread)
+
+
+async def harm(
+    store: Store,
+    nodes: Nodes,
+    hidden: Mapping[str, Mapping[str, str]],
+    found: Mapping[str, Effects],
+    estimated: Mapping[str, Effects],
+) -> Harm:
+    """Return what a change does to the users of maps. Raises StoreError.
+
+    `hidden` has by node and WWID the names of the maps that may lose all paths. `found` are the effects on the nodes
+    that responded, and `estimated` those on the others.
+    """
+    everywhere = {**found, **estimated}
+    touched = {node: there.steered.union(there.hidden) for node, there in everywhere.items()}
+    if not any(touched.values()):
+        return Harm()
+    columns = (await live.look(store)).columns
+    reported = {node: _Reported.of(columns.get(node)) for node in touched}
+    dangers, unchecked = await _hidden_in_use(store, nodes, hidden, reported)
+    for node, there in estimated.items():
+        if there.hidden and not reported[node].has_shut_down:
+            maps = some(typed_names.in_order(_name(columns.get(node), wwid) for wwid in there.hidden))
+            unchecked.append(f"cannot check whether the change hides {maps} on {node} while in use; {REPAIR_NODE}")
+    affected = [f"{user} on {node}" for node, wwids in touched.items() for user in reported[node].users_of(wwids)]
+    has_unknown_users = any(wwids and not reported[node].is_complete for node, wwids in touched.items())
+    # the next user of an idle map also depends on its queueing
+    alters_queueing = any(there.alters_queueing for there in everywhere.values())
+    disturbs = bool(affected) or has_unknown_users or alters_queueing
+    if len(affected) > _AFFECTED:
+        affected[_AFFECTED:] = [f"{len(affected) - _AFFECTED} more"]
+    return Harm(tuple(dangers), tuple(unchecked), tuple(affected), disturbs)
+
+
+def _name(column: Column | None, wwid: str) -> str:
+    return (column and column.name_of(wwid)) or wwid
+
+
+class _Reported(Struct, frozen=True):
+    """The users in the last report of a node. `is_complete`: it has no others now."""
+
+    users: tuple[User, ...] = ()
+    is_complete: bool = False
+    has_shut_down: bool = False
+
+    @classmethod
+    def of(cls, column: Column | None) -> _Reported:
+        """Return the users of a node, which has no column if it never reported."""
+        if column is None:
+            return cls()
+        if column.published.info and column.published.info.shut_down:
+            return cls(is_complete=True, has_shut_down=True)
+        users = tuple(user for user in reports.last_reported(column).active if user.kind != reports.UNNAMED)
+        return cls(users, reports.is_current(column) and reports.has_all_openers(column))
+
+    def users_of(self, wwids: Collection[str]) -> list[str]:
+        """Return the guests and mounts on some LUNs, or else the volume groups."""
+        users = [user for user in self.users if not user.luns.isdisjoint(wwids)]
+        return [title(user) for user in users if user.kind != GROUP] or [title(user) for user in users]
+
+
+async def _hidden_in_use(
+    store: Store, nodes: Nodes, hidden: Mapping[str, Mapping[str, str]], reported: Mapping[str, _Reported]
+) -> tuple[list[str], list[str]]:
+    """Return the sentences about hidden maps that are in use, and about those that may be."""
+    dangers = []
+    names_by_doubt: dict[str, set[str]] = {}
+    for (wwid, name), usage in (await _usages(store, nodes, hidden, by_name=False)).items():
+        users, doubts = usage.users, usage.doubts
+        if _TOO_MANY in (*usage.unread, *map(str, usage.silent.values())):
+            where = usage.target.nodes or ()
+            users = users or tuple(
+                f"node {node}: {user}" for node in where for user in reported[node].users_of([wwid])
+            )
+            if all(reported[node].is_complete for node in where):
+                doubts = ()
+        if users:
+            dangers.append(f"the change can hide map {name}, which is in use: {'; '.join(users)}; {_KEEP_OR_STOP}")
+        elif doubts:
+            names_by_doubt.setdefault(doubts[0], set()).add(name)
+    unchecked = [
+        f"{some(typed_names.in_order(names))} may have unknown guests or mounts: {why}"
+        for why, names in names_by_doubt.items()
+    ]
+    return dangers, unchecked
+
+
+async def _usages(
+    store: Store, nodes: Nodes, maps: Mapping[str, Mapping[str, str]], *, by_name: bool
+) -> dict[tuple[str, str], Usage]:
+    """Return the users of maps by WWID and name. `by_name`: only guests that refer to the name count."""
+    on: dict[tuple[str, str], list[str]] = {}
+    for node, names in maps.items():
+        for map_ in names.items():
+            on.setdefault(map_, []).append(node)
+    if not on:
+        return {}
+    targets = [Target((wwid,), tuple(where), name if by_name else None) for (wwid, name), where in on.items()]
+    count = sum(total <= _CHECKED_MAPS for total in accumulate(map(len, on.values())))
+    limited = _Limited(nodes, [*dict.fromkeys(wwid for wwid, _ in on)][:_QUERIED_LUNS])
+    found = await guard.who_may_use(store, cast("Nodes", limited), targets[:count])
+    found += [Usage(target, unread=(_TOO_MANY,)) for target in targets[count:]]
+    return dict(zip(on, found, strict=True))
+
+
+class _Limited:
+    """Executors that are queried only about some LUNs."""
+
+    def __init__(self, nodes: Nodes, wwids: Sequence[str]) -> None:
+        self._nodes = nodes
+        self._wwids = wwids
+
+    async def do(self, node: str, task: Task[_R]) -> _R:
+        """Run a task on a node. Raises CannotTell for another LUN."""
+        if isinstance(task, LunTask) and task.wwid not in self._wwids:
+            raise CannotTell(_TOO_MANY)
+        return await self._nodes.do(node, task)

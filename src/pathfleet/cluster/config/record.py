@@ -1,0 +1,178 @@
+"""Record who changes the cluster configuration, storages and tokens, in the store.
+
+A writer records "begun", writes, and then records "done" or removes its entry. So no change is without an entry, and
+that of a killed writer stays "not finished".
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager, suppress
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.cluster.config import progress
+from pathfleet.cluster.config.author import COMMENT_LIMIT, author
+from pathfleet.cluster.storage import unfinished_work
+from pathfleet.cluster.store.retry import patiently
+from pathfleet.core.config import record
+from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
+from pathfleet.core.config.record import Change, Files, Record
+from pathfleet.core.storage.unfinished_work import Work
+from pathfleet.errors import BadRequest, Busy, Conflict, LockBusy, Malformed, NotFound, Refused, StoreError
+from pathfleet.store import File, Store, keep_aside
+from pathfleet.stored import Damaged
+
+log = logging.getLogger(__name__)
+
+#: The errors of an action that changed nothing.
+_REJECTIONS: Final = (BadRequest, Busy, Conflict, LockBusy, NotFound, Refused)
+_TRIES: Final = 20
+#: How long finished work waits for the store. It may hold a lock.
+_END_SECONDS: Final = 10.0
+
+
+async def read(store: Store) -> Record:
+    """Return the recorded changes. Raises Malformed, StoreError."""
+    file = await store.read(record.FILE)
+    return record.decode(file.content if file else None)
+
+
+async def settled(store: Store) -> Record:
+    """Return the record, whose last change is the one that left the current files. Raises Malformed, StoreError."""
+    file = await store.read(record.FILE)
+    for _ in range(_TRIES):
+        now, earlier = await files(store), file
+        if (file := await store.read(record.FILE)) == earlier:
+            break
+    return record.settled(record.decode(file.content if file else None), now, int(time.time()))
+
+
+@asynccontextmanager
+async def recorded(
+    store: Store,
+    before: Files,
+    after: Files,
+    *,
+    by_proxmox: bool = False,  # noqa: ARG001 - a released parameter: the entry always gets the files as they are
+    reverts: int | None = None,
+) -> AsyncIterator[None]:
+    """Record a change that the body writes, with the current author. Raises StoreError.
+
+    If the body fails and wrote nothing, the entry is removed. `reverts`: the change that it undoes.
+    """
+    if before == after:
+        yield
+        return
+    summary = ("" if reverts is None else f"reverts {reverts}: ") + record.summary(before, after)
+    change = await _begin(store, summary, after)
+    try:
+        with progress.step(f"changed the configuration: {summary}", _REJECTIONS):
+            yield
+    except BaseException as error:  # includes an interruption by the user
+        rejected = isinstance(error, _REJECTIONS)
+        await _end(store, lambda found, now: record.failed(found, change, before, after, now, rejected=rejected))
+        raise
+    await _end(store, lambda found, now: record.written(found, change, before, after, now), _END_SECONDS)
+
+
+async def note(store: Store, text: str) -> None:
+    """Record an action that changes no file, such as an accepted loss, with the current author. Raises StoreError."""
+    change = _entry(store, text[:COMMENT_LIMIT], None)
+    await _change(store, lambda found, now: record.added(found, change, now, now))
+
+
+@asynccontextmanager
+async def noted(
+    store: Store, text: str, *, rejections: tuple[type[Exception], ...] = _REJECTIONS, work: Work | None = None
+) -> AsyncIterator[None]:
+    """Record the action of the body, with the current author. Raises StoreError.
+
+    One of the `rejections` removes the entry. After another error, the action may be partly done, so the entry stays
+    "not finished". An action of several writes has no rejections. With `work`, an end between two steps is a problem.
+    """
+    number = (await _begin(store, text[:COMMENT_LIMIT])).id
+    made = progress.current()
+    try:
+        if work:
+            with progress.collected(made):
+                async with unfinished_work.tracked(store, work):
+                    yield
+        else:
+            with progress.step(text, rejections):
+                yield
+    except rejections:
+        if not (work and made.has_changed):
+            await _end(store, lambda found, _: record.without(found, number))
+        raise
+    await _end(store, lambda found, _: record.done(found, number), _END_SECONDS)
+
+
+async def files(store: Store) -> Files:
+    """Return the current files. Raises StoreError."""
+    found = [await store.read(name) for name in (FILE, OVERRIDES_FILE)]
+    return Files(*(file.content if file else b"" for file in found))
+
+
+def _entry(store: Store, comment: str | None, summary: str | None) -> Change:
+    return Change(0, int(time.time()), "", "", author().name, author().node or store.node, comment, summary)
+
+
+async def _begin(store: Store, summary: str, after: Files | None = None) -> Change:
+    change = _entry(store, author().comment, summary)
+    found = await _change(store, lambda found, now: record.begun(found, change, now, after))
+    return replace(change, id=found.changes[-1].id)
+
+
+async def _end(store: Store, edit: Callable[[Record, Files], Record], seconds: float = 0) -> None:
+    """End an entry. If the store fails, it stays "not finished", and the result of the work counts."""
+    try:
+        await patiently(lambda: _change(store, edit), seconds)
+    except (StoreError, Malformed) as error:
+        log.warning("change-not-recorded-as-finished error=%s", error)
+
+
+async def _change(store: Store, edit: Callable[[Record, Files], Record]) -> Record:
+    """Edit the record and return it. `edit` also gets the current files."""
+    for _ in range(_TRIES):
+        file, found = await _readable(store)
+        # after the record: each writer that changed the files since then also fails the swap
+        new = edit(found, await files(store))
+        with suppress(Conflict):
+            if new != found:
+                await store.swap(
+                    record.FILE, record.encode(new) if new.changes else None, file.revision if file else None
+                )
+            return new
+    raise Conflict(f"other writers keep changing {record.FILE}; try again")
+
+
+async def _readable(store: Store) -> tuple[File | None, Record]:
+    """Return the file and its record. A damaged one must not prevent a change."""
+    file = await store.read(record.FILE)
+    record.FORM.refuse_later(file.content if file else None)
+    with suppress(Damaged):
+        return file, record.decode(file.content if file else None)
+    await _recover(store)
+    file = await store.read(record.FILE)
+    return file, record.decode(file.content if file else None)
+
+
+async def _recover(store: Store) -> None:
+    """Keep a damaged record aside, and continue with its readable changes and an entry for the gap."""
+    file = await store.read(record.FILE)
+    if file is None:
+        return
+    try:
+        record.decode(file.content)
+    except Damaged as error:
+        aside, now = await keep_aside(store, record.FILE, file.content), await files(store)
+        log.warning("changes-damaged kept-as=%s error=%s", aside, error)
+        text = f"earlier changes may be missing: the record was damaged and is kept as {aside}"
+        gap = Change(0, int(time.time()), "", "", None, store.node, text)
+        rest = record.added(record.salvaged(file.content), gap, now, now)
+        with suppress(Conflict):  # another node recovered it
+            await store.swap(record.FILE, record.encode(rest), file.revision)

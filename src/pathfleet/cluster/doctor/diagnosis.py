@@ -1,0 +1,349 @@
+"""The doctor: finds problems of a node or of the whole cluster, and mutes findings.
+
+It examines the reports of nodes, the files of the cluster, and the nodes themselves if they respond. In a large
+cluster, it asks only a few, and takes the examinations that the others have published.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from contextlib import suppress
+from functools import partial
+from itertools import product, zip_longest
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.cluster.alerts.exposed_routes import exposed_routes
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client.node_tasks import asked
+from pathfleet.cluster.config.author import author
+from pathfleet.cluster.store import losses, store_files
+from pathfleet.cluster.view import live
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.doctor import mute_subjects, mutes, nodes_to_ask
+from pathfleet.core.doctor.diagnosis import Problem, in_turn, run, unread_messages
+from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match, Rule
+from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.problems import older_diagnosis
+from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT
+from pathfleet.core.doctor.problems.outputs import Finding
+from pathfleet.core.doctor.problems.record import ProblemRecord, records_of
+from pathfleet.core.doctor.problems.same_fact import one_row_per_fact
+from pathfleet.core.doctor.rules import BY_CODE, NOW, RULES
+from pathfleet.core.doctor.rules.nodes import no_executor
+from pathfleet.core.facts.node_facts import NodeFacts, Unexamined, sharing
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.text import typed_names
+from pathfleet.core.text.plan import ChangePlan
+from pathfleet.core.wire.reasons import Unread
+from pathfleet.core.wire.wire import REFRESH
+from pathfleet.errors import BadRequest, StoreError
+from pathfleet.store import Store, change_file
+from pathfleet.store.common.extras import extras
+
+log = logging.getLogger(__name__)
+
+#: Gets the facts of a node from the node itself. Raises PathfleetError.
+Ask = Callable[[str], Awaitable[NodeFacts]]
+
+_UNEXAMINED_LIMIT = 50
+_NO_NODES = "no node has reported yet; start the service pathfleet-agent on each, or run `pathfleet doctor --node`"
+REASON_LIMIT = 400
+_unread = partial(Unexamined, kind=Unread.OTHER)
+
+
+class Muted(Struct, frozen=True, rename="kebab"):
+    """A muted problem or piece of advice, with the mute that ends last."""
+
+    finding: Finding
+    mute: Mute
+
+
+class Diagnosis(Struct, frozen=True, rename="kebab"):
+    """Problems and advice: current failures, then errors, warnings and infos. `examined`: the nodes that responded.
+
+    In a large cluster, it also has those whose published examination is current. `age`: of the oldest, in seconds.
+
+    `problems` has the same, muted or not, as `status` groups them: problems first, then advice.
+    `problem-ids` has the problem of each of the `findings`, null if it has none.
+    """
+
+    findings: list[Finding]
+    muted: list[Muted]
+    unexamined: list[Unexamined]
+    examined: list[str]
+    problems: tuple[Problem, ...] = ()
+    age: int = 0
+    problem_ids: tuple[str | None, ...] = ()
+
+    def findings_with_problems(self) -> list[tuple[Finding, Problem | None]]:
+        """Return each finding with its problem, None if it has none."""
+        by_id: dict[str | None, Problem] = {problem.id: problem for problem in self.problems}
+        ids = self.problem_ids or older_diagnosis.problem_ids(self.findings, self.problems)
+        return [(finding, by_id.get(problem_id)) for finding, problem_id in zip_longest(self.findings, ids) if finding]
+
+
+async def of_cluster(
+    store: Store, ask: Ask, now: Callable[[], float], seen: Live, *, asker: str | None = None
+) -> Diagnosis:
+    """Return the diagnosis of the whole cluster, which was `seen` in the store. Does not raise StoreError.
+
+    With an `asker`, only this node and a few others are asked.
+    """
+    columns = dict(seen.columns)
+    there = [node for node, each in columns.items() if each.online is not False]
+    chosen = there if asker is None else nodes_to_ask.chosen(columns, asker, int(now()))
+    began, arrived, pool = now(), dict[str, int](), dict[object, object]()
+
+    async def timed(node: str) -> NodeFacts:
+        found, arrived[node] = sharing(await ask(node), pool), int(now())
+        return found
+
+    facts, unexamined = await _ask(timed, columns, chosen)
+    if store.node is None and now() - began > REFRESH:  # a command does not follow the reports, so they get stale
+        with suppress(StoreError):
+            await seen.read()
+    examined, unread = await _stored(store, seen, now, is_quick=asker is not None)
+    # the clock of a node went on while the others were asked
+    facts = {node: replace(each, time=each.time + examined.now - arrived[node]) for node, each in facts.items()}
+    others = nodes_to_ask.Relied() if asker is None else nodes_to_ask.relied(examined.columns, chosen, examined.now)
+    unexamined += [*unread, *others.unexamined]
+    exposed = () if examined.store_trouble else await exposed_routes(store)
+    found = await asyncio.to_thread(_diagnosis, replace(examined, facts=facts, exposed_routes=exposed), unexamined)
+    return replace(found, examined=sorted((*found.examined, *others.nodes)), age=others.age)
+
+
+async def of_node(
+    store: Store | None, facts: NodeFacts, now: float, seen: Live | None = None, *, store_trouble: str | None = None
+) -> Diagnosis:
+    """Return the diagnosis of one node in the cluster that was `seen`. Without a store, only facts are examined."""
+    alone = Examined(int(now), digest="", store_trouble=store_trouble)
+    whole, unread = await _stored(store, seen, lambda: now) if store else (alone, [])
+    return _of_one(facts.node, replace(whole, facts={facts.node: facts}), unread)
+
+
+async def of_other_node(store: Store, node: str, ask: Ask, now: Callable[[], float], seen: Live) -> Diagnosis:
+    """Return the diagnosis of a node that was `seen`. If it does not respond, only its last report is examined."""
+    column = seen.columns[node]
+    facts, unexamined = await _ask(ask, {node: column}, [] if column.online is False else [node])
+    whole, unread = await _stored(store, seen, now)
+    return _of_one(node, replace(whole, facts=facts), [*unexamined, *unread])
+
+
+def _of_one(node: str, whole: Examined, unexamined: list[Unexamined]) -> Diagnosis:
+    examined = replace(
+        whole,
+        columns={name: each for name, each in whole.columns.items() if name == node},
+        causes=tuple(cause for cause in whole.causes if node in cause.nodes),
+    )
+    return _diagnosis(examined, unexamined, whole)
+
+
+async def _stored(
+    store: Store, seen: Live | None, now: Callable[[], float], *, is_quick: bool = False
+) -> tuple[Examined, list[Unexamined]]:
+    """Return the cluster with its latest files, and the files that are invalid. `is_quick`: skip healthy maps."""
+    current = seen or Live(store, wall_clock=now)
+    trouble = None
+    await current.calm()
+    try:
+        await (seen.refresh() if seen else current.read())
+    except StoreError as error:
+        trouble = current.trouble or str(error)
+    view = current.view
+    examined = replace(view.examined(now()), noticed=view.copy().noticed if is_quick else None)
+    if trouble:
+        return replace(examined, store_trouble=trouble), []
+    unread = [_unread("mutes", invalid)] if (invalid := view.files.mutes_trouble) else []
+    try:
+        voters = await extras(store).voters()
+        damaged = {*await store_files.damaged(store), *await losses.listed(store)}
+        return replace(examined, voters=voters, damaged=tuple(sorted(damaged))), unread
+    except StoreError as error:
+        return examined, [*unread, _unread("the files of the cluster store", str(error))]
+
+
+async def _ask(
+    ask: Ask, columns: Mapping[str, Column], chosen: Iterable[str]
+) -> tuple[dict[str, NodeFacts], list[Unexamined]]:
+    """Get the facts of the `chosen` nodes. The name comes from the request, not from the reply."""
+    unexamined = [] if columns else [_unread("all nodes", _NO_NODES)]
+    for node, each in columns.items():
+        if each.online is False or each.spoke_at is None:
+            why = each.doubt or "no report yet; start `pathfleet agent` there"
+            kind = Unread.OFFLINE if each.doubt_kind == "offline" else Unread.OTHER
+            unexamined.append(Unexamined("the node", why, node, kind=kind))
+    found, errors = await asked(chosen, ask)
+    for node, error in errors.items():
+        unexamined.append(_unread(nodes_to_ask.FACTS, shortened(str(error), 400), node))
+    return {node: replace(facts, node=node) for node, facts in found.items()}, unexamined
+
+
+def _diagnosis(examined: Examined, unexamined: list[Unexamined], whole: Examined | None = None) -> Diagnosis:
+    """Return the diagnosis. If `examined` is one node, rules that compare nodes see the `whole` cluster."""
+    facts = examined.facts
+    if examined.store_trouble:
+        unexamined.append(_unread("the cluster configuration", examined.store_trouble))
+    found, failed = _run(examined, (rule for rule in RULES if not (whole and "cluster" in rule.needs)))
+    if whole:
+        compared, more = _run(whole, (rule for rule in RULES if "cluster" in rule.needs))
+        found += [
+            (rule, match) for rule, match in compared if (facts.keys() | examined.columns.keys()) & {*match.nodes}
+        ]
+        failed += more
+    unexamined += failed
+    for node, of_node in sorted(facts.items()):
+        unexamined += [replace(each, node=node) for each in of_node.unexamined[:_UNEXAMINED_LIMIT]]
+    blind = {node for rule, match in found if rule is no_executor and not match.mute for node in match.nodes}
+    for node, column in examined.columns.items():
+        gaps = [("failed I/O", "no executor responds")] if node in blind else unread_messages(column)
+        unexamined += [Unexamined(*gap, node, counts=node in blind, kind=Unread.OTHER) for gap in gaps]
+    findings, records = _findings(found, examined), [*records_of(found, examined)]
+    shown = [(finding, match) for finding, match in findings if match.mute is None]
+    return Diagnosis(
+        [finding for finding, _ in shown],
+        [Muted(finding, match.mute) for finding, match in findings if match.mute is not None],
+        unexamined,
+        sorted(facts),
+        problems=in_turn(record.problem(in_doctor=True) for record in records),
+        problem_ids=_problem_ids(shown, records),
+    )
+
+
+def _problem_ids(shown: Iterable[tuple[Finding, Match]], records: Collection[ProblemRecord]) -> tuple[str | None, ...]:
+    """Return the id of each finding's problem. A repeated one belongs to the problem that has the same LUN."""
+    own = {id(match): record.id for record in records for match in record.matches}
+    rows = {
+        (record.rule.code, match.subject, match.nodes): record.id for record in records for match in record.matches
+    }
+    same = {
+        (code, wwid, record.whole.nodes): record.id
+        for record in records
+        if record.whole.mute is None
+        for code, wwid in product(record.rule.muted_with, record.whole.luns)
+    }
+    return tuple(
+        rows.get(match.row) if match.row else own.get(id(match)) or same.get((found.code, found.subject, found.nodes))
+        for found, match in shown
+    )
+
+
+def look(
+    examined: Examined, *, without: Collection[str] = ()
+) -> tuple[list[tuple[Finding, Mute | None]], list[Unexamined]]:
+    """Return all findings with their mutes, and the rules that failed. Current failures come first, by severity."""
+    found, failed = _run(examined, (rule for rule in RULES if rule.code not in without))
+    return [(finding, match.mute) for finding, match in _findings(found, examined)], failed
+
+
+def _run(examined: Examined, rules: Iterable[Rule]) -> tuple[list[tuple[Rule, Match]], list[Unexamined]]:
+    found, failed = run(examined, rules)
+    for rule, error in failed:
+        log.error("rule-failed code=%s", rule.code, exc_info=error)
+    defects = [_unread(f"rule {rule.code}", f"a defect of pathfleet: {error!r}") for rule, error in failed]
+    return one_row_per_fact(found, examined), defects
+
+
+def _findings(found: Iterable[tuple[Rule, Match]], examined: Examined) -> list[tuple[Finding, Match]]:
+    findings = (
+        (rule.finding(rule.guarded(match, examined), examined.aliases(), examined.notes, examined.labels), match)
+        for rule, match in found
+    )
+    by_heading: dict[tuple[str, ...], list[tuple[Finding, Match]]] = {}
+    for finding, match in sorted(findings, key=lambda each: _place(each[0])):
+        by_heading.setdefault(finding.heading, []).append((finding, match))
+    return [pair for group in by_heading.values() for pair in group]
+
+
+def _place(finding: Finding) -> tuple[object, ...]:
+    place = NOW.index(finding.code) if finding.code in NOW else len(NOW)
+    severity = SEVERITIES.index(finding.severity)
+    return place == len(NOW), severity, place, finding.code, finding.subject, finding.nodes
+
+
+async def muted(store: Store) -> tuple[Mute, ...]:
+    """Return all mutes, with those that have ended. Raises Malformed, StoreError."""
+    file = await store.read(mutes.FILE)
+    return mutes.decode(file.content if file else None)
+
+
+async def mute(store: Store, new: Mute, now: int, consent: Consent) -> None:
+    """Mute findings for a while. Raises BadRequest, Unfit, Malformed, StoreError."""
+    _check(new, now)
+    new = replace(new, code=mutes.mute_code(new.code), author=author().name)
+    examined = (await live.look(store, wall_clock=lambda: now)).view.examined(now)
+    doubt = None
+    if new.subject is not None:
+        subject, doubt = mute_subjects.meant(new.subject, new.code, examined)
+        new = replace(new, subject=subject)
+    if mutes.is_of_luns(new.code):
+        new = replace(new, affected=examined.affected(new.code, new.subject))
+        if not new.affected:
+            raise Unfit({"subject": _nothing_to_mute(new.code)})
+    what = _mute_text(new.code, new.subject)
+    plan = ChangePlan(changes=(f"mute {what}",), warnings=(doubt,) if doubt else ())
+    if new in await muted(store):
+        plan = ChangePlan(no_change=f"{what} is muted until then")
+    if consent.allows(plan):
+        await change_mutes(store, now, lambda known: (*(each for each in known if each.key != new.key), new))
+
+
+def _mute_text(code: str, subject: str | None) -> str:
+    return f"{code!r} for {subject!r}" if subject else repr(code)
+
+
+async def change_mutes(store: Store, now: int, edit: Callable[[tuple[Mute, ...]], Iterable[Mute]]) -> None:
+    """Store the result of `edit` for the mutes that have not ended. Raises Unfit, Malformed, StoreError."""
+
+    def change(content: bytes | None) -> bytes | None:
+        changed = [*edit(tuple(each for each in mutes.decode(content) if each.until > now))]
+        if len(changed) > mutes.LIMIT:
+            raise Unfit({"code": f"there are already {mutes.LIMIT} mutes; remove some with `pathfleet doctor unmute`"})
+        return mutes.encode(changed)
+
+    await change_file(store, mutes.FILE, change)
+
+
+def _check(new: Mute, now: int) -> None:
+    if mutes.finding_of(new.code) not in BY_CODE:
+        hint = typed_names.hint(new.code, BY_CODE)
+        raise BadRequest({"code": f"unknown code {new.code!r}{hint}; `pathfleet doctor explain` lists all"})
+    if new.until <= now:
+        raise Unfit({"until": "this time has passed"})
+    if not new.reason.strip() or len(new.reason) > REASON_LIMIT:
+        raise BadRequest({"reason": f"enter a reason of up to {REASON_LIMIT} characters"})
+    if new.subject is not None and not 0 < len(new.subject) <= SUBJECT_LIMIT:
+        raise BadRequest({"subject": f"enter a node, WWID, storage or cause of up to {SUBJECT_LIMIT} characters"})
+
+
+def _nothing_to_mute(code: str) -> str:
+    if code in mutes.OF_CAUSES:
+        return (
+            f"enter a cause that `pathfleet doctor` lists under {code} now;"
+            " for planned work, use `pathfleet maintenance start`"
+        )
+    return f"no LUN has the problem {code} there now, so there is nothing to mute"
+
+
+async def unmute(store: Store, code: str, subject: str | None, consent: Consent) -> None:
+    """Remove a mute. Raises Malformed, StoreError."""
+    stored = [each.subject for each in await muted(store) if each.code == mutes.mute_code(code)]
+    if subject is not None and subject not in stored:
+        seen = await live.look(store)
+        parts = seen.fabric.stored_notes.owners(subject)  # its cause may have ended
+        named = (each for each in stored if each and (each in parts or each.partition(":")[2] in parts))
+        subject = next(named, None) or mute_subjects.meant(subject, code, seen.view.examined(int(time.time())))[0]
+    what = _mute_text(code, subject)
+    plan = ChangePlan(changes=(f"unmute {what}",))
+    if subject not in stored:
+        hint = typed_names.hint(subject, stored) if subject else ""
+        plan = ChangePlan(no_change=f"{what} is not muted{hint}; `pathfleet doctor mutes` lists all mutes")
+    if consent.allows(plan):
+        key = (mutes.mute_code(code), subject)
+        await change_mutes(store, int(time.time()), lambda known: (each for each in known if each.key != key))

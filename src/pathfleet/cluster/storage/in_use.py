@@ -1,0 +1,122 @@
+"""Query the executors of nodes that are taken out for the users of their LUNs. This reaches no disk."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.cluster.client.node_tasks import Nodes, asked, named
+from pathfleet.core.fabric.impact.answer import Impact
+from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.storage.tasks import AllOpeners, Holder, Openers
+from pathfleet.core.text.words import listed
+from pathfleet.errors import CannotTell, Malformed, PathfleetError, Refused
+
+#: The answer of `impact` does not depend on the list of users, so it waits no longer than this.
+_LISTING_SECONDS: Final = 5.0
+#: An executor without the task `AllOpeners` needs 0.1 s for each LUN.
+_CHECK_SECONDS: Final = 60.0
+_HYPERVISORS: Final = ("kvm", "qemu")
+
+
+def is_machine(user: Holder) -> bool:
+    """Return whether a user is the process of a virtual machine."""
+    return user.kind == "process" and user.name.startswith(_HYPERVISORS)
+
+
+def direct_users(users: Sequence[Holder]) -> list[Holder]:
+    """Return the users of a LUN, without logical volumes and their users."""
+    on_top = {user.name for user in users if user.kind == "volume"}
+    return [user for user in users if user.kind != "volume" and user.on not in on_top]
+
+
+class NodeUsers(Struct, frozen=True):
+    """What has LUNs open right now, which reports show only later.
+
+    `users`: by node and WWID. `errors`: by node, why its users are unknown.
+    """
+
+    users: Mapping[tuple[str, str], tuple[Holder, ...]]
+    errors: Mapping[str, PathfleetError]
+
+    @property
+    def machines(self) -> tuple[str, ...]:
+        """A sentence for each node on which a virtual machine uses a LUN."""
+        sentences: dict[str, str] = {}
+        for (node, _wwid), users in self.users.items():
+            for user in users:
+                if is_machine(user):
+                    sentences.setdefault(node, f"{user.name} still runs on {node}")
+        return tuple(sentences.values())
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """A sentence for each LUN whose user is hidden, and for each node whose admin turned its tasks off."""
+        sentences = []
+        for (node, wwid), users in self.users.items():
+            if any(user.kind == "opened" for user in users):
+                sentences.append(f"LUN {wwid} is still open on {node}; cannot tell whether that is a guest")
+        for node, error in self.errors.items():
+            if isinstance(error, Refused):
+                sentences.append(f"only the report of {node} shows its guests: {error}")
+        return tuple(sentences)
+
+    @property
+    def unchecked(self) -> tuple[str, ...]:
+        """A sentence for each node on which the check failed or did not finish."""
+        return tuple(
+            f"cannot check whether guests still use LUNs: {named(node, error)}"
+            for node, error in self.errors.items()
+            if not isinstance(error, Refused)
+        )
+
+
+async def node_users(
+    found: Impact, nodes: Nodes, *, without_executor: Collection[str] = (), seconds: float = _CHECK_SECONDS
+) -> NodeUsers:
+    """Return the users of the LUNs that go offline, with one request to each node.
+
+    A node that does not report, for example because it is off, has no such LUNs and gets no request.
+    """
+    luns_by_node: dict[str, list[str]] = {}
+    for loss in found.leaving:
+        for node in loss.nodes:
+            luns_by_node.setdefault(node, []).extend(loss.luns)
+
+    async def query(node: str) -> Mapping[str, tuple[Holder, ...]]:
+        if node in without_executor:
+            raise Refused("its executor is disabled")
+        try:
+            async with asyncio.timeout(seconds):
+                return await _users_by_lun(nodes, node, luns_by_node[node])
+        except TimeoutError:
+            raise CannotTell(f"it takes more than {seconds:g} s") from None
+
+    replies, errors = await asked(luns_by_node, query)
+    users = {}
+    for node, users_by_lun in replies.items():
+        for wwid in luns_by_node[node]:
+            if users_by_lun.get(wwid):
+                users[node, wwid] = users_by_lun[wwid]
+    return NodeUsers(users, errors)
+
+
+async def _users_by_lun(nodes: Nodes, node: str, wwids: Sequence[str]) -> Mapping[str, tuple[Holder, ...]]:
+    try:
+        return (await nodes.do(node, AllOpeners())).users
+    except Malformed:  # during an upgrade, the node may lack that task
+        return {wwid: (await nodes.do(node, Openers(wwid))).users for wwid in wwids}
+
+
+async def with_use(found: Impact, names: Names, nodes: Nodes, *, known: Iterable[str] = ()) -> Impact:
+    """Return an answer with its `in_use`, which starts with the `known` lines and ends with the errors."""
+    check = await node_users(found, nodes, seconds=_LISTING_SECONDS)
+    lines = [*known]
+    for (node, wwid), users in check.users.items():
+        lines.append(f"{names.lun(wwid)} on {node}: {listed([f'{user.kind} {user.name}' for user in users])}")
+    lines += (f"cannot list all that uses them: {named(node, error)}" for node, error in check.errors.items())
+    return replace(found, in_use=tuple(lines))

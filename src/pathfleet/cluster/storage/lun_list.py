@@ -1,0 +1,320 @@
+"""List the LUNs on the allowlist, and all others that any node sees."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import time
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from pathlib import Path
+from shlex import quote
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.cluster.client.node_tasks import asked
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.view import live
+from pathfleet.core.config.properties import check_wwid
+from pathfleet.core.fabric.answers.lookup import find_lun, label_hint
+from pathfleet.core.facts.node_facts import Disk
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.matrix import column
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report import detail, notes, report
+from pathfleet.core.text import typed_names
+from pathfleet.core.text.words import listed
+from pathfleet.core.wire.wire import Bytes
+from pathfleet.errors import BadValue, CannotTell, Malformed, Refused
+from pathfleet.store import Store
+from pathfleet.system.facts import examine_disks
+
+#: Reading thousands of disks takes a tenth of this, but the kernel can block a reader indefinitely.
+_LOOK_SECONDS: Final = 10.0
+#: A LUN's longer list from a node is cut, so that a faulty node cannot flood the others.
+_HOLDS_LIMIT: Final = 16
+_PIECE_OF_WWID: Final = re.compile(r"[0-9a-fA-F]{6}")
+
+
+class LunThere(Struct, frozen=True, rename="kebab"):
+    """A LUN on a node. `map`: the node's last report has a map of it. `map` and `disks` are None if unknown.
+
+    `holds` lists what uses the disks besides a map: partitions, devices, mount points. It can be empty although
+    the LUN has data, such as an inactive volume group or the file system of a guest.
+    """
+
+    map: bool | None
+    disks: tuple[str, ...] | None
+    holds: tuple[str, ...] = ()
+
+
+class LunSeen(Struct, frozen=True, rename="kebab"):
+    """A LUN with the `nodes` that have a map or a disk of it. `size` in bytes, of its largest disk.
+
+    `name`: what an admin called the LUN.
+    """
+
+    wwid: str
+    allowed: bool
+    alias: str | None
+    size: Bytes | None
+    vendor: str | None
+    product: str | None
+    storages: list[str]
+    nodes: dict[str, LunThere]
+    name: str | None = None
+
+
+class LunsSeen(Struct, frozen=True, rename="kebab"):
+    """All LUNs, those on the allowlist first, and all `nodes`.
+
+    `silent`: the errors of nodes whose disks are unknown. `unreported`: nodes without a current, complete report,
+    which can have other maps.
+    """
+
+    nodes: list[str]
+    luns: list[LunSeen]
+    silent: dict[str, str]
+    unreported: list[str]
+
+
+class _Maps(Struct, frozen=True):
+    """The LUNs of which a node reports maps. `all`: it has no other maps."""
+
+    wwids: frozenset[str] = frozenset()
+    all: bool = False
+
+
+_NOTHING: Final = _Maps()
+
+
+class _Disks(Struct, frozen=True):
+    """The disks of a LUN on a node."""
+
+    names: tuple[str, ...]
+    holds: tuple[str, ...]
+    size: int | None
+    vendor: str | None
+    product: str | None
+
+
+#: Returns the disks of a node. Raises PathfleetError.
+Ask = Callable[[str], Awaitable[tuple[Disk, ...]]]
+
+
+async def of_this_node(sysfs: Path, *, seconds: float = _LOOK_SECONDS) -> tuple[Disk, ...]:
+    """Return the disks of this node that have a WWID. Raises CannotTell."""
+    try:
+        async with asyncio.timeout(seconds):
+            return await asyncio.to_thread(examine_disks.of_luns, sysfs)
+    except TimeoutError as error:
+        raise CannotTell(f"the kernel did not return this node's disks within {seconds:g} s") from error
+
+
+async def seen(store: Store, ask: Ask) -> LunsSeen:
+    """Return the LUNs of the allowlist, of the storages, and of every node that responds. Raises StoreError."""
+    allowed = (await config_files.read(store)).configuration.wwids
+    storages = await config_files.users(store)
+    members, stored, now = (await store.members()).nodes, await store.all_values(), int(time.time())
+    online = {name: member.online for name, member in members.items()}
+    maps = {
+        name: _reported(column.judge(name, online.get(name, False), column.read(values), now))
+        for name, values in stored.items()
+    }
+    nodes = typed_names.in_order({*members, *maps})
+
+    async def disks(node: str) -> dict[str, _Disks]:
+        # summarized at once: all disks of 64 nodes with 4,000 paths each would need hundreds of megabytes
+        return _by_wwid(await ask(node))
+
+    answers, errors = await asked(nodes, disks)
+    return LunsSeen(
+        nodes,
+        # in a thread: with 64 nodes of 1,000 LUNs it would block the event loop for 30 to 70 ms
+        await asyncio.to_thread(_merged, nodes, allowed, storages, maps, answers, names=await given_names(store)),
+        {node: shortened(str(error), 400) for node, error in errors.items()},
+        [node for node in nodes if not maps.get(node, _NOTHING).all],
+    )
+
+
+async def without_map(store: Store, ask: Ask, name: str) -> str | None:
+    """Return where a LUN without any map has disks, and the next step. None if no node has such disks.
+
+    Only a WWID or an alias is worth a question to every node. Raises BadRequest for several LUNs, StoreError.
+    """
+    if not _PIECE_OF_WWID.search(name) and name not in (await config_files.read(store)).configuration.aliases.values():
+        return None
+    found = await seen(store, ask)
+    having = {lun.wwid: lun for lun in found.luns if any(there.disks for there in lun.nodes.values())}
+    wwid = find_lun(name, [(wwid, lun.alias) for wwid, lun in having.items()], notes.NO_NOTES, by_piece=True)
+    if wwid is None:
+        return None
+    lun = having[wwid]
+    step = f"to give it one, run `pathfleet storage add lun {quote(wwid)}`"
+    if lun.allowed:
+        step = "it is on the allowlist, so see `pathfleet config status`"
+    elif any(there.holds for there in lun.nodes.values()):  # such as a boot disk
+        step = "`pathfleet config lun list` shows what they hold"
+    where = listed((node for node, there in lun.nodes.items() if there.disks), 6)
+    silent = f"; {listed(found.silent)} did not respond" if found.silent else ""
+    return f"LUN {wwid} has disks on {where}, but no node reports a map of it{silent}; {step}"
+
+
+async def given_names(store: Store) -> dict[str, str]:
+    """Return the names that admins gave to LUNs, none if their file is damaged, which is a problem of its own."""
+    file = await store.read(notes.FILE)
+    try:
+        return notes.decode(file.content if file else None).lun_names
+    except Malformed:
+        return {}
+
+
+def _merged(
+    nodes: Iterable[str],
+    allowed: Mapping[str, Mapping[str, str]],
+    storages: Mapping[str, list[str]],
+    maps: Mapping[str, _Maps],
+    disks: Mapping[str, Mapping[str, _Disks]],
+    *,
+    names: Mapping[str, str],
+) -> list[LunSeen]:
+    there: defaultdict[str, dict[str, LunThere]] = defaultdict(dict)
+    found: defaultdict[str, list[_Disks]] = defaultdict(list)
+    for node in nodes:
+        reported, answer = maps.get(node, _NOTHING), disks.get(node)
+        for wwid in reported.wwids.union(answer or ()):
+            each = (answer or {}).get(wwid)
+            devices = None if answer is None else each.names if each else ()
+            has_map = wwid in reported.wwids or (False if reported.all else None)
+            there[wwid][node] = LunThere(has_map, devices, each.holds if each else ())
+            found[wwid] += [each] if each else []
+    elsewhere = {*storages, *there} - {*allowed}
+    return [
+        LunSeen(
+            wwid,
+            wwid in allowed,
+            allowed.get(wwid, {}).get("alias"),
+            max((each.size for each in found[wwid] if each.size is not None), default=None),
+            next((each.vendor for each in found[wwid] if each.vendor), None),
+            next((each.product for each in found[wwid] if each.product), None),
+            storages.get(wwid, []),
+            there[wwid],
+            names.get(wwid),
+        )
+        for wwid in (*allowed, *sorted(elsewhere))
+    ]
+
+
+def _by_wwid(answer: tuple[Disk, ...]) -> dict[str, _Disks]:
+    """Return a node's disks by LUN, without invalid WWIDs and with shortened texts."""
+    found: defaultdict[str, list[Disk]] = defaultdict(list)
+    for disk in answer:
+        if disk.wwid is not None:
+            found[disk.wwid].append(disk)
+    return {wwid: _disks(disks) for wwid, disks in found.items() if _is_wwid(wwid)}
+
+
+def _disks(disks: list[Disk]) -> _Disks:
+    holds = tuple(dict.fromkeys(each for disk in disks for each in _holds(disk)))
+    more = len(holds) - _HOLDS_LIMIT
+    return _Disks(
+        tuple(shortened(disk.device, 40) for disk in disks),
+        (*(shortened(each, 128) for each in holds[:_HOLDS_LIMIT]), *([f"{more} more"] if more > 0 else [])),
+        max((disk.size for disk in disks if disk.size is not None), default=None),
+        next((shortened(disk.vendor, 40) for disk in disks if disk.vendor), None),
+        next((shortened(disk.product, 40) for disk in disks if disk.product), None),
+    )
+
+
+def _holds(disk: Disk) -> Iterator[str]:
+    yield from disk.partitions
+    for holder in disk.holders:
+        if not (holder.uuid or "").startswith("mpath-"):
+            yield holder.name or holder.device
+    yield from disk.mounts
+
+
+async def wwid_of(store: Store, name: str) -> str:
+    """Return the WWID of the LUN that a typed WWID, name or device path stands for, or an unknown name unchanged.
+
+    Raises BadRequest if several LUNs have the name, StoreError.
+    """
+    return typed_names.lun(name, await known_names(store))
+
+
+async def spelled(store: Store, wwid: str) -> str:
+    """Return a WWID as the cluster spells it. Raises Refused for the name of a LUN, which is too easy to confuse."""
+    known = await wwid_of(store, wwid)
+    if known not in dict(await known_names(store)):
+        known = typed_names.lun(known, (await given_names(store)).items())
+    if typed_names.lun(wwid, [(known, None)]) != known:
+        raise Refused(f"{wwid} is the name of LUN {known}; to remove it from all nodes, enter its WWID")
+    return known
+
+
+async def hint(store: Store, name: str) -> str:
+    """Return the nearest match for an unknown LUN, nothing for a known one. Raises StoreError."""
+    known = await known_names(store)
+    if name in dict(known):
+        return ""
+    view = (await live.look(store)).view
+    given = view.fabric.stored_notes.lun_names
+    if name in given:
+        return ""
+    if (wwid := typed_names.lun(name, given.items())) in given:
+        return f" (a given name does not work for changes; did you mean {wwid}?)"
+    return label_hint(name, view.matrix.labels) or typed_names.lun_hint(name, known)
+
+
+async def known_names(store: Store) -> list[tuple[str, str | None]]:
+    """Return each LUN with the names of its maps, and with its alias unless a map has that name. Raises StoreError."""
+    columns = (await live.look(store)).columns.values()
+    maps = {(wwid, each.name_of(wwid)) for each in columns for wwid in (*each.maps, *each.had)}
+    taken = {name for _, name in maps}
+    aliases = (
+        (wwid, values.get("alias")) for wwid, values in (await config_files.read(store)).configuration.wwids.items()
+    )
+    return [*maps, *((wwid, None if alias in taken else alias) for wwid, alias in aliases)]
+
+
+async def title(store: Store, wwid: str) -> str:
+    """Return a LUN as `NAME (WWID)`, or as its WWID if it has no name. Raises StoreError."""
+    names = sorted({name for known, name in await known_names(store) if known == wwid and name and name != wwid})
+    return f"{', '.join(names[:3])} ({wwid})" if names else wwid
+
+
+def map_names(values: Mapping[str, bytes]) -> dict[str, str]:
+    """Return the names of the maps in a node's last report, by WWID. A map without a name has its WWID as name."""
+    try:
+        last = report.decode(values, report.key_of(values))
+        details = detail.decode(values[detail.KEY]).maps if detail.KEY in values else {}
+    except Malformed:
+        return {}
+    maps = last.maps if last else {}
+    return {wwid: details[wwid].name or wwid if wwid in details else wwid for wwid in maps}
+
+
+def _reported(node: column.Column) -> _Maps:
+    last = node.published
+    maps, native = _maps_in(last), last.nvme.report.maps if last.nvme and last.nvme.report else ()
+    return _Maps(maps.wwids.union(filter(_is_wwid, native)), maps.all and node.doubt is None)
+
+
+def _maps_in(last: column.Published) -> _Maps:
+    if last.trouble:
+        return _NOTHING
+    if last.report is None and last.proxmox:
+        return _Maps(frozenset(filter(_is_wwid, last.proxmox.report.maps)), not last.proxmox.leaves_out)
+    if last.report is None:
+        # a node without maps clears its report
+        return _Maps(all=last.info is not None and last.info.multipathd == Daemon.RUNNING)
+    return _Maps(frozenset(filter(_is_wwid, last.report.maps)), all=True)
+
+
+def _is_wwid(text: str) -> bool:
+    try:
+        check_wwid(text)
+    except BadValue:
+        return False
+    return True

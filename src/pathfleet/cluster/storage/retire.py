@@ -1,0 +1,226 @@
+"""Retire a LUN: flush its maps, delete its paths, and remove it from the allowlist.
+
+Only multipathd removes maps, and only closed ones, in which no I/O can be queued. Each step can run again, so an
+interrupted run continues when it is repeated. Proxmox VE 9.3 would create the map again within 10 s, so there its
+entry changes first.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from shlex import quote
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client.node_tasks import Nodes, Step, Tell, ask, asked, stop
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.config.record import noted, recorded
+from pathfleet.cluster.platform import proxmox
+from pathfleet.cluster.storage.outlook import Foresee
+from pathfleet.cluster.storage.retire_plan import (
+    ACCEPT,
+    Scope,
+    entry_change,
+    interrupted,
+    plan_retirement,
+    remarks_of,
+    scope_of,
+)
+from pathfleet.cluster.view import live
+from pathfleet.core.maps.nvme import is_namespace
+from pathfleet.core.matrix.column import reported_luns
+from pathfleet.core.storage import tasks
+from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, Unlist
+from pathfleet.core.storage.tasks import MapUse, Paths
+from pathfleet.core.storage.unfinished_work import Work
+from pathfleet.core.text import typed_names
+from pathfleet.core.use.guests.usage import Usage
+from pathfleet.errors import Malformed
+from pathfleet.store import Store
+
+_AGAIN: Final = "run `pathfleet storage retire {} --node {}`"
+
+
+class Retired(Struct, frozen=True, rename="kebab"):
+    """A retired LUN with its deleted paths by node. `remarks`: remaining steps, besides unmapping it on the array.
+
+    `served`: the nodes that had a usable path, to which the array still maps the LUN. `keeping`: other nodes that
+    have or need it. `unchecked`: the nodes that were left out or forgotten, and may still use it.
+    """
+
+    wwid: str
+    nodes: tuple[str, ...]
+    paths: Mapping[str, tuple[str, ...]]
+    remarks: tuple[str, ...] = ()
+    served: tuple[str, ...] = ()
+    keeping: tuple[str, ...] = ()
+    unchecked: tuple[str, ...] = ()
+
+
+async def retire(
+    store: Store,
+    nodes: Nodes,
+    wwid: str,
+    consent: Consent,
+    tell: Tell,
+    *,
+    without: Collection[str] = (),
+    only: Collection[str] = (),
+    foresee: Foresee = lambda _: None,
+) -> Retired | None:
+    """Retire a LUN on every node except those `without`, or `only` on some. Return None if nothing was changed.
+
+    Raises InUse, Refused or Unfit before any change, Stopped with the node that failed, StoreError.
+    """
+    scope = await scope_of(store, wwid, without=without, only=only)
+    _, plan = await plan_retirement(store, nodes, wwid, scope, force=consent.force, foresee=foresee)
+    if not consent.allows(plan):
+        return None
+    scope = await scope_of(store, wwid, without=without, only=only)
+    usage, plan = await plan_retirement(store, nodes, wwid, scope, force=consent.force)
+    consent.check(plan)
+    alias = (await config_files.read(store)).configuration.aliases.get(wwid)
+    what = f"retired LUN {f'{alias} ({wwid})' if alias else wwid}" + (f" on {', '.join(scope.where)}" if only else "")
+    served = _served(usage.uses, await interrupted(store, wwid))
+    work = Work("retire", {"WWID": wwid, "ONLY": ",".join(scope.where) if only else "", "SERVED": ",".join(served)})
+    async with noted(store, what, rejections=(), work=work):
+        retired = await _remove(store, nodes, usage, tell, scope)
+    return replace(retired, served=served)
+
+
+def _served(uses: Mapping[str, MapUse], earlier: Iterable[Work]) -> tuple[str, ...]:
+    """Return the nodes to which the array maps a LUN. Where an earlier run deleted the disks, its result counts."""
+    before = {node for work in earlier for node in work.names.get("SERVED", "").split(",")}
+    return tuple(
+        node
+        for node, use in uses.items()
+        if use.usable or (not use.device and use.paths[len(use.stale) :]) or (not use.paths and node in before)
+    )
+
+
+async def _remove(store: Store, nodes: Nodes, usage: Usage, tell: Tell, scope: Scope) -> Retired:
+    wwid, uses = usage.target.luns[0], usage.uses
+    where, by_proxmox = [*uses], (await config_files.read(store)).by_proxmox
+    for node, use in uses.items():
+        tell(Step(node, "does not use the LUN" if use.device else "has no map of the LUN"))
+    view = await live.look(store)
+    if by_proxmox and not scope.leaves_entry:
+        await _unlist(store, nodes, wwid, scope, tell)
+    paths = await _flush(nodes, wwid, [node for node, use in uses.items() if use.device], tell)
+    retired = await _delete(nodes, wwid, where, paths, tell)
+    # Late, because each node then reconfigures, and multipathd would create new maps of remaining paths.
+    if not (by_proxmox or scope.leaves_entry):
+        await _disallow(store, wwid, scope, tell)
+    elif not (scope.keeping or scope.leaves_entry):
+        await _forget(nodes, wwid, where, tell)
+    was_expected, remarks = await _expect_no_more(nodes, wwid, where, tell)
+    is_known = any(wwid in each.maps or wwid in each.had for each in view.columns.values())
+    remarks += (f"node {node}: when it is back, {_AGAIN.format(quote(wwid), quote(node))}" for node in scope.without)
+    is_released_namespace = is_namespace(wwid) and was_expected and not (is_known or retired.paths)
+    if not (is_released_namespace or any(wwid in each.nvme.had for each in view.columns.values())):
+        for_good = [node for node in where if node not in scope.on_demand]
+        remarks += _managed(view, wwid) or await _keep_retired(store, nodes, wwid, for_good, tell)
+    left = *retired.remarks, *remarks, *remarks_of(usage)
+    unchecked = tuple(typed_names.in_order({*scope.without, *(seen.node for seen in usage.last_seen)}))
+    return replace(retired, remarks=left, keeping=scope.keeping, unchecked=unchecked)
+
+
+def _managed(view: live.Live, wwid: str) -> list[str]:
+    """Return a remark for each storage of Proxmox VE that maps all LUNs of its target."""
+    columns = view.columns.values()
+    found = {name for each in reported_luns(columns) for lun in each if lun.wwid == wwid for name in lun.storages}
+    return [
+        f"storage {name} has `managed-multipath`, so Proxmox VE maps the LUN again until you unmap it on the array"
+        for name in sorted(found)
+    ]
+
+
+async def _flush(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> dict[str, Paths]:
+    answers, errors = await ask(nodes, where, tasks.Flush(wwid))
+    for node in answers:
+        tell(Step(node, "flushed the map"))
+    if errors:
+        raise stop("flushing the map", errors, tell)
+    return answers
+
+
+async def _delete(nodes: Nodes, wwid: str, where: list[str], flushed: Mapping[str, Paths], tell: Tell) -> Retired:
+    none = Paths(())
+    answers, errors = await asked(
+        where, lambda node: nodes.do(node, tasks.DeletePaths(wwid, flushed.get(node, none).paths))
+    )
+    deleted = {node: tuple(path.device for path in gone.paths) for node, gone in answers.items() if gone.paths}
+    for node, devices in deleted.items():
+        tell(Step(node, f"deleted paths {' '.join(devices)}"))
+    if errors:
+        raise stop("deleting the paths", errors, tell)
+    remarks = tuple(f"node {node}: {remark}" for node, gone in answers.items() for remark in gone.remarks)
+    return Retired(wwid, tuple(where), deleted, remarks)
+
+
+async def _unlist(store: Store, nodes: Nodes, wwid: str, scope: Scope, tell: Tell) -> None:
+    """Change the entry of Proxmox VE. If it goes, wait until no node has it."""
+    current = await config_files.read(store)
+    if wwid not in current.configuration.wwids:
+        return
+    change = ChangeProxmox("wwid", "delete", wwid, digest=current.digest)
+    if scope.keeping:
+        change = replace(change, action="set", values={"nodes": ",".join(scope.keeping)})
+    async with recorded(store, current.files, (await entry_change(store, wwid, scope)).after.files):
+        await nodes.do(await proxmox.able_node(store), change)
+    tell(Step(None, f"{_narrowed(scope)} in Proxmox VE" if scope.keeping else "removed the entry of Proxmox VE"))
+    _, errors = await ask(nodes, () if scope.keeping else scope.where, Unlist(wwid))
+    if errors:
+        raise stop("waiting for Proxmox VE", errors, tell)
+
+
+def _narrowed(scope: Scope) -> str:
+    return f"set the nodes of the LUN to {','.join(scope.keeping)}"
+
+
+async def _forget(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> None:
+    answers, errors = await ask(nodes, where, Unlist(wwid, forget=True))
+    for node in answers:
+        tell(Step(node, "no longer has the LUN on its allowlist"))
+    if errors:
+        raise stop("removing the LUN from the allowlist", errors, tell)
+
+
+async def _disallow(store: Store, wwid: str, scope: Scope, tell: Tell) -> None:
+    if wwid not in (await config_files.read(store)).configuration.wwids:
+        tell(Step(None, "the LUN is not on the allowlist"))
+        return
+    await config_files.write(store, await entry_change(store, wwid, scope))
+    done = _narrowed(scope) if scope.keeping else "removed the LUN from the allowlist"
+    tell(Step(None, f"{done}; each node applies that automatically"))
+
+
+async def _keep_retired(store: Store, nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> list[str]:
+    """Give the LUN no map until it is allowed again. Return why it can still get one."""
+    forget = wwid not in (await config_files.read(store)).configuration.wwids
+    answers, errors = await ask(nodes, where, tasks.KeepRetired(wwid, forget=forget))
+    for node in [node for node, answer in answers.items() if not answer.remarks]:
+        tell(Step(node, "gives the LUN no map until it is allowed again"))
+    remarks = [f"node {node}: {remark}" for node, answer in answers.items() for remark in answer.remarks]
+    for node, error in errors.items():
+        why = "its release of pathfleet cannot prevent that" if isinstance(error, Malformed) else error
+        remarks.append(
+            f"node {node}: a rescan or a reboot can bring the map back until you unmap the LUN: {why}; then"
+            f" {_AGAIN.format(quote(wwid), quote(node))}"
+        )
+    return remarks
+
+
+async def _expect_no_more(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> tuple[bool, list[str]]:
+    """End the expectation on all nodes. Return whether one of them expected the LUN, and the remaining steps."""
+    answers, errors = await asked(where, lambda node: nodes.accept(node, wwid))
+    for node in [node for node, expected in answers.items() if expected]:
+        tell(Step(node, "no longer expects the LUN"))
+    remarks = [
+        f"node {node}: it may still expect the LUN: {error}; {ACCEPT.format(quote(wwid))} there"
+        for node, error in errors.items()
+    ]
+    return any(answers.values()), remarks

@@ -1,0 +1,299 @@
+"""The plan of retiring a LUN: the nodes that it leaves, the steps, and what speaks against it. Changes nothing."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from shlex import quote
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.cluster.client.node_tasks import InUse, Nodes, Silent, Step, Stopped, by_node, names, sentences
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.config.plan import Plan
+from pathfleet.cluster.storage import guard, lun_list, unfinished_work
+from pathfleet.cluster.storage.bad_time import cautions
+from pathfleet.cluster.storage.outlook import Foresee, outlook_of, storages_on
+from pathfleet.cluster.store import locks
+from pathfleet.cluster.view import forgotten, live
+from pathfleet.core.config.configuration import set_wwid
+from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.storage.tasks import REJECTS, MapUse
+from pathfleet.core.storage.unfinished_work import Work
+from pathfleet.core.text import typed_names
+from pathfleet.core.text.plan import ChangePlan
+from pathfleet.core.text.words import count
+from pathfleet.core.use.guests.usage import Target, Usage
+from pathfleet.errors import PathfleetError, Refused, StoreError
+from pathfleet.store import Store
+
+ACCEPT: Final = "run `pathfleet baseline accept {}`"
+
+
+class Scope(Struct, frozen=True):
+    """The nodes `where` a LUN leaves, and those `without` which it does. `keeping`: others that have or need it.
+
+    `on_demand`: the nodes to which a plug-in may attach it again. `leaves_entry`: the allowlist does not change.
+    """
+
+    where: tuple[str, ...]
+    without: tuple[str, ...] = ()
+    keeping: tuple[str, ...] = ()
+    on_demand: frozenset[str] = frozenset()
+    leaves_entry: bool = False
+
+    def includes(self, nodes: Collection[str] | None) -> bool:
+        """Return whether the LUN leaves any of these nodes. None stands for all."""
+        return not self.keeping or nodes is None or any(node in nodes for node in self.where)
+
+    def target(self, wwid: str) -> Target:
+        """Return the question for the guard. Unless a node keeps the LUN, the users on all nodes lose it."""
+        return Target((wwid,), self.where if self.keeping else None)
+
+
+async def scope_of(store: Store, wwid: str, *, without: Collection[str] = (), only: Collection[str] = ()) -> Scope:
+    """Return the nodes of a retirement: `only` these, or else all. Raises Unfit, StoreError."""
+    everyone = await names(store, without)
+    view = await live.look(store)
+    examined = view.view.examined(time.time())
+    # without a map, the array of the LUN is unknown
+    mapless = {node for node, each in view.columns.items() if examined.notes.on_demand and wwid not in each.maps}
+    on_demand = frozenset(node for node in everyone if examined.is_on_demand(node, wwid))
+    unsure = mapless if wwid not in examined.expectations else set()
+    members = (await store.members()).nodes
+    if not only:
+        left_out = tuple(typed_names.in_order({typed_names.node(name, members) for name in without}))
+        return Scope(tuple(everyone), left_out, on_demand=on_demand | unsure)
+    chosen = {typed_names.node(name, everyone) for name in only}
+    if strangers := sorted(chosen.difference(everyone)):
+        raise Unfit({"nodes": f"node {strangers[0]!r} does not exist or is left out; nodes: {', '.join(everyone)}"})
+    entry = view.files.configuration.wwids.get(wwid, {})
+    others = {node: view.columns.get(node) for node in members.keys() - chosen}
+    keeping = {node for node, each in others.items() if not each or each.doubt or wwid in {*each.maps, *each.had}}
+    kept = (await forgotten.kept_users(store)).items()
+    keeping |= {node for node, last in kept if node not in members and any(wwid in user.luns for user in last.users)}
+    if "nodes" in entry:
+        keeping = ({*entry["nodes"].split(",")} - chosen) or keeping
+    where, on_demand = tuple(typed_names.in_order(chosen)), on_demand | unsure
+    return Scope(where, (), tuple(typed_names.in_order(keeping)), on_demand, leaves_entry=chosen <= on_demand)
+
+
+async def plan_retirement(
+    store: Store, nodes: Nodes, wwid: str, scope: Scope, *, force: bool, foresee: Foresee | None = None
+) -> tuple[Usage, ChangePlan]:
+    """Return the possible users of a LUN, and the plan. `force` only decides what the outlook counts as an obstacle.
+
+    Raises InUse, Refused or CannotTell for what no consent overrides, Stopped for a silent node, StoreError.
+    """
+    usage = await _users(store, nodes, wwid, scope)
+    plan = ChangePlan()
+    refusals: list[PathfleetError] = []
+    if is_base := await _refusal_of_base(store, wwid, scope):
+        refusals.append(is_base)
+    silence = None
+    try:
+        await _refuse_state(store, usage, scope)
+        plan = guard.plan_for(usage, f"LUN {wwid}", advice=await _advice(store, usage))
+    except StoreError:
+        raise
+    except Silent as error:
+        silence = Stopped(str(error))
+    except PathfleetError as error:
+        refusals.append(error)
+    current = await config_files.read(store)
+    has_entry = wwid in current.configuration.wwids
+    steps = [*_steps(scope, usage.uses, by_proxmox=current.by_proxmox, has_entry=has_entry)]
+    plan = replace(
+        plan,
+        changes=sentences(steps),
+        dangers=(*plan.dangers, *filter(None, [await _danger_to_data(store, usage, scope)])),
+        warnings=(*await cautions(store), *plan.warnings, *remarks_of(usage)),  # all LUNs: each node reconfigures
+        question=f"Remove LUN {await lun_list.title(store, wwid)} from {_where(scope)}?",
+    )
+    if not (refusals or silence or plan.dangers or await _has_trace(store, usage)):
+        hint = await lun_list.hint(store, wwid)
+        plan = ChangePlan(no_change=f"LUN {wwid} is not on the allowlist, and no node has it or misses it{hint}")
+        steps = []
+    if foresee:
+        outlook = await outlook_of(store, usage, steps, plan, refusals, force=force)
+        foresee(replace(outlook, place=await _place(store, wwid)))
+    if refusals:
+        raise refusals[0]
+    if silence:
+        raise silence
+    return usage, plan
+
+
+async def interrupted(store: Store, wwid: str) -> list[Work]:
+    """Return the retirements of a LUN that are not finished. Raises StoreError."""
+    works = [run.work for run in await unfinished_work.runs(store)]
+    return [work for work in works if work.kind == "retire" and work.names.get("WWID") == wwid]
+
+
+async def _users(store: Store, nodes: Nodes, wwid: str, scope: Scope) -> Usage:
+    """Return the possible users of a LUN, with the replies of the nodes that it leaves."""
+    (usage,) = await guard.who_may_use(store, nodes, [scope.target(wwid)], without=scope.without)
+    uses = {node: use for node, use in usage.uses.items() if node in scope.where}
+    silent = {node: error for node, error in usage.silent.items() if node in scope.where}
+    return replace(usage, uses=uses, silent=silent)
+
+
+async def _has_trace(store: Store, usage: Usage) -> bool:
+    """Return whether anything is left of a LUN. A misspelled WWID must not be blacklisted."""
+    wwid = usage.target.luns[0]
+    if any(use.device or use.paths for use in usage.uses.values()):
+        return True
+    return wwid in dict(await lun_list.known_names(store)) or bool(await interrupted(store, wwid))
+
+
+async def _refusal_of_base(store: Store, wwid: str, scope: Scope) -> InUse | None:
+    storages = await _within(store, (await config_files.consumers(store)).get(wwid, ()), scope)
+    if not storages:
+        return None
+    if scope.keeping:
+        return InUse(f"nothing was changed: {_needed_by(wwid, storages, scope)}")
+    return InUse(
+        f"LUN {wwid} is the base of storage {', '.join(storages)}; free its volumes and remove its group with"
+        f" `vgremove` if the LUN still exists, then run `pathfleet storage remove {quote(storages[0])}`"
+    )
+
+
+async def _refuse_state(store: Store, usage: Usage, scope: Scope) -> None:
+    """Raise Refused for an entry that cannot change, for a namespace, and for a map that is cut off from its array."""
+    wwid, uses = usage.target.luns[0], usage.uses
+    current = await config_files.read(store)
+    if wwid in current.configuration.wwids and (current.by_proxmox or scope.keeping):
+        await entry_change(store, wwid, scope)
+    if usage.configured:  # the refusal that names the guest matters more
+        return
+    if any(use.native for use in uses.values()):
+        raise Refused(
+            f"LUN {wwid} is an NVMe namespace, which a node cannot remove, nothing was changed; stop its guests and "
+            f"mounts, unmap it on the array, then {ACCEPT.format(wwid)} on each node"
+        )
+    if usage.holders:
+        return
+    if rejecting := [node for node, use in uses.items() if use.is_cut_off and use.rejects]:
+        raise Refused(f"LUN {wwid} is unusable on node {', '.join(rejecting)}, nothing was changed; {REJECTS}")
+    if cut_off := [node for node, use in uses.items() if use.is_cut_off]:
+        disks = {node: " ".join(path.device for path in uses[node].paths) for node in cut_off}
+        raise Refused(
+            f"LUN {wwid} has no usable path on node {', '.join(cut_off)}, and its array does not respond there,"
+            " nothing was changed; restore a path first. If the array is gone for good, log out of it, or run"
+            f" `echo 1 > /sys/block/DISK/device/delete` for each disk ({by_node(disks)}), then run the same again"
+        )
+
+
+async def _advice(store: Store, usage: Usage) -> str:
+    """Return how to end the holders of a LUN."""
+    how = "`pathfleet storage deactivate VOLUME`"
+    if not await _have_storages(store, usage):
+        how = "`lvchange -an GROUP/VOLUME`, while no I/O is queued or stalled"
+    advice = f"Stop or unmount what uses it, deactivate its volumes there ({how}), then run the same again"
+    if any(use.users and use.device and use.stale for use in usage.uses.values()):
+        advice += (
+            ". If I/O is queued in the map of a LUN that is gone,"
+            f" `multipathd disablequeueing map {quote(usage.target.luns[0])}` "
+            "fails it (multipathd 0.9.4 needs the alias, if the map has one)."
+            " LVM cannot read such a LUN, so deactivate each volume with `dmsetup remove /dev/GROUP/VOLUME`"
+        )
+    return advice
+
+
+async def _have_storages(store: Store, usage: Usage) -> bool:
+    """Return whether each active volume on a LUN is in a storage, which `storage deactivate` needs."""
+    volumes = (holder.name for holders in usage.holders.values() for holder in holders if holder.kind == "volume")
+    groups = {volume.partition("/")[0] for volume in volumes}
+    return all([await locks.storages_of(store, group) for group in groups])
+
+
+async def _danger_to_data(store: Store, usage: Usage, scope: Scope) -> str | None:
+    """Return the danger of a storage or a volume group on a LUN."""
+    wwid, uses = usage.target.luns[0], usage.uses
+    on_lun = await storages_on(store, uses)
+    if not any(use.usable for use in uses.values()):  # LVM cannot read it, but Proxmox VE may have reported its group
+        on_lun += tuple((await config_files.users(store)).get(wwid, ()))
+    storages = await _within(store, on_lun, scope)
+    if storages and scope.keeping:
+        return _needed_by(wwid, storages, scope)
+    if storages:
+        return (
+            f"LUN {wwid} has the volume group of storage {', '.join(storages)} on it; free its volumes, remove the"
+            f" group with `vgremove`, then run `pathfleet storage remove {quote(storages[0])}`"
+        )
+    groups = [holder.name for use in uses.values() for holder in use.holders if holder.kind == "group"]
+    if groups and not scope.keeping:  # otherwise the group stays for the other nodes
+        return f"LUN {wwid} has volume group {groups[0]} on it; move its data and remove the group first"
+    if storages := await _within(store, usage.last_storages, scope):
+        return f"LUN {wwid} was last seen below storage {', '.join(storages)}; remove it from these nodes first"
+    return None
+
+
+async def _within(store: Store, storages: Iterable[str], scope: Scope) -> tuple[str, ...]:
+    """Return those storages that any node of the scope has."""
+    known = await config_files.storages(store)
+    return tuple(name for name in dict.fromkeys(storages) if name not in known or scope.includes(known[name].nodes))
+
+
+def _needed_by(wwid: str, storages: Sequence[str], scope: Scope) -> str:
+    return (
+        f"storage {', '.join(storages)} needs LUN {wwid} on {', '.join(scope.where)}; first run"
+        f" `pathfleet storage set {quote(storages[0])} nodes={quote(','.join(scope.keeping))}`"
+    )
+
+
+def remarks_of(usage: Usage) -> Iterator[str]:
+    """Yield what the admin must know before the array unmaps a retired LUN."""
+    uses = usage.uses.values()
+    # udev keeps LVM only from the disks that multipath claims (69-lvm.rules), and a retired LUN is blacklisted
+    for group in sorted({group for use in uses for group in use.autoactivated}):
+        yield (
+            f"LVM activates volume group {group} on a single path if a rescan or a boot finds the retired LUN, so"
+            " unmap it before that; `vgchange --setautoactivation n GROUP` prevents this while the LUN has a map"
+            " and no I/O is queued or stalled"
+        )
+    if any(use.has_lvm_in_partition for use in uses):
+        yield (
+            "a partition of the LUN is a physical volume of LVM, and may have volumes of a node or a guest;"
+            " `pvs` shows its group while the LUN has a map and no I/O is queued or stalled"
+        )
+    if not any(use.usable for use in uses) and any(use.device and use.paths[len(use.stale) :] for use in uses):
+        yield "only some paths deny the LUN, and none can read it, so it may still exist and have a volume group"
+
+
+async def entry_change(store: Store, wwid: str, scope: Scope) -> Plan:
+    """Return the change of the LUN's entry: it goes, or names the nodes that keep the LUN."""
+    if not scope.keeping:
+        return await config_files.plan_removal(store, wwid)
+    return await config_files.plan(store, lambda text: set_wwid(text, wwid, {"nodes": ",".join(scope.keeping)}))
+
+
+def _where(scope: Scope) -> str:
+    return ", ".join(scope.where) if scope.keeping or scope.without else "all nodes"
+
+
+def _steps(scope: Scope, uses: Mapping[str, MapUse], *, by_proxmox: bool, has_entry: bool) -> Iterator[Step]:
+    if by_proxmox and has_entry and not (scope.keeping or scope.leaves_entry):
+        yield Step(None, "remove the entry of Proxmox VE, and wait until all nodes have applied that")
+    for node, use in uses.items():
+        if use.device is not None:
+            yield Step(node, f"flush map {use.device} with {count(len(use.paths), 'path')}")
+    for node in scope.where:
+        yield Step(node, "delete the path devices of the LUN")
+    if scope.keeping and not scope.leaves_entry:
+        yield Step(None, f"if the LUN is on the allowlist, set its nodes to {','.join(scope.keeping)}")
+    elif not scope.leaves_entry and (has_entry or by_proxmox):  # there each node has a list of its own
+        yield Step(None, "remove the LUN from the allowlist")
+    yield Step(None, f"stop expecting the LUN on {_where(scope)}")
+    for node in scope.where:
+        if node not in scope.on_demand:
+            yield Step(node, "give the LUN no map until it is allowed again")
+
+
+async def _place(store: Store, wwid: str) -> str | None:
+    view = (await live.look(store)).view
+    lun, array = view.matrix.lun(wwid, 0), view.fabric.array_name(wwid)
+    number = f"number {lun.number} " if lun and lun.number is not None else ""
+    return array and f"{number}on array {array}"

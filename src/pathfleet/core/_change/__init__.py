@@ -1,1 +1,0 @@
-"""The plan that precedes every change."""

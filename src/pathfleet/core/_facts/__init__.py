@@ -1,1 +1,0 @@
-"""The facts that only a node itself can read, as values. `system/_facts/` reads them, and the rules judge them."""

@@ -1,1 +1,0 @@
-"""What holds for all values in the store, whatever their subject."""

@@ -1,1 +1,0 @@
-"""Names, sizes and times as people type them, and words for sentences."""

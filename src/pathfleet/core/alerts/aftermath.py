@@ -1,0 +1,85 @@
+"""Whether I/O has failed during an outage, as far as its nodes can know."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from functools import reduce
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.record import LUNS_KEPT, Interruption
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.report.failed_io import FailedIo, both
+
+#: A node can notice failed I/O this long before the cluster has its cause.
+_EARLY_SECONDS: Final = 15
+
+
+class Aftermath(Struct, frozen=True):
+    """The I/O that has `failed` by node, and the nodes that are `unwatched`, because they could have missed some."""
+
+    failed: Mapping[str, FailedIo] = {}
+    unwatched: tuple[str, ...] = ()
+
+
+def aftermath_of(interruption: Interruption, columns: Mapping[str, Column], offsets: Mapping[str, int]) -> Aftermath:
+    """Return what the nodes of an interruption have reported since its start. `offsets`: those of their clocks."""
+    failed = {}
+    unwatched = []
+    for node in interruption.nodes:
+        column = columns.get(node)
+        if column is None:
+            unwatched.append(node)
+            continue
+        start = interruption.start + offsets.get(node, 0)
+        suspects = _failures_since(column.published.failed_io, start - _EARLY_SECONDS, _luns_of(interruption, node))
+        # a value that joins several failures does not show which of its users the later ones have hit
+        certain = [
+            failure
+            for failure in suspects
+            if failure.users and (failure.times == 1 or failure.start >= start - _EARLY_SECONDS)
+        ]
+        if certain:
+            failed[node] = replace(reduce(both, certain), cut=max(failure.cut for failure in certain))
+        elif suspects or not (_has_watched_since(column, start) and _has_paths(column, interruption.luns)):
+            unwatched.append(node)
+    return Aftermath(failed, tuple(unwatched))
+
+
+def _luns_of(interruption: Interruption, node: str) -> Collection[str] | None:
+    """Return the LUNs that an interruption has concerned on a node, None if it can be any."""
+    luns = {*interruption.luns, *interruption.other_luns}
+    if not luns or len(luns) >= LUNS_KEPT or node in interruption.silent:
+        return None
+    return luns
+
+
+def _failures_since(value: FailedIo | None, start: int, luns: Collection[str] | None) -> list[FailedIo]:
+    """Return each form in which a node reports failed I/O of some LUNs since a time, with only their users."""
+    if value is None:
+        return []
+    forms = []
+    for track in (value, *value.tracks):
+        forms += [track, *filter(None, [track.last]), *(track.unchecked.failures if track.unchecked else ())]
+    failures = []
+    for failure in forms:
+        users = tuple(user for user in failure.users if luns is None or not user.luns.isdisjoint(luns))
+        if failure.latest >= start and (users or failure.cut):
+            failures.append(replace(failure, users=users))
+    return failures
+
+
+def _has_paths(column: Column, luns: Iterable[str]) -> bool:
+    """Return whether a node can use its share of some LUNs again. It reports their failed I/O only then."""
+    own = [column.maps.get(wwid) for wwid in luns if wwid in column.maps or wwid in column.had]
+    return bool(own) and all(map_ is not None and map_.paths_active > 0 for map_ in own)
+
+
+def _has_watched_since(column: Column, start: int) -> bool:
+    """Return whether a node reports now, and one agent has read its maps and its kernel's messages all the time."""
+    info, log = column.published.info, column.published.log
+    if column.doubt or info is None or info.start > start:
+        return False
+    return log is None or log.unread is None

@@ -1,0 +1,85 @@
+"""Keep the record of alerts usable after the time of day was set. Its waits and durations are differences of times.
+
+A stored time in the future becomes now. An alert that spans a step `is_mistimed`, so its end states no duration.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final, TypeVar
+
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.clock_outliers import TOLERATED_SECONDS
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.record import Alert, Interruption, Message, Record, Refusal, RouteState
+from pathfleet.core.alerts.situation import Now
+
+#: A smaller step changes no duration that matters.
+STEP_SECONDS: Final = 5
+#: A step counts for this time, in which each node has had its turn to write the record.
+NOTED_SECONDS: Final = 60
+#: A waiting message that seems older after a step gets its day of tries again.
+_OLD_SECONDS: Final = 3600
+
+_ALERT_TIMES: Final = (
+    *("since", "over", "muted", "spread", "unshown", "marked"),
+    *("waits", "eased", "silenced", "provisional", "outlasted"),
+)
+
+_T = TypeVar("_T", Alert, Interruption, Message, Refusal, RouteState)
+
+
+def on_this_clock(record: Record, now: Now) -> tuple[Record, Now]:
+    """Return the record and the conditions without times that this node's clock cannot have measured."""
+    record = replace(
+        record,
+        alerts={name: _alert(alert, now) for name, alert in record.alerts.items()},
+        messages=tuple(_message(message, now) for message in record.messages),
+        routes={name: _route(state, now) for name, state in record.routes.items()},
+        reminded={name: now.time if _is_ahead(time, now) else time for name, time in record.reminded.items()},
+    )
+    if now.has_clock_stepped:
+        now = replace(now, conditions=tuple(_condition(condition, now) for condition in now.conditions))
+    return record, now
+
+
+def _is_ahead(time: int | None, now: Now) -> bool:
+    """Return whether a time is in the future. Nodes whose clocks differ a little must not correct each other."""
+    tolerance = 0 if now.has_clock_stepped else TOLERATED_SECONDS
+    return time is not None and time > now.time + tolerance
+
+
+def _capped(value: _T, fields: Iterable[str], now: Now) -> _T:
+    ahead = {field: now.time for field in fields if _is_ahead(getattr(value, field), now)}
+    return replace(value, **ahead) if ahead else value
+
+
+def _alert(stored: Alert, now: Now) -> Alert:
+    alert = _capped(stored, _ALERT_TIMES, now)
+    if alert.interruption:
+        alert = replace(alert, interruption=_capped(alert.interruption, ("start", "end"), now))
+    if alert == stored and not now.has_clock_stepped:
+        return stored
+    if not (alert.message or alert.is_mistimed or alert.severity == "error"):
+        alert = replace(alert, since=now.time)  # a step ahead must not cut the delay of a warning short
+    return replace(alert, is_mistimed=True)
+
+
+def _condition(condition: Condition, now: Now) -> Condition:
+    return condition if condition.severity == "error" else replace(condition, since=now.time)
+
+
+def _message(message: Message, now: Now) -> Message:
+    if now.has_clock_stepped and now.time - message.time >= _OLD_SECONDS:
+        return replace(message, time=now.time)
+    return _capped(message, ("time",), now)
+
+
+def _route(state: RouteState, now: Now) -> RouteState:
+    refused = {}
+    for message_id, refusal in state.refused.items():
+        is_tried_now = _is_ahead(refusal.last, now)
+        capped = _capped(refusal, ("since", "last"), now)
+        refused[message_id] = replace(capped, next_try=now.time) if is_tried_now else capped
+    return replace(_capped(state, ("accepted", "failing"), now), refused=refused)

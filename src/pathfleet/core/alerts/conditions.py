@@ -1,0 +1,489 @@
+"""Problems as alerts see them: with a delay, and LUN by LUN, so that a further LUN is a further alert."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.alerts import by_proxmox, older
+from pathfleet.core.alerts.failed_io_condition import details_of, further_lines, short_ids_of, with_failed_io_as_one
+from pathfleet.core.alerts.impact import Impact, Impacts
+from pathfleet.core.alerts.record import Expected, Item
+from pathfleet.core.alerts.until_0_6.former_errors import as_all_nodes_judge
+from pathfleet.core.doctor.broken_luns import NOT_MAPPED
+from pathfleet.core.doctor.diagnosis import Concerned, Problem, in_use, records, title
+from pathfleet.core.doctor.findings import PATHS, Examined, Match, Severity
+from pathfleet.core.doctor.harm import Harm, harm
+from pathfleet.core.doctor.io_errors.unchecked_users import has_older_member
+from pathfleet.core.doctor.problems import routine
+from pathfleet.core.doctor.problems.port_names import with_port_names
+from pathfleet.core.doctor.problems.record import ForAlerts
+from pathfleet.core.doctor.problems.same_fact import partners
+from pathfleet.core.doctor.rules import BY_CODE, OF_STORE, RULES
+from pathfleet.core.doctor.rules.current.last_report import lost_by_last_report
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.silent_guests import LAST_REPORT_FAILED, guests_sentence, probably_hit
+from pathfleet.core.fabric.maintenance.window_status import STOP_REMEDY
+from pathfleet.core.fabric.model.ids import LOGIN, CauseId, Mode, mode_of
+from pathfleet.core.matrix.causes import OF_UNKNOWN, CauseEntry
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report.cause_users import LISTED, affected_users
+from pathfleet.core.report.examination import mark
+from pathfleet.core.report.fabric import DOWN, GONE
+from pathfleet.core.report.users import GUEST
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import listed
+from pathfleet.core.use.reports import active_users, last_reported
+
+#: How long a cause must last before it is reported. Errors have settled, or are overdue.
+DELAYS: Final[Mapping[Severity, int]] = {"error": 0, "warning": 120, "info": 120}
+UNSTEADY_SECONDS: Final = BY_CODE["part-unsteady"].delay or 0
+#: Ports that flap on several nodes can be one switch, seen with late reports or different clocks.
+_COMPARED_SECONDS: Final = 120
+#: Other findings do not settle.
+_FINDING_SECONDS: Final = 60
+#: While nodes apply a new configuration, they can lose paths until they verified it or rolled back.
+_ROLLOUT_SECONDS: Final = 180
+#: Admins remove a LUN from one node after the other, and each node is a cause of its own.
+_UNMAPPING_SECONDS: Final = 3600
+
+NVME_GONE: Final = "nvme-controller-gone"
+#: One loss of paths can turn from one of these into another, or into a cause.
+_OF_PATHS: Final = tuple(rule.code for rule in RULES if PATHS in rule.groups)
+_OTHER_OUTAGES: Final = (LAST_REPORT_FAILED, "all-paths-size-zero", "luns-suspended", "luns-read-only-in-use")
+#: More LUNs with one problem are one alert, because the record has a size limit.
+_LUNS_ALONE: Final = 50
+#: So are the LUNs with these problems, which one restart of a controller gives to many, and one command repairs.
+_AS_ONE: Final = ("luns-non-optimal",)
+#: These codes have no alert beside a node with an earlier release, which would end it again and again.
+FIRST_RELEASES: Final = dict.fromkeys(
+    (
+        *(NOT_MAPPED, "alert-route-without-tls", "bond-member-down", "maintenance-outage", "no-executor"),
+        *("no-notification-target", "serial-differs", "transport-errors"),
+    ),
+    (0, 7),
+)
+
+
+class Condition(Struct, frozen=True):
+    """A problem that exists now. `since`: epoch seconds, None if it is older than the agent.
+
+    It must last for `delay` seconds before it is reported. `settled`: only a further failure can change it.
+    `by_proxmox`: notifications of Proxmox VE report each of its cells too. `evidence`: the effect without its users.
+    `short_id`, `action` and `note` are those of its problem. `marks`: one for each failure of I/O, or guest
+    without a path. `guests`: a sentence with all these guests, because other texts only count them.
+    `first_loss`: the earliest loss that counts against a part that comes and goes.
+
+    `down`: the part that the title calls down. `lost`: the clause about LUNs that a cause leaves without a path. Both
+    are None from programs for earlier releases. `is_slow`: it is about latency. `check`: the users of failed I/O.
+
+    `impact`: only an outage has one. `appeared`: since when its cause is visible, which a larger one may have hidden.
+    `lag`: the seconds by which the view can be behind the state of some node.
+    `deadline.scheduled` sets the rest. `is_overdue`: it is sent now, whatever its delay. `is_provisional`: its cause
+    has not settled by then. `not_before`: the earliest time for its message. `is_postponed`: it is routine work.
+
+    These are for its message. `is_background`: that of its cause. `beside_harm`: what its `evidence` adds to its
+    harm, None for all of it. `guest_names`: all that `guests` lists, if known. `diagnosis`: the line about its cause,
+    if that is not its title. `further`: lines about the further problems that share its alert.
+    """
+
+    id: str
+    kind: str
+    severity: Severity
+    title: str
+    effect: str
+    remedy: str
+    since: int | None = None
+    nodes: tuple[str, ...] = ()
+    delay: int = 0
+    settled: bool = True
+    muted: bool = False
+    by_proxmox: bool = False
+    luns: tuple[str, ...] = ()
+    cause: str | None = None
+    short_id: str = ""
+    action: str = ""
+    note: str = ""
+    evidence: str = ""
+    marks: tuple[str, ...] = ()
+    guests: str = ""
+    first_loss: int = 0
+    down: str | None = None
+    lost: str | None = None
+    is_slow: bool = False
+    check: str = ""
+    impact: Impact | None = None
+    appeared: int | None = None
+    lag: int = 0
+    is_overdue: bool = False
+    is_provisional: bool = False
+    not_before: int = 0
+    is_postponed: bool = False
+    is_background: bool = False
+    beside_harm: str | None = None
+    guest_names: tuple[str, ...] = ()
+    diagnosis: str = ""
+    further: tuple[str, ...] = ()
+    #: The LUN to which a path of its LUN leads.
+    other_lun: str = ""
+
+    @property
+    def part_down(self) -> str:
+        """The part that the title calls down, empty if it calls none."""
+        return older.part_down(self.title) if self.down is None else self.down
+
+    @property
+    def is_about_latency(self) -> bool:
+        """Whether its part is slow. Without `down`, `is_slow` was not set either."""
+        return older.is_about_latency(self.title) if self.down is None else self.is_slow
+
+    @property
+    def lost_clause(self) -> str:
+        """The clause about the LUNs that its cause leaves without a path, empty without any."""
+        return older.lost_clause(self.effect) if self.lost is None else self.lost
+
+
+def for_rules(conditions: Iterable[Condition], now: float) -> tuple[Condition, ...]:
+    """Return the conditions for the metric `pathfleet_alert`, which an admin's own rules for Prometheus read.
+
+    A cause that has not settled is left out, unless its outage is overdue. Delays do not count, so `now` is unused.
+    """
+    del now
+    unmuted = (condition for condition in conditions if not condition.muted)
+    return tuple(shown for shown in unmuted if shown.settled or (shown.impact and shown.impact.overdue))
+
+
+def while_rolling(conditions: Iterable[Condition]) -> tuple[Condition, ...]:
+    """Return the conditions with the delays that they have while nodes apply a new configuration."""
+    return tuple(map(_while_rolling, conditions))
+
+
+def _while_rolling(condition: Condition) -> Condition:
+    if condition.kind == "duplicate-wwid" or (condition.impact and condition.impact.users):
+        return condition
+    return replace(condition, delay=max(condition.delay, _ROLLOUT_SECONDS), impact=None)
+
+
+def heir(
+    former: str, conditions: Iterable[Condition], successor: Callable[[str], str | None], nodes: Collection[str] = ()
+) -> str | None:
+    """Return the id of the condition that a former one became, `former` if that is unknown, or None if it ended.
+
+    `successor` does this for causes. `nodes` are those of the former one: a failure elsewhere does not include it.
+    """
+    kind, _, wwid = former.partition(":")
+    if mode_of(former) is Mode.UNSTEADY:
+        return _heir_of_flapping(former, conditions, successor)
+    near = (each for each in conditions if not (nodes and each.nodes and {*nodes}.isdisjoint(each.nodes)))
+    if kind not in BY_CODE:
+        is_elsewhere = kind == "lun" and bool(nodes) and not any(each.nodes for each in near)
+        return None if is_elsewhere else successor(former)
+    as_bad = (each for each in near if each.severity == "error" or BY_CODE[kind].severity != "error")
+    kinds = {kind, *partners([kind])}
+    heirs = (each for each in as_bad if each.kind in kinds or (kind in _OF_PATHS and is_of_paths(each)))
+    return next((each.id for each in heirs if each.id != former and _includes(each, kind, wwid)), None)
+
+
+def _heir_of_flapping(
+    former: str, conditions: Iterable[Condition], successor: Callable[[str], str | None]
+) -> str | None:
+    wider = successor(former)
+    # a wider part that flaps too rarely for an alert of its own would keep this one open for days
+    if wider == former or any(condition.id == wider for condition in conditions):
+        return wider
+    return successor(CauseId.parse(former).subject)  # a part that stays down is not repaired
+
+
+def is_harming(nodes: Collection[str], conditions: Iterable[Condition]) -> bool:
+    """Return whether LUNs on one of these nodes have no path, or had none by its last report."""
+    errors = (each for each in conditions if each.severity == "error" and not {*nodes}.isdisjoint(each.nodes))
+    return any(is_of_paths(each) or each.kind == "last-report-failed" for each in errors)
+
+
+def is_of_paths(condition: Condition | Item) -> bool:
+    """Return whether a problem is a loss of paths."""
+    return condition.kind in _OF_PATHS or (condition.cause is not None and condition.kind not in OF_UNKNOWN)
+
+
+def makes_luns_unusable(condition: Condition | Item) -> bool:
+    """Return whether a problem is an error about LUNs that lack paths, or that block I/O although they have some."""
+    return condition.severity == "error" and (is_of_paths(condition) or condition.kind in _OTHER_OUTAGES)
+
+
+def expected_of(item: Item, examined: Examined) -> Expected:
+    """Return what is expected of the LUNs of an alert about paths. It falls if they are accepted or retired."""
+    columns = [examined.columns[node] for node in item.nodes if node in examined.columns]
+    if any(each.doubt or each.by_proxmox for each in columns):
+        return ()
+    if item.kind == NVME_GONE:
+        return _expected_connections(columns)
+    if not is_of_paths(item):
+        return ()
+
+    def of_lun(wwid: str) -> tuple[int, int, int]:
+        by_file = examined.expectations.get(wwid)
+        nodes = [
+            each
+            for each in columns
+            if wwid in each.maps or wwid in each.had or (by_file and by_file.is_declared_on(each.node))
+        ]
+        counted = [
+            max(each.maps[wwid].paths_total, each.details[wwid].expected if wwid in each.details else 0)
+            for each in nodes
+            if wwid in each.maps
+        ]
+        return len(nodes), len(counted), sum(counted)
+
+    return tuple(map(of_lun, item.luns))
+
+
+def _expected_connections(columns: Collection[Column]) -> Expected:
+    """Return one entry for an alert without LUNs: the numbers of nodes, working connections and all connections."""
+    reports = [column.published.fabric for column in columns if column.published.fabric]
+    states = [state for report in reports for _, _, state in report.nexuses]
+    return ((len(reports), sum(state not in (DOWN, GONE) for state in states), len(states)),)
+
+
+def _includes(condition: Condition, kind: str, wwid: str) -> bool:
+    is_alike = condition.kind == kind or condition.kind in partners([kind])
+    return wwid in condition.luns or (is_alike and wwid in ("cluster", *condition.nodes))
+
+
+def of_problems(
+    problems: Collection[Problem],
+    examined: Examined,
+    more: Mapping[str, ForAlerts] | None = None,
+    earlier: Mapping[str, Column] | None = None,
+) -> tuple[Condition, ...]:
+    """Return the conditions of all errors and warnings in `examined`. Without `more` by id, the rules run again.
+
+    `earlier`: the columns of nodes from before their LUNs went missing.
+    """
+    if more is None:
+        more = {record.id: record.for_alerts() for record in records(examined)}
+    problems = [_as_after_routine(problem, more.get(problem.id)) for problem in problems]
+    separate, problems = problems, with_failed_io_as_one(problems, examined)
+    causes = {cause.id: cause for cause in examined.causes}
+    impacts, flapping_delay = Impacts(examined, earlier or {}), _flapping_delay(examined.causes)
+    found: dict[str, Condition] = {}
+    # of two problems of one LUN, the worse one that is not muted counts
+    for shown in sorted(problems, key=lambda each: each.mute is not None):
+        problem = as_all_nodes_judge(shown, examined)
+        # `cluster/alerts/store_failure.py` reports a failed store, because it needs none
+        if problem.severity == "info" or problem.advice or problem.code in OF_STORE:
+            continue
+        if problem.code in FIRST_RELEASES and has_older_member(
+            examined.columns.values(), FIRST_RELEASES[problem.code]
+        ):
+            continue
+        cause, own = causes.get(problem.cause or ""), more.get(problem.id, ForAlerts(problem.detail))
+        kind = cause.kind if cause else problem.code
+        whole = Condition(
+            problem.id,
+            kind,
+            problem.severity,
+            problem.title,
+            problem.detail if cause else _evidence(problem, problem.detail),
+            problem.remedy,
+            cause.since if cause else None,
+            problem.nodes,
+            flapping_delay if cause and cause.losses else max(_delay_in(examined, problem), own.delay),
+            problem.settled,
+            problem.mute is not None,
+            _is_by_proxmox(problem, cause, examined),
+            (cause or problem).luns,
+            problem.cause,
+            problem.short_id,
+            problem.action,
+            cause.note if cause else problem.note,
+            cause.evidence if cause else _evidence(problem, own.reason),
+            first_loss=min(cause.losses, default=0) if cause else 0,
+            down=cause.down if cause else "",
+            lost=cause.lost if cause else "",
+            is_slow=bool(cause and cause.slowness and not cause.slowness.counters),
+            is_background=bool(cause and cause.background),
+            beside_harm=cause.doubts if cause and _only_lacks_paths(cause) else None,
+        )
+        if kind == IO_FAILED:
+            whole = replace(_of_failed_io(whole, problem, examined), further=further_lines(problem, separate))
+        if problem.code == LAST_REPORT_FAILED:
+            whole = replace(whole, luns=tuple(sorted(lost_by_last_report(examined.columns[problem.nodes[0]]))))
+        for each in _lun_by_lun(whole, problem, own, examined) if problem.is_by_lun else [whole]:
+            named = _with_unsafe_work(_with_guests(each, problem, examined), examined)
+            named = _with_impact(named, problem, impacts, examined)
+            found.setdefault(each.id, _during_routine(named, problem, examined))
+    is_rolling = any(each.code == "rollout" for each in problems)
+    return while_rolling(found.values()) if is_rolling else tuple(found.values())
+
+
+def _only_lacks_paths(cause: CauseEntry) -> bool:
+    """Return whether the harm of a cause is all its evidence. Others also have measurements or a reason."""
+    return bool(cause.cells) and cause.state != "unsteady" and cause.kind not in (*OF_UNKNOWN, LOGIN)
+
+
+def _as_after_routine(problem: Problem, more: ForAlerts | None) -> Problem:
+    return replace(more.postponed, short_id=problem.short_id) if more and more.postponed else problem
+
+
+def _during_routine(condition: Condition, problem: Problem, examined: Examined) -> Condition:
+    """Return a condition that routine work explains as unsettled. It begins no alert, but an open one stays open."""
+    if routine.is_explained(replace(problem, nodes=condition.nodes), examined, condition.luns):
+        return replace(condition, settled=False, impact=None, is_postponed=True)
+    return condition
+
+
+def _delay_in(examined: Examined, problem: Problem) -> int:
+    """Return `delay_of`, but longer for unused LUNs that are unmapped from only some of their nodes so far."""
+    is_unmapped = problem.code == "lun-not-served" and {cells.reason for cells in problem.cells} == {"no-path"}
+    if is_unmapped and problem.severity == "warning":
+        maps = (column.maps.get(wwid) for column in examined.columns.values() for wwid in problem.luns)
+        if any(map_ and map_.paths_active for map_ in maps):
+            return _UNMAPPING_SECONDS
+    return delay_of(problem)
+
+
+def _flapping_delay(causes: Iterable[CauseEntry]) -> int:
+    nodes = {cause.nodes for cause in causes if cause.losses and len(cause.nodes) == 1}
+    return _COMPARED_SECONDS if len(nodes) > 1 else 0
+
+
+def _with_unsafe_work(condition: Condition, examined: Examined) -> Condition:
+    """Return an outage with the maintenance that must stop, because a window sends no alert of its own."""
+    unsafe = dict(examined.planned.unsafe)
+    if not unsafe or not is_harming(condition.nodes, [condition]):
+        return condition
+    subjects = listed(window.subject for window in examined.planned.windows if window.id in unsafe)
+    return replace(condition, remedy=f"Maintenance of {subjects} is not safe now. {STOP_REMEDY} {condition.remedy}")
+
+
+def _with_impact(condition: Condition, problem: Problem, impacts: Impacts, examined: Examined) -> Condition:
+    if condition.severity != "error":
+        return condition
+    impact = impacts.of(problem, condition.luns)
+    if impacts.awaits_use(problem, condition.luns):  # its impact keeps the deadline
+        condition = replace(condition, settled=False)
+    if not condition.guests:
+        condition = replace(condition, guests=impacts.idle_sentence(problem, condition.luns))
+    if impact is None or not impact.guests:
+        return replace(condition, impact=impact)
+    is_past = problem.code == LAST_REPORT_FAILED
+    probable = "" if is_past else guests_sentence(problem, examined)
+    if not condition.marks:  # else it lists its guests without a path
+        silent = probably_hit(problem, examined) if probable else ()
+        guests = listed(impacts.guests(problem, condition.luns, besides=silent), LISTED)
+        label = "Last known guests on these LUNs" if is_past else "Guests on these LUNs"
+        condition = replace(condition, guests=f"{label}: {guests}. {probable}".strip() if guests else probable)
+    return replace(condition, impact=impact, guest_names=() if probable else tuple(in_order(impact.guests)))
+
+
+def _with_guests(condition: Condition, problem: Problem, examined: Examined) -> Condition:
+    if problem.silent:
+        last = last_reported(examined.columns.get(problem.nodes[0]))
+        last_guests = tuple(user.name for user in last.users if user.kind == GUEST)
+        sentence = f"Guests in its last report: {listed(last_guests, LISTED)}." if last_guests else ""
+        return replace(condition, guests=sentence, guest_names=last_guests)
+    if condition.kind == IO_FAILED:
+        return replace(condition, guests=guests_sentence(problem, examined))
+    if condition.severity != "error" or not is_of_paths(condition):
+        return condition
+    luns = frozenset(condition.luns)
+    cells = [each for each in problem.cells if each.reason == "no-path" or not problem.cause]
+    known = active_users(examined.columns[node] for node in condition.nodes if node in examined.columns)
+    hit = affected_users((("no-path", node, luns.intersection(e.luns)) for e in cells for node in e.nodes), known)
+    names = [f"{each.name} on {each.node}" for each in hit if each.kind == GUEST]
+    text = f"Guests without a path: {listed(names, LISTED)}." if names else ""
+    text = f"{text} {guests_sentence(problem, examined)}".strip()
+    return replace(condition, guests=text, marks=tuple(map(mark, names[:LISTED])))
+
+
+def _of_failed_io(condition: Condition, problem: Problem, examined: Examined) -> Condition:
+    details = details_of(problem, examined)
+    return replace(condition, effect=details.evidence, **details._asdict())
+
+
+def _is_by_proxmox(problem: Problem, cause: CauseEntry | None, examined: Examined) -> bool:
+    if cause and (cause.state != "down" or cause.disks):
+        return False
+    failures = ((each.reason if cause else problem.code, each) for each in problem.cells)
+    return (cause.kind if cause else problem.code) in by_proxmox.KINDS and by_proxmox.is_notified(failures, examined)
+
+
+def harm_of(conditions: Iterable[Condition], problems: Iterable[Problem], examined: Examined) -> tuple[Harm, ...]:
+    """Return the harm of these conditions."""
+    return tuple(line for line in harm(problems_of(conditions, problems), examined) if line.severity != "info")
+
+
+def problems_of(conditions: Iterable[Condition], problems: Iterable[Problem]) -> list[Problem]:
+    """Return the problems of these conditions, with only the LUNs that the conditions have."""
+    luns: dict[str, dict[Severity, set[str]]] = {}
+    problems = list(problems)
+    for condition in conditions:
+        short_ids = [condition.short_id]
+        if condition.kind == IO_FAILED:  # one alert has several problems
+            short_ids = short_ids_of(problems, condition.severity, is_muted=condition.muted)
+        for short_id in short_ids:
+            luns.setdefault(short_id, {}).setdefault(condition.severity, set()).update(condition.luns)
+    return [
+        _of_luns(replace(problem, severity=severity), wwids)
+        for problem in problems
+        for severity, wwids in luns.get(problem.short_id, {}).items()
+    ]
+
+
+def _of_luns(problem: Problem, luns: set[str]) -> Problem:
+    cells = (replace(each, luns=tuple(luns.intersection(each.luns))) for each in problem.cells)
+    return replace(problem, cells=tuple(cells))
+
+
+def _evidence(problem: Problem, detail: str) -> str:
+    return f"{problem.meaning} Reason: {detail}."
+
+
+def delay_of(problem: Problem) -> int:
+    """Return the seconds that a problem must last before its alert is due."""
+    if mode_of(problem.id) is Mode.STALLED and problem.severity == "error":  # even if a takeover has failed all paths
+        return BY_CODE["io-stalled"].delay or 0
+    rule = BY_CODE[problem.code]
+    if rule.error_if == "outage" and problem.severity != "error":
+        return max(rule.delay or 0, DELAYS[problem.severity])
+    if rule.delay is not None:
+        return rule.delay
+    return max(DELAYS[problem.severity], 0 if problem.cause else _FINDING_SECONDS)
+
+
+def _lun_by_lun(whole: Condition, problem: Problem, more: ForAlerts, examined: Examined) -> Iterator[Condition]:
+    if len(whole.luns) > _LUNS_ALONE or problem.code in _AS_ONE:
+        yield replace(whole, id=f"{problem.code}:cluster")
+        return
+    rule = BY_CODE[problem.code]
+    for wwid in whole.luns:
+        cells = [each for each in problem.cells if wwid in each.luns]
+        nodes = tuple(sorted({node for each in cells for node in each.nodes}))
+        alone = rule.with_remedy(Match("lun", wwid, "", nodes, more.names.get(wwid, {})), examined)
+        alone = rule.by_harm(rule.guarded(alone, examined), examined)
+        own = problem
+        if rule.error_if == "outage" and alone.severity == "warning":  # only other LUNs can make it an error
+            own = replace(problem, severity="warning", meaning=alone.meaning or problem.meaning)
+        reason = shortened(
+            "; ".join(dict.fromkeys(each.reason for each in cells)) if rule.is_local else cells[0].reason, 600
+        )
+        reason = with_port_names(reason, examined.notes)
+        yield replace(
+            whole,
+            id=f"{problem.code}:{wwid}",
+            title=title(problem.code, [examined.labels.get(wwid, wwid)], nodes),
+            severity=own.severity,
+            delay=max(delay_of(own), more.delay),
+            effect=_evidence(own, reason + in_use(problem, examined, wwid)),
+            evidence=_evidence(own, reason),
+            action=alone.action,
+            remedy=rule.finding(alone, {}).remedy if whole.luns[1:] else problem.remedy,
+            nodes=nodes,
+            luns=(wwid,),
+            other_lun=more.names.get(wwid, {}).get("OTHER", ""),
+            by_proxmox=_is_by_proxmox(replace(problem, cells=(Concerned(nodes, (wwid,), ""),)), None, examined),
+        )

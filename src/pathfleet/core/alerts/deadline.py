@@ -1,0 +1,214 @@
+"""The deadline of an outage. Its impact is sent in time, even if its cause has not settled, and it pages once."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.conditions import Condition, is_of_paths
+from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message, Record
+from pathfleet.core.alerts.state import OVER_SECONDS, State, entered, is_dormant, state_of
+from pathfleet.core.alerts.text.wording import UNPAGED
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.silent_guests import LAST_REPORT_FAILED
+from pathfleet.core.fabric.model.ids import LOGIN, Mode, mode_of
+from pathfleet.core.report.examination import mark, split
+
+#: How long an outage waits for its diagnosis. The rest of its minute is for detection, and for a sender that fails.
+DIAGNOSIS_SECONDS: Final = 20
+#: The same for a part that hangs, because the takeover by another controller looks like that.
+_TAKEOVER_SECONDS: Final = 40
+#: After a repair, paths return within this time. So a cause that remains of a larger one waits this long.
+_RETURN_SECONDS: Final = 60
+#: Nodes see the same change within this time.
+_APART_SECONDS: Final = 10
+#: The `impact` of an error that covers no outage. An empty one means that an older release has dropped it.
+NO_IMPACT: Final = mark("no impact")
+
+
+class ImpactClock:
+    """Measures how long each node, LUN and user has been without I/O, under whichever causes."""
+
+    def __init__(self) -> None:
+        self._first_seen: dict[str, float] = {}
+
+    def timed(self, conditions: Sequence[Condition], ticks: float) -> tuple[Condition, ...]:
+        """Return all current conditions, with what is overdue of their impact. `ticks`: a monotonic time."""
+        before, self._first_seen = self._first_seen, {}
+        timed = []
+        for condition in conditions:
+            if condition.impact is None or condition.muted:
+                timed.append(condition)
+                continue
+            first_seen = {mark: before.get(mark, ticks) for mark in condition.impact.marks}
+            self._first_seen |= first_seen
+            limit = _TAKEOVER_SECONDS if mode_of(condition.id) is Mode.STALLED else DIAGNOSIS_SECONDS
+            overdue = frozenset(mark for mark, time in first_seen.items() if ticks - time >= limit)
+            timed.append(replace(condition, impact=replace(condition.impact, overdue=overdue)))
+        return tuple(timed)
+
+
+class Paged:
+    """The impact that the open errors among some alerts have announced."""
+
+    def __init__(self, alerts: Mapping[str, Alert], now: int) -> None:
+        self._gathering = {name for name, alert in alerts.items() if _is_just_acknowledged(alert, now)}
+        self._by_node: dict[str, set[str]] = {}
+        self._errors = {name: alert for name, alert in alerts.items() if _is_open_error(alert, now)}
+        self._dormant = {name for name, alert in self._errors.items() if is_dormant(alert, alerts)}
+        self._marks = {name: frozenset(split(alert.impact)) for name, alert in self._errors.items()}
+        for name, alert in self._errors.items():
+            for node in alert.nodes:
+                self._by_node.setdefault(node, set()).add(name)
+
+    def lacks(self, condition: Condition) -> frozenset[str]:
+        """Return the marks of an outage that no open error has."""
+        if condition.impact is None:
+            return frozenset()
+        lacking = condition.impact.users if condition.id in self._errors else condition.impact.marks
+        for name in {name for node in condition.nodes for name in self._by_node.get(node, ())}:
+            alert = self._errors[name]
+            if name != condition.id and (name in self._dormant or _was_over_before(alert, condition)):
+                continue
+            if not alert.impact and _seems_to_cover(name, alert, condition):
+                return frozenset()
+            lacking -= self._marks[name]
+        return lacking
+
+    def covers(self, condition: Condition) -> bool:
+        """Return whether a condition is an outage of which all has been announced."""
+        return condition.impact is not None and not self.lacks(condition)
+
+    def is_overdue(self, condition: Condition) -> bool:
+        """Return whether an outage must be sent now."""
+        if condition.impact is None or condition.muted or condition.severity != "error":
+            return False
+        if condition.id in self._gathering:
+            return False
+        return not condition.impact.overdue.isdisjoint(self.lacks(condition))
+
+
+def _is_just_acknowledged(alert: Alert, now: int) -> bool:
+    """Return whether failed I/O may still be returning node by node. An `ImpactClock` can miss so short a mute."""
+    return alert.kind == IO_FAILED and alert.muted is not None and 0 <= now - alert.muted < DIAGNOSIS_SECONDS
+
+
+def _is_open_error(alert: Alert, now: int) -> bool:
+    if not alert.message or alert.message == UNPAGED or alert.severity != "error" or alert.muted:
+        return False
+    return state_of(alert) is State.OPEN or now < entered(alert) + OVER_SECONDS
+
+
+def _was_over_before(alert: Alert, condition: Condition) -> bool:
+    """Return whether the outage of an alert had ended when another one began."""
+    return state_of(alert) is not State.OPEN and (condition.since or 0) > entered(alert) + _APART_SECONDS
+
+
+def _seems_to_cover(name: str, alert: Alert, condition: Condition) -> bool:
+    """Compare nodes, guests and LUNs, because releases up to 0.5 drop the `impact` of an alert."""
+    luns = alert.items[0].luns if alert.items else ()
+    has_luns = len(luns) in (0, LUNS_KEPT) or set(luns).issuperset(condition.luns)
+    has_nodes = set(alert.nodes).issuperset(condition.nodes)
+    has_guests = set(alert.marks).issuperset(condition.marks)
+    if condition.kind == IO_FAILED:
+        return name == condition.id and has_nodes and has_luns
+    if name == condition.id:  # 0.3 also drops the guests
+        return has_guests or alert.marked is None
+    return bool(luns) and is_of_paths(alert.items[0]) and has_nodes and has_guests and has_luns
+
+
+def scheduled(conditions: Sequence[Condition], paged: Paged) -> list[Condition]:
+    """Return the conditions. Each is overdue and so counts as settled, or else has its earliest time."""
+    settling_since: dict[str, int] = {}
+    for condition in conditions:
+        if condition.impact and condition.appeared and not condition.settled:
+            settling_since |= dict.fromkeys(condition.impact.users, condition.appeared)
+    result = []
+    for condition in conditions:
+        if paged.is_overdue(condition):
+            result.append(replace(condition, is_overdue=True, is_provisional=not condition.settled, settled=True))
+        elif _waits_for_newer_cause(condition, settling_since):
+            result.append(replace(condition, settled=False))
+        else:
+            result.append(replace(condition, not_before=_not_before(condition, paged)))
+    return result
+
+
+def _waits_for_newer_cause(condition: Condition, settling_since: Mapping[str, int]) -> bool:
+    """Return whether an old fault must wait for the new one that took its users' last path, to share one page.
+
+    `settling_since`: for each user of an outage whose cause has not settled, when that cause appeared.
+    """
+    if condition.impact is None or condition.appeared is None:
+        return False
+    newest = max((settling_since.get(user, 0) for user in condition.impact.users), default=0)
+    # causes that appear within one diagnosis are the same failure
+    return newest - condition.appeared > DIAGNOSIS_SECONDS
+
+
+def _not_before(condition: Condition, paged: Paged) -> int:
+    """Return the earliest time for a cause that can be what a repair has left, and 0 for other conditions."""
+    if condition.appeared is None:
+        return 0
+    if condition.severity == "error":
+        may_return = condition.kind != LOGIN  # no repair elsewhere makes up for a missing login
+        return condition.appeared + _RETURN_SECONDS if may_return and paged.covers(condition) else 0
+    # until the late reports are in, the failure or repair of a switch looks like faults of single nodes
+    lag = condition.lag if len(condition.nodes) == 1 else 0
+    return condition.appeared + min(condition.delay, _RETURN_SECONDS) + lag
+
+
+def undelivered_outages(record: Record, routes: Collection[str]) -> list[Message]:
+    """Return the messages about outages that no route has accepted."""
+    begins = [message for message in record.messages if message.event == "begin"]
+    waiting: dict[str, set[str]] = {}
+    for message in begins:
+        for item in filter(_is_outage, message.alerts):
+            waiting.setdefault(item.key, set()).update(message.to)
+    keys = {key for key, to in waiting.items() if to.issuperset(routes)}
+    return [message for message in begins if any(item.key in keys for item in message.alerts)]
+
+
+def waiting_outages(record: Record) -> list[Message]:
+    """Return the messages about outages that some route has yet to accept."""
+    begins = (message for message in record.messages if message.event == "begin")
+    return [message for message in begins if any(map(_is_outage, message.alerts))]
+
+
+def _is_outage(item: Item) -> bool:
+    return item.severity == "error" and (is_of_paths(item) or item.kind in (IO_FAILED, LAST_REPORT_FAILED))
+
+
+def announced_impact(alert: Alert, condition: Condition) -> str:
+    """Return the `impact` of an alert after a message about its condition."""
+    if condition.impact is None:
+        return ""
+    earlier = split(alert.impact) if alert.severity == "error" and not alert.muted else []
+    return packed(condition.impact.marks.union(earlier))
+
+
+def with_places(alert: Alert, condition: Condition) -> Alert:
+    """Return an announced alert with the further nodes and LUNs of its outage. Only further users need a message."""
+    if not (alert.impact and condition.impact):
+        return alert
+    return replace(alert, impact=packed(condition.impact.places.union(split(alert.impact))))
+
+
+def relapsed(alert: Alert, condition: Condition, failed_io: Alert | None) -> Alert:
+    """Return the alert of an outage that is back. Its users are news again if a message has said that it was over.
+
+    The message about `failed_io` does that, although the alert of the outage stays open for a minute.
+    """
+    over_since = alert.over or alert.eased
+    if not (over_since and condition.impact and failed_io) or failed_io is alert:
+        return alert
+    if (failed_io.marked or 0) < over_since or set(failed_io.nodes).isdisjoint(condition.nodes):
+        return alert
+    return replace(alert, marks=(), impact=packed(condition.impact.places))
+
+
+def packed(marks: Iterable[str]) -> str:
+    """Return marks as the `impact` of an alert."""
+    return "".join(sorted(marks))

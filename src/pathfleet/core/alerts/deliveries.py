@@ -1,0 +1,241 @@
+"""Which route got which message. The store has the list in `pathfleet-deliveries.json`.
+
+No decision about an alert depends on it, and releases before 0.5 do not know it. It has a copy of each route's last
+results. If the record of alerts has others, a node has sent without adding to the list, so the list has a gap.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Final, Literal
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.record import Event, Message, Record, RouteState
+from pathfleet.core.alerts.text.length import cut
+from pathfleet.core.doctor.findings import Severity
+from pathfleet.core.wire.wire import Count, Time
+from pathfleet.stored import Form
+
+FILE: Final = "pathfleet-deliveries.json"
+#: Half the limit of the store, because etcd keeps each revision for a while. Nothing expires by its age, because
+#: one sender with a wrong date would empty the list.
+_SIZE_LIMIT: Final = 256 * 1024
+_NAMES_KEPT: Final = 50
+_GAPS_KEPT: Final = 50
+_FAILED_KEPT: Final = 4
+_TEXT_KEPT: Final = 300
+#: A delivery keeps this number of characters of each key.
+_KEY_LENGTH: Final = 8
+#: Without news, the file is written at most this often. A later gap begins at the last write.
+_CONFIRM_SECONDS: Final = 600
+
+DeliveryOutcome = Literal["sent", "partly", "unconfirmed", "waiting", "given-up"]
+_Gaps = tuple[tuple[Time, Time], ...]
+#: By route: when it last accepted a message, and how many it has lost.
+_Results = dict[str, tuple[Time, Count]]
+
+
+class Delivery(Struct, frozen=True, omit_defaults=True):
+    """A message to a notification target: when it was `due`, and its `outcome` since `time` (epoch seconds).
+
+    `sent`: a server accepted it. `partly`: only for some receivers. `unconfirmed`: Proxmox VE took it, and named no
+    target. `problems`, `causes` and `nodes` are those of its first 50 alerts, and it has `more` alerts.
+    `targets`: those that Proxmox VE named. `error`: the last refusal, without secrets.
+    `keys`: how the keys of its alerts begin. `aliases`: other ids that these alerts had, under another diagnosis.
+    `failed`: the WWIDs of its failed I/O, if they are few.
+    """
+
+    time: Time
+    due: Time
+    route: str
+    subject: str
+    event: Event
+    severity: Severity
+    outcome: DeliveryOutcome
+    problems: tuple[str, ...] = ()
+    causes: tuple[str, ...] = ()
+    nodes: tuple[str, ...] = ()
+    more: Count = 0
+    targets: tuple[str, ...] = ()
+    error: str | None = None
+    keys: tuple[str, ...] = ()
+    aliases: tuple[str, ...] = ()
+    failed: tuple[str, ...] = ()
+
+    def may_name(self, nodes: Iterable[str]) -> bool:
+        """Return whether the message can be about one of these nodes."""
+        return not (0 < len(self.nodes) < _NAMES_KEPT and {*self.nodes}.isdisjoint(nodes))
+
+
+class Deliveries(Struct, frozen=True):
+    """Deliveries, the oldest first. Others may be missing in the `gaps`, each with its first and last second."""
+
+    entries: tuple[Delivery, ...] = ()
+    gaps: _Gaps = ()
+
+    def is_complete(self, start: float, end: float) -> bool:
+        """Return whether the entries have every message of this time, with all its alerts."""
+        is_cut = any(entry.more and start <= entry.due <= end for entry in self.entries)
+        return not is_cut and not any(first <= end and start <= last for first, last in self.gaps)
+
+
+class _File(Deliveries, frozen=True):
+    """The finished deliveries `until` a time, at which the routes had these `results`."""
+
+    until: Time = 0
+    results: _Results = {}
+    version: int = 1
+
+
+FORM: Final = Form(FILE, msgspec.json.Decoder(_File).decode, "it is unknown who got earlier alerts")
+
+
+def of_message(
+    message: Message,
+    route: str,
+    outcome: DeliveryOutcome,
+    now: int,
+    error: str | None = None,
+    *,
+    targets: tuple[str, ...] | None = None,
+) -> Delivery:
+    """Return the delivery of a message. Only Proxmox VE has `targets`."""
+    items = message.alerts[:_NAMES_KEPT]
+    failed = sorted({wwid for item in message.alerts if item.kind == "io-failed" for wwid in item.luns})
+    return Delivery(
+        now,
+        message.time,
+        route,
+        cut(message.title, _TEXT_KEPT),
+        message.event,
+        message.severity,
+        "unconfirmed" if outcome == "sent" and targets == () else outcome,
+        tuple(item.id for item in items),
+        tuple(dict.fromkeys(item.cause for item in items if item.cause)),
+        tuple(dict.fromkeys(node for item in items for node in item.nodes))[:_NAMES_KEPT],
+        len(message.alerts) - len(items),
+        (targets or ())[:_NAMES_KEPT],
+        error and cut(error, _TEXT_KEPT),
+        keys=tuple(item.key[:_KEY_LENGTH] for item in items),
+        failed=tuple(failed) if len(failed) <= _FAILED_KEPT else (),
+    )
+
+
+def waiting(record: Record) -> Iterator[Delivery]:
+    """Yield the deliveries that will be tried again."""
+    for message in record.messages:
+        for route in message.to:
+            state = record.routes.get(route, RouteState())
+            refusal = state.refused.get(message.id)
+            outcome: DeliveryOutcome = "partly" if refusal and refusal.reached else "waiting"
+            yield of_message(message, route, outcome, message.time, state.error)
+
+
+def given_up(delivery: Delivery, error: str, now: int) -> Delivery:
+    """Return a `waiting` delivery after its last try."""
+    is_partly = delivery.outcome == "partly"
+    ended = delivery if is_partly else replace(delivery, outcome="given-up", time=now)
+    return replace(ended, error=cut(error, _TEXT_KEPT))
+
+
+def decode(content: bytes | None, record: Record | None, now: int) -> Deliveries:
+    """Return all deliveries. `record` is None if the cluster has never had a route. Raises Malformed."""
+    known = _compared(FORM.read(content), record, now)
+    entries = sorted((*known.entries, *waiting(record or Record())), key=lambda entry: entry.time)
+    return Deliveries(with_aliases(entries, record or Record()), known.gaps)
+
+
+def added(
+    content: bytes | None, new: Iterable[Delivery], before: Record | None, after: Record, now: int
+) -> bytes | None:
+    """Return the file with the deliveries that led from one record to another. Raises LaterRelease."""
+    stored = FORM.salvage(content)
+    known = _compared(stored, before, now)
+    if before and after.outages != before.outages:  # any node may have reported that the store failed
+        known = _with_gap(known, min(known.until, now), now)
+    known = replace(known, entries=(*known.entries, *new), results=_results(after))
+    if known == stored and abs(now - known.until) < _CONFIRM_SECONDS:
+        return content
+    known = replace(known, until=now)
+    while len(content := msgspec.json.encode(known)) > _SIZE_LIMIT and known.entries:
+        known = _without(known, known.entries[: len(known.entries) // 10 + 1])
+    return content
+
+
+def with_corrected_times(content: bytes | None, correct: Callable[[int], int]) -> bytes | None:
+    """Return the file after a wrong clock was corrected. Raises Malformed."""
+    known = FORM.read(content)
+    if known is None:
+        return content
+    entries = tuple(replace(entry, time=correct(entry.time), due=correct(entry.due)) for entry in known.entries)
+    gaps = tuple((correct(first), correct(last)) for first, last in known.gaps)
+    return msgspec.json.encode(replace(known, entries=entries, gaps=gaps, until=correct(known.until)))
+
+
+def _results(record: Record) -> _Results:
+    return {name: (state.accepted or 0, state.lost) for name, state in record.routes.items()}
+
+
+def _compared(known: _File | None, record: Record | None, now: int) -> _File:
+    """Return the file with a gap if routes have results that it lacks."""
+    if known is None:
+        return _File(gaps=() if record is None else ((0, now),))
+    results = _results(record or Record())
+    ends = [now for name in known.results if name not in results]
+    for name, (accepted, lost) in results.items():
+        noted, noted_lost = known.results.get(name, (0, 0))
+        if (accepted, lost) != (noted, noted_lost):
+            ends.append(accepted if accepted > noted and lost == noted_lost else now)
+    return _with_gap(known, min(known.until, *ends), max(ends)) if ends else known
+
+
+def _without(known: _File, entries: Iterable[Delivery]) -> _File:
+    if not (old := {*entries}):
+        return known
+    left = tuple(entry for entry in known.entries if entry not in old)
+    return _with_gap(replace(known, entries=left), 0, max(entry.time for entry in old))
+
+
+def _with_gap(known: _File, start: int, end: int) -> _File:
+    """Add a gap. Those that overlap become one, and so do the oldest of too many."""
+    gaps = sorted((*known.gaps, (start, end)))
+    surplus = len(gaps) - _GAPS_KEPT
+    joined = gaps[:1]
+    for place, (first, last) in enumerate(gaps[1:], start=1):
+        previous_first, previous_last = joined[-1]
+        overlaps = first <= previous_last
+        if overlaps or place <= surplus:
+            joined[-1] = previous_first, max(previous_last, last)
+        else:
+            joined.append((first, last))
+    return replace(known, gaps=tuple(joined))
+
+
+def with_aliases(deliveries: Sequence[Delivery], record: Record) -> tuple[Delivery, ...]:
+    """Return the deliveries, each with the other ids that its alerts had between their beginning and their end.
+
+    When a better cause takes an alert over, its key stays and no message is sent.
+    """
+    open_alerts = defaultdict[tuple[str, str], set[str]](set)  # their ids, by route and key
+    alerts_by_delivery: list[list[set[str]]] = []
+    for delivery in deliveries:
+        alerts = []
+        for key, problem in zip(delivery.keys, delivery.problems, strict=False):
+            ids = open_alerts[delivery.route, key]
+            ids.add(problem)
+            alerts.append(ids)
+            if delivery.event == "end":
+                del open_alerts[delivery.route, key]
+        alerts_by_delivery.append(alerts)
+    for alert in record.alerts.values():
+        for item in alert.items:
+            for route in alert.to:
+                open_alerts[route, item.key[:_KEY_LENGTH]].add(item.id)
+    return tuple(
+        replace(delivery, aliases=tuple(sorted(set[str]().union(*alerts).difference(delivery.problems))))
+        for delivery, alerts in zip(deliveries, alerts_by_delivery, strict=True)
+    )

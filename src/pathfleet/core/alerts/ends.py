@@ -1,0 +1,160 @@
+"""The messages about problems that are over, and about errors that have become warnings.
+
+For a route that gets only errors, both are ends. The rows of one outage share one end.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+
+from msgspec.structs import replace
+
+from pathfleet.core.alerts import deadline, grouping
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.record import Alert, Message
+from pathfleet.core.alerts.rows import Rows, item_of, titled
+from pathfleet.core.alerts.situation import Ending, Now, ending_of
+from pathfleet.core.alerts.state import CLOSING, OVER_SECONDS, State, entered, in_state, state_of
+from pathfleet.core.alerts.text import outcome, wording
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.report.examination import split
+
+
+def ended(rows: Rows, now: Now) -> tuple[Rows, list[Message]]:
+    """End the rows that have been over for a minute, and downgrade the errors that have been none for as long."""
+    due = _due(rows, now)
+    if not due:
+        return rows, []
+    lowered = _lowered(rows, due, now)
+    closed = due - lowered.keys()
+
+    pagers = grouping.pagers(now.routes)
+    routes_by_row: dict[str, Collection[str]] = {name: rows[name].to for name in closed}
+    routes_by_row |= {name: pagers.intersection(rows[name].to) for name in lowered}
+    eased = {name: rows[name] for name in lowered if not rows[name].part_of}
+    ends = [*_ends(routes_by_row, rows, eased, now)]
+    downgrades = [*_downgrades(lowered, {name: rows[name] for name in closed}, now)]
+
+    after = {name: row for name, row in rows.items() if name not in closed}
+    for name, row in lowered.items():
+        # `spread` gives the message about a further error an id of its own
+        after[name] = replace(in_state(row, State.OPEN, now.time), spread=now.time, interruption=None)
+    for name, row in after.items():
+        if row.part_of in closed or (row.part_of in lowered and row.severity == "error"):
+            after[name] = _released(name, row, now)
+    return after, [message for message in (*ends, *downgrades) if message.to]
+
+
+def _due(rows: Rows, now: Now) -> set[str]:
+    """Return the rows that end or are downgraded now. Those that are over do not wait if they belong to such a row."""
+    changing = {name: row for name, row in rows.items() if state_of(row) in (State.EASING, *CLOSING)}
+    due = grouping.due({name: entered(row) + OVER_SECONDS for name, row in changing.items()}, rows, now.time)
+    over = {name: row for name, row in changing.items() if state_of(row) in CLOSING}
+    return due | _belonging_to({name: rows[name] for name in due}, over)
+
+
+def _belonging_to(leading: Mapping[str, Alert], others: Mapping[str, Alert]) -> set[str]:
+    """Return those of the other rows that are part of a leading one, or a further cause of its outage."""
+    outage = {mark for row in leading.values() for mark in _outage_marks(row)}
+    return {name for name, row in others.items() if row.part_of in leading or outage & _outage_marks(row)}
+
+
+def _outage_marks(row: Alert) -> set[str]:
+    """Return the marks of the nodes, LUNs and users for which a row has paged."""
+    if row.severity != "error" and state_of(row) is not State.EASING:
+        return set()
+    return set(split(row.impact)) - {deadline.NO_IMPACT}
+
+
+def _lowered(rows: Rows, due: set[str], now: Now) -> Rows:
+    """Return as warnings the errors that are downgraded now, and the errors that they still hide."""
+    conditions = {condition.id: condition for condition in now.conditions}
+    pagers = grouping.pagers(now.routes)
+    eased = {name: conditions[name] for name in due if state_of(rows[name]) is State.EASING}
+    lowered = {name: _as_warning(rows[name], condition, now) for name, condition in eased.items()}
+    for name, row in rows.items():
+        is_hidden = name not in conditions and state_of(row) is not State.ENDING
+        if is_hidden and row.part_of in eased and row.severity == "error":
+            severity = eased[row.part_of].severity
+            item = replace(item_of(name, row, now), severity=severity)
+            lowered[name] = replace(row, severity=severity, items=(item,))
+    for name, row in lowered.items():
+        lowered[name] = replace(row, to=tuple(route for route in row.to if route not in pagers))
+    return lowered
+
+
+def _as_warning(row: Alert, condition: Condition, now: Now) -> Alert:
+    item = replace(item_of(condition.id, row, now), severity=condition.severity, title=condition.title)
+    return replace(titled(row, condition), items=(item,), muted=None, outlasted=None, part_of=None)
+
+
+def _ends(routes_by_row: Mapping[str, Collection[str]], rows: Rows, eased: Rows, now: Now) -> Iterator[Message]:
+    """Yield the ends. Repairs have their own message, because only its subject may say "Resolved"."""
+    for batch in grouping.batches(routes_by_row, rows, now.routes):
+        repairs = {name: row for name, row in _without_parts(batch.rows).items() if _is_repaired(row, now)}
+        with_repairs = repairs.keys() | _belonging_to(repairs, batch.rows)
+        for names in (with_repairs, batch.rows.keys() - with_repairs):
+            if names:
+                yield _end({name: row for name, row in batch.rows.items() if name in names}, eased, batch.to, now)
+
+
+def _is_repaired(row: Alert, now: Now) -> bool:
+    """Return whether the problem of a row is over because of a repair, unlike one that is only downgraded."""
+    return state_of(row) is State.ENDING and ending_of(row, now) is Ending.REPAIRED
+
+
+def _end(rows: Rows, eased: Rows, to: tuple[str, ...], now: Now) -> Message:
+    """Return the end of some rows. It also names the causes of their outage that go on as warnings."""
+    lasting = [eased[name] for name in sorted(_belonging_to(rows, eased) - rows.keys())]
+    described = _without_parts(rows)
+    message = wording.end(described, to, now, lasting, outcome.of([*rows.values(), *lasting], now))
+    message = _with_keys(message, rows, now)
+    return _quiet(message, now) if all(map(_is_aged_failed_io, described.values())) else message
+
+
+def _downgrades(lowered: Rows, ending: Rows, now: Now) -> Iterator[Message]:
+    """Yield the messages that turn errors into warnings. The message about the `ending` rows may have that news."""
+    routes_by_row = {name: row.to for name, row in lowered.items()}
+    for batch in grouping.batches(routes_by_row, lowered, now.routes):
+        described = {name: row for name, row in batch.rows.items() if not row.part_of}
+        if not described:
+            continue
+        message = _with_keys(wording.beginning(described, batch.to, now), batch.rows, now)
+        ending_there = {name: row for name, row in ending.items() if set(row.to).issuperset(batch.to)}
+        named_in_end = _belonging_to(ending_there, described)
+        has_news = any(name not in named_in_end and not _is_aged_failed_io(row) for name, row in described.items())
+        yield message if has_news else _quiet(message, now)
+
+
+def _is_aged_failed_io(row: Alert) -> bool:
+    """Return whether failed I/O becomes a warning, which it does after a fixed time."""
+    return row.kind == IO_FAILED and state_of(row) is State.EASING
+
+
+def _quiet(message: Message, now: Now) -> Message:
+    """Return a message without news for people. Only routes that may keep the state of alerts get it."""
+    to = tuple(route for route in message.to if not now.routes[route].is_only_for_people)
+    return replace(message, to=to, is_quiet=True)
+
+
+def _without_parts(rows: Rows) -> Rows:
+    """Return the rows that a message describes. For a part of one of them, it needs only the key."""
+    return {name: row for name, row in rows.items() if row.part_of not in rows} or rows
+
+
+def _with_keys(message: Message, rows: Rows, now: Now) -> Message:
+    """Return a message that lists all these rows, so that each of their incidents follows it."""
+    listed = {item.key for item in message.alerts}
+    items = (item_of(name, row, now) for name, row in rows.items())
+    return replace(message, alerts=(*message.alerts, *(item for item in items if item.key not in listed)))
+
+
+def _released(name: str, row: Alert, now: Now) -> Alert:
+    """Return a row that has outlasted the wider one. It is sent again, so that the end is not the only news."""
+    row = replace(row, part_of=None)
+    if state_of(row) is not State.OPEN:
+        return row
+    is_present = any(condition.id == name for condition in now.conditions)
+    # an error that is out of sight must not cover a later outage
+    impact = row.impact if is_present else deadline.NO_IMPACT
+    return replace(row, outlasted=now.time, impact=impact)

@@ -1,0 +1,102 @@
+"""The one alert about failed I/O. It describes the incidents that need attention, the newest first."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
+from pathfleet.core.doctor.io_errors.incidents import Incident
+from pathfleet.core.doctor.io_errors.reasons import LOST_PATHS
+from pathfleet.core.doctor.io_errors.together import as_one
+from pathfleet.core.doctor.io_errors.unchecked_users import IO_FAILED, may_alert
+from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.rules.failed_io import (
+    failures,
+    io_failed,
+    marks_of,
+    off_clock_failures,
+    to_check,
+    unaccepted,
+)
+from pathfleet.core.logs.kinds import kind_of
+from pathfleet.core.report.log_events import Event
+from pathfleet.core.text.words import listed
+
+_LOST_PATHS: Final = "all paths were gone for longer than I/O was queued"
+_INCIDENTS_NAMED: Final = 3
+
+
+class Details(NamedTuple):
+    """The fields of the `Condition` of failed I/O with these names."""
+
+    evidence: str
+    diagnosis: str
+    check: str
+    marks: tuple[str, ...] = ()
+
+
+def with_failed_io_as_one(problems: Collection[Problem], examined: Examined) -> list[Problem]:
+    """Return the problems with at most one about failed I/O. It has the worst of the incidents that are not muted."""
+    incidents = [problem for problem in problems if problem.code == IO_FAILED]
+    if incidents and not may_alert(examined.columns):
+        incidents = [problem for problem in incidents if problem.severity == "error"]
+    first = min(incidents, key=_urgency, default=None)
+    described = [problem for problem in incidents if first and _urgency(problem) == _urgency(first)]
+    kept = (problem for problem in problems if problem.code != IO_FAILED or problem is first)
+    return [_led_by_first(described) if problem is first else problem for problem in kept]
+
+
+def _led_by_first(problems: Sequence[Problem]) -> Problem:
+    """Return problems as one whose subject and first step are those of the first."""
+    first, *others = problems
+    title = f"{first.title}, and {len(others)} more" if others else first.title
+    return replace(as_one(problems), title=title, action=first.action)
+
+
+def _urgency(problem: Problem) -> tuple[bool, int]:
+    return problem.mute is not None, SEVERITIES.index(problem.severity)
+
+
+def short_ids_of(problems: Iterable[Problem], severity: Severity, *, is_muted: bool) -> list[str]:
+    """Return the short ids of the problems that the alert describes while it has this severity."""
+    urgency = is_muted, SEVERITIES.index(severity)
+    return [problem.short_id for problem in problems if problem.code == IO_FAILED and _urgency(problem) == urgency]
+
+
+def details_of(problem: Problem, examined: Examined) -> Details:
+    """Return what the alert needs beyond its problem, which has no room for all users."""
+    matches = [match for match in io_failed.find(examined) if match.incident in problem.incidents]
+    evidence = " ".join([*(f"{match.seen}." for match in matches), problem.meaning])
+    diagnosis = _diagnosis(examined.incidents_of(problem), examined)
+    if problem.severity == "warning":
+        return Details(evidence, diagnosis, check=evidence)
+    check = f"{to_check(unaccepted(examined))} {problem.meaning}"
+    return Details(evidence, diagnosis, check, marks_of(failures(examined) | off_clock_failures(examined)))
+
+
+def _diagnosis(incidents: Sequence[Incident], examined: Examined) -> str:
+    """Return the line with the reason of the first incident, or an empty text if that is unknown."""
+    if not incidents or not incidents[0].reasons:
+        return ""
+    return f"Cause: {_reason(incidents[0], examined)}"
+
+
+def further_lines(problem: Problem, problems: Iterable[Problem]) -> tuple[str, ...]:
+    """Return a line for each further incident that the alert of a `problem` has."""
+    described = (other for other in problems if other.code == IO_FAILED and {*other.incidents} <= {*problem.incidents})
+    further = (other for other in described if other.short_id != problem.short_id)
+    return tuple(f"Also: {other.title} ({other.short_id}): {other.action}." for other in further)[:_INCIDENTS_NAMED]
+
+
+def _reason(incident: Incident, examined: Examined) -> str:
+    """Return a clause such as `the array has no space left, for LUN bulk of array me5`."""
+    meanings = (
+        _LOST_PATHS if kind == LOST_PATHS else kind_of(Event(kind)).meaning for kind in sorted(incident.reasons)
+    )
+    labels = sorted({examined.label(wwid) for track in incident.tracks for wwid in track.luns})
+    luns = f"{'LUNs' if labels[1:] else 'LUN'} {listed(labels)}"
+    arrays = f" of array {listed(incident.arrays.values())}" if incident.arrays else ""
+    return f"{' and '.join(meanings)}, for {luns}{arrays}"

@@ -1,0 +1,211 @@
+"""The messages about current problems: their announcement, a better cause, and reminders."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.alerts import deadline, failed_io_timing, grouping, provisional
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message
+from pathfleet.core.alerts.rows import Rows, heirs, item_of, titled, visible
+from pathfleet.core.alerts.situation import LOCAL, Now
+from pathfleet.core.alerts.state import State, state_of
+from pathfleet.core.alerts.text import outcome, wording
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.fabric.model.ids import CauseId, Mode
+
+#: Nodes find local problems one after the other. Further ones are announced at most this often.
+_SPREAD_SECONDS: Final = 60
+#: Proxmox VE renews its report every 10 s. An alert that was left to it is sent if the report lacks it for this time.
+_UNSHOWN_SECONDS: Final = 25
+
+
+def with_better_causes(rows: Rows, paged: deadline.Paged, now: Now) -> tuple[Rows, list[Message]]:
+    """Give young outages their better causes. Unless these have further users, that is an update and no page."""
+    outdated = provisional.outdated(rows, {condition.id: condition for condition in now.conditions}, now.time)
+    if not outdated:
+        return rows, []
+    after = dict(rows)
+    readers = [route for route in now.routes if route not in grouping.pagers(now.routes)]
+    updated = {}
+    for name, condition in _sendable(now).items():
+        formers = provisional.explained_by(condition, outdated, is_covered=paged.covers(condition))
+        if rows[name].message or not formers:
+            continue
+        after = _taken_over(after, name, formers, now)
+        if _needs_page(condition, paged):
+            after[name] = replace(after[name], waits=now.time, marked=None)
+            continue
+        row = _as_sent(after[name], condition, after, now)
+        # a second cause of the outage has no page of its own, and gets one if it outlasts the first
+        after[name] = replace(row, message=row.message or wording.UNPAGED, to=grouping.joined(row.to, readers))
+        updated[name] = readers
+    return after, [wording.update(batch.rows, batch.to, now) for batch in grouping.batches(updated, after, now.routes)]
+
+
+def _sendable(now: Now) -> dict[str, Condition]:
+    """Return by id the problems that have settled, and are not muted."""
+    return {condition.id: condition for condition in now.conditions if condition.settled and not condition.muted}
+
+
+def _taken_over(rows: Rows, name: str, formers: list[str], now: Now) -> Rows:
+    """Return the rows after a better cause has taken the key of the first former one. The others become its parts."""
+    remaining = [former for former in formers if former in rows]
+    if not remaining:
+        return rows
+    first, *others = remaining
+    after = dict(rows)
+    after[name] = provisional.continued(rows[name], [after.pop(first)], now.time)
+    after[name] = replace(after[name], part_of=None)
+    for other, row in after.items():
+        if other in others or row.part_of == first:
+            after[other] = replace(row, part_of=name)
+    return after
+
+
+def _needs_page(condition: Condition, paged: deadline.Paged) -> bool:
+    users = condition.impact.users if condition.impact else frozenset()
+    return condition.is_overdue or not users.isdisjoint(paged.lacks(condition))
+
+
+def announced(rows: Rows, before_ends: Rows, now: Now) -> tuple[Rows, list[Message]]:
+    """Announce the problems that have lasted long enough, or that are worse than their last message says.
+
+    No new alert gets a key of the rows `before_ends`, because an end that is sent after it would close its incident.
+    """
+    conditions = _sendable(now)
+    routes_by_row = _routes_with_news(conditions, rows, now)
+    if not routes_by_row:
+        return rows, []
+    after = rows | {name: _as_sent(rows[name], conditions[name], before_ends, now) for name in routes_by_row}
+    newly_hidden = {name: heir for name, heir in heirs(rows, now).items() if not rows[name].part_of}
+    messages = []
+    for batch in grouping.batches(routes_by_row, after, now.routes):
+        included = [rows[name] for name, heir in newly_hidden.items() if heir in batch.rows]
+        messages.append(wording.beginning(batch.rows, batch.to, now, included))
+    message_ids = {item.id: message.id for message in reversed(messages) for item in message.alerts}
+    for name, routes in routes_by_row.items():
+        message_id = message_ids.get(name) or wording.message_id("begin", name)  # no route may take it
+        after[name] = _after_message(after[name], message_id, routes)
+    return after, messages
+
+
+def _after_message(row: Alert, message_id: str, routes: tuple[str, ...]) -> Alert:
+    """Return a row whose news is sent. It keeps its first page, which later messages answer."""
+    has_page = row.message not in (None, wording.UNPAGED)
+    return replace(
+        row,
+        message=row.message if has_page else message_id,
+        to=grouping.joined(row.to, routes),
+        muted=None,
+        unshown=None,
+        outlasted=None,
+        part_of=None,
+    )
+
+
+def _routes_with_news(conditions: Mapping[str, Condition], rows: Rows, now: Now) -> dict[str, tuple[str, ...]]:
+    """Return the routes of each row whose message is due."""
+    due_times = {}
+    routes_by_row = {}
+    for name, condition in conditions.items():
+        row = rows[name]
+        if _is_news(condition, row, now.time) and not _is_announced_as_down(name, rows, now):
+            due_times[name] = _due_at(condition, row, now.time)
+        elif row.unshown and now.time - row.unshown >= _UNSHOWN_SECONDS:
+            routes_by_row[name] = grouping.owed_routes(condition, row, now.routes)
+    for name in grouping.due(due_times, rows, now.time):
+        routes_by_row[name] = grouping.routes_for(conditions[name], now.routes)
+    return routes_by_row
+
+
+def _is_news(condition: Condition, row: Alert, now: int) -> bool:
+    """Return whether the routes lack something about a problem."""
+    if state_of(row) in (State.WAITING, State.MUTED):
+        return True
+    is_worse = condition.severity == "error" and row.severity != "error"
+    has_further_users = bool(row.waits) or condition.is_overdue
+    has_outlasted_wider = bool(row.outlasted) and condition.severity == row.severity
+    if is_worse or has_further_users or has_outlasted_wider:
+        return True
+    return _has_spread(condition, row) and now - (row.spread or row.since) >= _SPREAD_SECONDS
+
+
+def _has_spread(condition: Condition, row: Alert) -> bool:
+    """Return whether further nodes have found an announced error of their own. Each needs its own repair."""
+    is_local_error = condition.severity == "error" and condition.kind in LOCAL
+    return bool(row.message) and is_local_error and not set(row.nodes).issuperset(condition.nodes)
+
+
+def _is_announced_as_down(name: str, rows: Rows, now: Now) -> bool:
+    """Return whether a flapping part is announced as down, which is then the last word about it."""
+    cause = CauseId.parse(name)
+    if cause.mode is not Mode.UNSTEADY:
+        return False
+    failure = now.heir(cause.subject)
+    return failure != name and failure in rows and bool(rows[failure].message)
+
+
+def _due_at(condition: Condition, row: Alert, now: int) -> int:
+    if condition.is_overdue:
+        return now
+    if row.since > now and condition.since:  # it was written by a clock that is a little ahead
+        row = replace(row, since=condition.since)
+    return max(failed_io_timing.due_at(condition, row), condition.not_before)
+
+
+def _as_sent(row: Alert, condition: Condition, rows: Rows, now: Now) -> Alert:
+    """Return a row with all that its next message says about its problem."""
+    item = _next_item(row, condition, rows, now)
+    is_repeated = bool(row.message) and condition.is_overdue
+    lacks_cause = condition.is_provisional or (condition.is_overdue and not condition.cause)
+    return replace(
+        titled(row, condition),
+        nodes=condition.nodes,
+        items=(item,),
+        expected=now.expected(item),
+        impact=deadline.announced_impact(row, condition),
+        interruption=outcome.interruption_of(condition, row, now),
+        is_left=condition.by_proxmox and any(route.is_proxmox for route in now.routes.values()),
+        spread=now.time if is_repeated or _has_spread(condition, row) else row.spread,
+        other_lun=condition.other_lun or row.other_lun,
+        marks=condition.marks,
+        marked=now.time if condition.marks else None,
+        waits=None,
+        provisional=now.time if lacks_cause else None,
+    )
+
+
+def _next_item(row: Alert, condition: Condition, rows: Rows, now: Now) -> Item:
+    """Return a problem as a message has it. It keeps the key of its first message."""
+    before = item_of(condition.id, row, now)
+    return Item(
+        key=before.key if row.items else provisional.unused_key(before, rows),
+        id=condition.id,
+        kind=condition.kind,
+        severity=condition.severity,
+        title=condition.title,
+        nodes=condition.nodes,
+        luns=condition.luns[:LUNS_KEPT],
+        cause=condition.cause,
+    )
+
+
+def reminders(rows: Rows, reminded: Mapping[str, int], now: Now) -> dict[str, Message]:
+    """Return the message for each route that gets its open alerts again. `reminded`: when each last did."""
+    messages = {}
+    for name, route in now.routes.items():
+        if not route.remind_hours:
+            continue
+        lasting = {key: row for key, row in visible(rows, now.conditions).items() if _needs_reminder(row, name)}
+        first_start = min((row.since for row in lasting.values()), default=now.time)
+        if now.time - max(reminded.get(name, 0), first_start) >= route.remind_hours * 3600:
+            messages[name] = wording.reminder(grouping.worst_first(lasting), (name,), now)
+    return messages
+
+
+def _needs_reminder(row: Alert, route: str) -> bool:
+    return route in row.to and state_of(row) in (State.OPEN, State.EASING) and row.kind != IO_FAILED

@@ -1,0 +1,142 @@
+"""Current alerts and the state of all routes, without secrets."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from typing import Literal
+
+from msgspec import Struct
+
+from pathfleet.core.alerts import older
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.overflow import fitted
+from pathfleet.core.alerts.record import Record, RouteState
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.state import CLOSING, UNANNOUNCED, state_of
+from pathfleet.core.doctor.diagnosis import Problem, stands_for
+from pathfleet.core.doctor.findings import SEVERITIES, Severity, listed
+
+AlertState = Literal["waiting", "reported", "ending", "muted"]
+#: The start of the `trouble` of an overview whose routes are unknown or old.
+UNREAD = "cannot read the routes"
+
+
+class AlertEntry(Struct, frozen=True, rename="kebab"):
+    """An alert. `since`: epoch seconds, null if unknown.
+
+    `waiting`: not reported yet, because it may end soon. `ending`: its end is not reported yet, or not confirmed.
+    `to`: the notification targets for which it was reported.
+    """
+
+    id: str
+    state: AlertState
+    severity: Severity
+    title: str
+    effect: str = ""
+    remedy: str = ""
+    since: int | None = None
+    nodes: tuple[str, ...] = ()
+    to: tuple[str, ...] = ()
+
+
+class RouteEntry(Struct, frozen=True, rename="kebab"):
+    """A notification target. `target`: its URL without secrets. Times are epoch seconds, null if there is none.
+
+    `accepted`: the last success. `failing`: since when it refuses a message, with the last `error`. `waiting`:
+    messages that it has not accepted yet. `lost`: messages that it did not accept within a day, since its last test.
+    `remind_hours`: the interval of reminders, 0 without.
+    """
+
+    name: str
+    target: str
+    only_errors: bool
+    accepted: int | None = None
+    failing: int | None = None
+    error: str | None = None
+    waiting: int = 0
+    lost: int = 0
+    remind_hours: int = 0
+
+
+class Overview(Struct, frozen=True):
+    """All alerts, the worst first, and all notification targets. `trouble`: why no alerts are sent now.
+
+    `rollout`: how many nodes have applied a new configuration, while others wait for their turn.
+    `unread`: the notification targets are unknown or old; null from a release before 0.5.
+    `suggested`: the URL of a further notification target that needs no set-up in this cluster.
+    """
+
+    alerts: tuple[AlertEntry, ...]
+    routes: tuple[RouteEntry, ...]
+    trouble: str | None = None
+    rollout: str | None = None
+    unread: bool | None = None
+    suggested: str | None = None
+
+    @property
+    def are_routes_unread(self) -> bool:
+        """Whether the routes are unknown or old."""
+        return older.are_routes_unread(self.trouble or "") if self.unread is None else self.unread
+
+
+def overview(
+    conditions: Iterable[Condition], record: Record, routes: Mapping[str, Route], trouble: str | None = None
+) -> Overview:
+    """Return the overview."""
+    alerts = sorted(_alerts(conditions, record), key=lambda each: (SEVERITIES.index(each.severity), each.title))
+    return Overview(tuple(alerts), entries(record, routes), trouble, unread=False)
+
+
+def entries(record: Record, routes: Mapping[str, Route]) -> tuple[RouteEntry, ...]:
+    """Return all routes with their last result."""
+    return tuple(_route(name, routes[name], record) for name in sorted(routes))
+
+
+def without_problem(name: str, record: Record, problems: Collection[Problem]) -> str | None:
+    """Return what became of the alert with an id that no problem has, None if there is no such alert."""
+    full = next((each for each in record.alerts if stands_for(name, each)), None)
+    if full is None:
+        return None
+    alert, (code, _, wwid) = record.alerts[full], full.partition(":")
+    if whole := next((each for each in problems if each.code == code and wwid in (*each.luns, "cluster")), None):
+        return f"this alert is about a part of the problem {whole.short_id} ({whole.title}); use that id"
+    gone = f'the problem "{alert.title}" is no longer found, so only its alert is left'
+    if state_of(alert) in (*UNANNOUNCED, *CLOSING):
+        return f"{gone}, which ends by itself in about a minute"
+    silent = [problem for problem in problems if problem.silent and problem.nodes[0] in alert.nodes]
+    if silent:
+        return f'the problem "{alert.title}" may still exist, but {silent[0].title}; first repair {silent[0].short_id}'
+    near = [each.short_id for each in problems if each.severity != "info" and {*each.nodes} & {*alert.nodes}]
+    first = f"; first repair {listed(near)} of `pathfleet status`" if near else ""
+    return f"{gone}, which stays until the nodes confirm the end{first}"
+
+
+def _alerts(conditions: Iterable[Condition], record: Record) -> Iterator[AlertEntry]:
+    left = dict(record.alerts)
+    for each in fitted([*conditions], record.alerts) if record.alerts else conditions:
+        known = left.pop(each.id, None)
+        state: AlertState = "muted" if each.muted else "reported" if known and known.message else "waiting"
+        since = known.since if known else each.since
+        told = each.severity, each.title, each.effect, each.remedy
+        yield AlertEntry(each.id, state, *told, since, each.nodes, known.to if known else ())
+    for name, alert in left.items():
+        if alert.message and not alert.part_of:
+            yield AlertEntry(
+                name, "ending", alert.severity, alert.title, since=alert.since, nodes=alert.nodes, to=alert.to
+            )
+
+
+def _route(name: str, route: Route, record: Record) -> RouteEntry:
+    state = record.routes.get(name, RouteState())
+    waiting = sum(name in message.to for message in record.messages)
+    return RouteEntry(
+        name,
+        route.target,
+        route.only_errors,
+        state.accepted,
+        min((each.since for each in state.refused.values()), default=state.failing),
+        state.error,
+        waiting,
+        state.lost,
+        route.remind_hours,
+    )

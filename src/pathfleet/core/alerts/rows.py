@@ -1,0 +1,285 @@
+"""The rows of the record: one for each alert, from its first sighting until its end is sent.
+
+Each row moves through the states of `state.py` by its own evidence. A wider failure, its *heir*, can hide its problem.
+The row then stays, and is `part_of` the wider one. So it is no news if its problem shows again, and it gets its end.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.alerts import deadline, failed_io_timing, grouping
+from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming, makes_luns_unusable
+from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item
+from pathfleet.core.alerts.situation import Now, given_up, items_of, unknown_for
+from pathfleet.core.alerts.state import CLOSING, Sighting, State, entered, in_state, moved, state_of
+from pathfleet.core.alerts.text import outcome
+from pathfleet.core.doctor.rules import BY_CODE
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
+from pathfleet.core.doctor.silent_guests import LAST_REPORT_FAILED
+from pathfleet.core.fabric.model.ids import CauseId, Mode, mode_of
+
+#: Rows by name, which is the id of their problem.
+Rows = dict[str, Alert]
+
+#: These end after a time, whether or not their nodes report.
+_ENDING_WITH_TIME: Final = (IO_FAILED, POOL_NEARLY_FULL)
+
+
+def item_of(name: str, row: Alert, now: Now) -> Item:
+    """Return a row as its last message had it."""
+    return items_of(name, row, now)[0]
+
+
+def titled(row: Alert, condition: Condition) -> Alert:
+    """Return a row with the title and the severity of its problem."""
+    return replace(
+        row,
+        title=condition.title,
+        severity=condition.severity,
+        down=condition.part_down,
+        is_slow=condition.is_about_latency,
+    )
+
+
+def visible(rows: Mapping[str, Alert], conditions: tuple[Condition, ...]) -> Rows:
+    """Return the rows without those whose problem a wider one hides."""
+    present = {condition.id for condition in conditions}
+    return {name: row for name, row in rows.items() if name in present or not row.part_of}
+
+
+def flatten(alerts: Mapping[str, Alert], now: Now) -> Rows:
+    """Return the alerts with a row for each one that a release up to 0.6 has absorbed into a wider one."""
+    absorbed = [(name, item) for name, wider in alerts.items() for item in wider.items[1:]]
+    rows = dict(alerts)
+    for name, _ in absorbed:
+        rows[name] = replace(alerts[name], items=alerts[name].items[:1], repaired=())
+    for name, item in absorbed:
+        row = _row_of_absorbed(item, name, alerts[name], now)
+        same_id = rows.get(item.id)
+        if same_id is None or not same_id.message:
+            rows[item.id] = row
+        elif item_of(item.id, same_id, now).key != item.key:  # it was announced twice, and each key needs its end
+            rows[f"{item.id}#{item.key}"] = row
+    return rows
+
+
+def _row_of_absorbed(item: Item, wider_name: str, wider: Alert, now: Now) -> Alert:
+    pagers = () if item.severity == "error" else grouping.pagers(now.routes)
+    return Alert(
+        item.title,
+        item.kind,
+        item.severity,
+        wider.since,
+        item.nodes,
+        message=wider.message,
+        to=tuple(route for route in wider.to if route not in pagers),
+        over=wider.over if item.id in wider.repaired else None,
+        items=(item,),
+        expected=now.expected(item),
+        down="",
+        is_slow=mode_of(item.id) is Mode.SLOW,
+        impact=deadline.NO_IMPACT,
+        part_of=wider_name,
+    )
+
+
+def observed(rows: Mapping[str, Alert], now: Now) -> Rows:
+    """Return each row in its next state, with a new one for each further problem that has settled."""
+    after: dict[str, Alert | None] = {}
+    for condition in now.conditions:
+        row = rows.get(condition.id)
+        if row:
+            row = deadline.relapsed(row, condition, rows.get(f"{IO_FAILED}:cluster"))
+        if row or condition.settled:
+            after[condition.id] = _while_present(row, condition, now)
+    for name, row in rows.items():
+        if name not in after:
+            after[name] = _while_absent(name, row, rows, now)
+    return outcome.followed({name: row for name, row in after.items() if row}, now)
+
+
+def _while_present(row: Alert | None, condition: Condition, now: Now) -> Alert | None:
+    """Return the row of a current problem, None if it needs none."""
+    if row is None or _is_of_replaced_part(row, condition):
+        start = min(now.time, condition.since or now.time)
+        row = Alert("", condition.kind, condition.severity, start)
+    if condition.muted:
+        return _while_muted(row, condition, now)
+    if row.message:
+        row = replace(row, is_narrowed=False)
+        row = _with_unshown_since(row, condition, now)
+        row = failed_io_timing.waiting(condition, row, now.time)  # further guests or failures need a message
+        row = deadline.with_places(row, condition)  # further nodes and LUNs need none
+    else:
+        row = replace(titled(row, condition), kind=condition.kind, nodes=condition.nodes)
+    return moved(row, Sighting.MILDER if _is_milder(row, condition, now) else Sighting.PRESENT, now.time)
+
+
+def _is_of_replaced_part(row: Alert, condition: Condition) -> bool:
+    """Return whether a waiting row is older than all losses that count against its flapping part."""
+    return state_of(row) is State.HIDDEN and entered(row) < condition.first_loss
+
+
+def _while_muted(row: Alert, condition: Condition, now: Now) -> Alert | None:
+    row = failed_io_timing.acknowledged(row, now.time)
+    # an acknowledged warning that was an outage for a while must end for the pager
+    was_outage = bool(row.message) and row.kind != IO_FAILED and _is_milder(row, condition, now)
+    return moved(row, Sighting.MILDER if was_outage else Sighting.MUTED, now.time)
+
+
+def _with_unshown_since(row: Alert, condition: Condition, now: Now) -> Alert:
+    """Return a row with the time since which Proxmox VE has not shown a problem that was left to it."""
+    is_unshown = bool(grouping.owed_routes(condition, row, now.routes))  # its routes then need our own message
+    if not is_unshown:
+        return replace(row, unshown=None)
+    return replace(row, unshown=row.unshown or now.time)
+
+
+def _is_milder(row: Alert, condition: Condition, now: Now) -> bool:
+    """Return whether an error has really become a warning."""
+    if row.severity != "error" or condition.severity == "error":
+        return False
+    # a node that falls silent takes its outage out of sight, which is no improvement
+    last_reports = (other for other in now.conditions if other.kind == LAST_REPORT_FAILED)
+    has_silent_victim = is_harming(row.nodes, last_reports)
+    return not has_silent_victim
+
+
+def _while_absent(name: str, row: Alert, rows: Mapping[str, Alert], now: Now) -> Alert | None:
+    """Return the row of a problem that is not found now, None if it is forgotten."""
+    if not row.message and not _is_kept_unannounced(name, row, now):
+        return None
+    if state_of(row) is State.ENDING and _is_down_again(name, now):
+        return in_state(replace(row, is_narrowed=False), State.OPEN, now.time)
+    sighting = _sighting_of_absent(name, row, now)
+    wider = rows.get(row.part_of or "")
+    if wider is None or state_of(wider) in CLOSING:
+        return moved(row, sighting, now.time)
+    # nodes that have just returned have seen little, so an end before the wider one needs a full minute of evidence
+    if sighting is Sighting.UNKNOWN and state_of(row) is State.ENDING:
+        return in_state(replace(row, is_narrowed=False), State.OPEN, now.time)
+    is_narrowed = sighting is Sighting.GONE and mode_of(name) is Mode.UNSTEADY and set(row.nodes) > set(wider.nodes)
+    return moved(replace(row, is_narrowed=is_narrowed), sighting, now.time)
+
+
+def _is_down_again(name: str, now: Now) -> bool:
+    """Return whether the part of a flapping row is down, so that "Not repeated" would be false."""
+    cause = CauseId.parse(name)
+    return cause.mode is Mode.UNSTEADY and any(condition.id == cause.subject for condition in now.conditions)
+
+
+def _is_kept_unannounced(name: str, row: Alert, now: Now) -> bool:
+    """Return whether an unannounced row is kept while its problem is absent, so that its delay does not restart."""
+    if mode_of(name) is not Mode.UNSTEADY:  # only a flapping part can be absent for a while, and still have its fault
+        return False
+    if state_of(row) is State.HIDDEN:
+        return now.time - entered(row) < UNSTEADY_SECONDS
+    return True
+
+
+def _sighting_of_absent(name: str, row: Alert, now: Now) -> Sighting:
+    """Return what it means that the problem of a row is not found."""
+    if _has_only_silent_nodes(row, now):
+        return Sighting.UNKNOWN
+    if _problem_with_same_harm(name, row, now):  # its users still suffer, whatever became of its cause
+        return Sighting.UNKNOWN
+    heir = now.heir(name)
+    if heir is None:  # it is repaired
+        return Sighting.GONE
+    if heir == name and _is_given_up(row, now):  # it still fails, but an admin has decommissioned its paths
+        return Sighting.GONE
+    # it still fails, or is hidden by a wider problem
+    return Sighting.HARMLESS if _has_lost_its_harm(name, row, now) else Sighting.UNKNOWN
+
+
+def _has_only_silent_nodes(row: Alert, now: Now) -> bool:
+    if row.kind in _ENDING_WITH_TIME or not row.nodes:
+        return False
+    return unknown_for(row.kind, now).issuperset(row.nodes)
+
+
+def _is_given_up(row: Alert, now: Now) -> bool:
+    """Return whether an admin has accepted that all its paths are gone. Its part is still down, but no problem."""
+    by_lun = given_up(row, now)
+    return bool(by_lun) and all(by_lun)
+
+
+def _has_lost_its_harm(name: str, row: Alert, now: Now) -> bool:
+    """Return whether the error about a cause now belongs to a warning or to maintenance."""
+    is_finding = name.partition(":")[0] in BY_CODE
+    if row.severity != "error" or is_finding:
+        return False
+    item = item_of(name, row, now)
+    of_same_luns = (condition for condition in now.conditions if _may_have_any(item, condition.luns))
+    return not is_harming(row.nodes, of_same_luns)
+
+
+def _may_have_any(item: Item, luns: Collection[str]) -> bool:
+    are_all_listed = 0 < len(item.luns) < LUNS_KEPT and bool(luns)
+    return not are_all_listed or not set(item.luns).isdisjoint(luns)
+
+
+def _problem_with_same_harm(name: str, row: Alert, now: Now) -> str | None:
+    """Return the current problem with the same harm as an included row.
+
+    This does not depend on the SAN, so it also works for a node's own alert, and for a cause that was wrong.
+    """
+    if not row.part_of:
+        return None
+    item = item_of(name, row, now)
+    return next((condition.id for condition in now.conditions if _has_same_harm(item, condition)), None)
+
+
+def _has_same_harm(item: Item, condition: Condition) -> bool:
+    if item.id == condition.id or item.kind == condition.kind == IO_FAILED:
+        return True
+    if not (makes_luns_unusable(item) and makes_luns_unusable(condition)):
+        return False
+    shared_nodes = set(item.nodes).intersection(condition.nodes)
+    return any(_may_have_lost_on(node, item, condition) for node in shared_nodes)
+
+
+def _may_have_lost_on(node: str, item: Item, condition: Condition) -> bool:
+    """Return whether a problem may leave a LUN of an alert without I/O on a node."""
+    impact = condition.impact
+    if impact is None or node in impact.without_map:
+        return _may_have_any(item, condition.luns)
+    return node in impact.lost and _may_have_any(item, impact.lost[node])
+
+
+def heirs(rows: Mapping[str, Alert], now: Now) -> dict[str, str]:
+    """Return for each announced row whose problem is hidden the id of the current problem that includes it."""
+    present = {condition.id for condition in now.conditions}
+    by_row = {}
+    for name, row in rows.items():
+        if name in present or not row.message:
+            continue
+        heir = now.heir(name)
+        if heir not in present:
+            heir = _problem_with_same_harm(name, row, now)
+        if heir:
+            by_row[name] = heir
+    return by_row
+
+
+def with_included_rows(rows: Mapping[str, Alert], now: Now) -> Rows:
+    """Return the rows, with each hidden one as `part_of` its heir if that is announced."""
+    muted = {condition.id for condition in now.conditions if condition.muted}
+    after = dict(rows)
+    for name, heir in heirs(rows, now).items():
+        if heir in rows and heir not in muted and _can_include(rows[heir], rows[name]):
+            after[name] = replace(after[name], part_of=heir)
+            after[heir] = replace(after[heir], part_of=None)  # else two rows could hide each other
+    return after
+
+
+def _can_include(wider: Alert, row: Alert) -> bool:
+    """Return whether a row may wait for the end of a wider one."""
+    if not wider.message:
+        return False
+    # under a warning, an error would stay open on the pager long after I/O has returned
+    return wider.severity == "error" or row.severity != "error"

@@ -1,0 +1,184 @@
+"""What is known at the time of a decision, and how an alert has ended according to that."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Collection, Mapping, Sequence
+from datetime import UTC, tzinfo
+from enum import Enum, auto
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.alerts.aftermath import Aftermath
+from pathfleet.core.alerts.conditions import NVME_GONE, Condition, makes_luns_unusable
+from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Expected, Interruption, Item
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.doctor.findings import SILENCE
+from pathfleet.core.doctor.harm import Harm, ProblemImpact
+from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
+from pathfleet.core.fabric.model.ids import LOGIN, CauseId, Mode, PartId, mode_of
+
+#: The kinds of problems that each node finds by itself.
+LOCAL: Final = frozenset(rule.code for rule in RULES if rule.is_local)
+_OF_SILENCE: Final = ("report", *(rule.code for rule in RULES if SILENCE in rule.groups))
+#: The alert about a cause has the kind of the cause. These kinds have one rule.
+_CODES: Final = {"lun": "lun-not-served", "path": "lun-not-served", LOGIN: "not-logged-in"}
+
+
+def _plain_subjects(conditions: Sequence[Condition]) -> dict[str, str]:
+    """Return subjects by id without a view of the cluster: the LUNs that a cause cuts off, then the title."""
+    subjects = {}
+    for condition in conditions:
+        if condition.cause and condition.severity == "error" and condition.lost_clause:
+            subjects[condition.id] = f"{condition.lost_clause}. {condition.title}"
+        else:
+            subjects[condition.id] = condition.title
+    return subjects
+
+
+class Now(Struct, frozen=True):
+    """What a decision depends on. `time`: epoch seconds. `unknown`: nodes whose state is unknown.
+
+    `heir` returns the id of the condition that includes a former one, the former id if its end is unknown, or None if
+    it ended. `page`: the address of the web UI. `cluster`: its name. `harm` returns that of some conditions.
+    `expected` returns what is expected of the LUNs of an alert. `without_daemon`: nodes whose agents report that
+    multipathd does not work. `is_removed` returns whether a node is no longer in the cluster. `is_unmeasured`
+    returns whether a former condition is a slow part that no I/O has shown to be fast again.
+    `is_mixed`: nodes with an older release also decide. `notifying`: nodes on which Proxmox VE reports LUNs.
+    `subjects` returns those of some conditions by id, the worst first.
+    `has_older_member`: a node has release 0.6 or older. With `is_mixed`, it has 0.4 or older.
+    `history_page`: the address of the incidents in the web UI. `queue` returns what happens to the I/O of some
+    conditions, and `aftermath` what is known of the I/O of an interruption. `replaced`: by id, when an admin marked
+    a part as replaced. `has_clock_stepped`: the time of day of this node has just been set.
+    """
+
+    time: int
+    conditions: tuple[Condition, ...]
+    routes: Mapping[str, Route]
+    unknown: frozenset[str] = frozenset()
+    heir: Callable[[str], str | None] = lambda _: None
+    page: str | None = None
+    zone: tzinfo = UTC
+    cluster: str = ""
+    harm: Callable[[Collection[Condition]], Sequence[Harm]] = lambda _: ()
+    expected: Callable[[Item], Expected] = lambda _: ()
+    without_daemon: frozenset[str] = frozenset()
+    is_removed: Callable[[str], bool] = lambda _: False
+    is_unmeasured: Callable[[str], bool] = lambda _: False
+    is_mixed: bool = False
+    notifying: frozenset[str] = frozenset()
+    subjects: Callable[[Sequence[Condition]], Mapping[str, str]] = _plain_subjects
+    has_older_member: bool = False
+    history_page: str | None = None
+    queue: Callable[[Collection[Condition]], ProblemImpact] = lambda _: ProblemImpact("", ())
+    aftermath: Callable[[Interruption], Aftermath] = lambda interruption: Aftermath(unwatched=interruption.nodes)
+    replaced: Mapping[str, int] = {}
+    has_clock_stepped: bool = False
+
+
+class Ending(Enum):
+    """How an alert ends. `UNSURE`: by a repair or because less is expected, in both ways or in an unknown one."""
+
+    REPAIRED = auto()
+    GIVEN_UP = auto()
+    REMOVED = auto()
+    UNSURE = auto()
+    UNMEASURED = auto()
+    NOT_REPEATED = auto()
+    STILL_FAILED = auto()
+    QUIET = auto()
+    NO_NOTICE = auto()
+    NARROWED = auto()
+    REPLACED = auto()
+    PARTLY = auto()
+
+
+def items_of(name: str, alert: Alert, now: Now) -> tuple[Item, ...]:
+    """Return the item of an alert. By the rules of 0.6, those of the alerts that it replaced follow."""
+    added = min((route.added for route in now.routes.values()), default=0)  # two clusters can have one name
+    key = hashlib.sha256(f"{now.cluster}\n{added}\n{name}".encode()).hexdigest()[:32]
+    return alert.items or (Item(key, name, alert.kind, alert.severity, alert.title, alert.nodes),)
+
+
+def unknown_for(kind: str, now: Now) -> frozenset[str]:
+    """Return the nodes on which the end of such a problem cannot be seen."""
+    return now.unknown - now.without_daemon if kind in _OF_SILENCE else now.unknown
+
+
+def given_up(alert: Alert, now: Now) -> list[bool]:
+    """Return for each LUN of an alert whether less of it is expected than before. Empty if that is unknown."""
+    after = now.expected(alert.items[0]) if alert.expected and alert.items else ()
+    return [
+        nodes < max(before[0], 1) or (having >= before[1] and paths < before[2])
+        for before, (nodes, having, paths) in zip(alert.expected, after, strict=False)
+    ]
+
+
+def _has_unusable_luns(nodes: Collection[str], now: Now) -> bool:
+    outages = filter(makes_luns_unusable, now.conditions)
+    return any(node in outage.nodes for outage in outages for node in nodes)
+
+
+def _may_end_by_removal(alert: Alert, now: Now) -> bool:
+    """Return whether the removal of nodes, and not a repair, may have ended an alert."""
+    if not any(map(now.is_removed, alert.nodes)):
+        return False
+    if alert.kind in (*_OF_SILENCE, "daemon", "last-report-failed") or alert.kind in LOCAL:
+        return True
+    return all(map(now.is_removed, alert.nodes))  # any other node has seen the repair
+
+
+def _ending_of_flapping(alert: Alert, now: Now) -> Ending:
+    replaced_at = now.replaced.get(CauseId.parse(alert.items[0].id).part_id)
+    if replaced_at is not None and replaced_at >= alert.since:
+        return Ending.REPLACED
+    return Ending.NARROWED if alert.is_narrowed else Ending.QUIET
+
+
+def remainders(alert: Alert, now: Now) -> list[Condition]:
+    """Return the causes in which an alert about LUNs goes on for some of its LUNs or nodes.
+
+    The id of such a cause has its first LUN and its place, so a partial repair can change it.
+    """
+    if now.has_older_member or now.is_mixed:  # all releases must agree on which ends share a message
+        return []
+    return [condition for item in alert.items[:1] for condition in now.conditions if _is_remainder(condition, item)]
+
+
+def _is_remainder(condition: Condition, item: Item) -> bool:
+    former, current = CauseId.parse(item.cause or ""), CauseId.parse(condition.cause or "")
+    if condition.id == item.id or not all(cause.wwid and cause.mode is Mode.DOWN for cause in (former, current)):
+        return False
+    has_same_paths = current.part_id in ("", former.part_id) or PartId.parse(current.part_id).is_node
+    may_share_luns = len(item.luns) >= LUNS_KEPT or not set(item.luns).isdisjoint(condition.luns)
+    return has_same_paths and may_share_luns and not set(item.nodes).isdisjoint(condition.nodes)
+
+
+def ending_of(alert: Alert, now: Now) -> Ending:
+    """Return how an alert that is over has ended."""
+    if alert.kind == IO_FAILED:
+        return Ending.NOT_REPEATED
+    if alert.kind == POOL_NEARLY_FULL:
+        return Ending.NO_NOTICE
+    if _may_end_by_removal(alert, now):
+        return Ending.REMOVED if all(map(now.is_removed, alert.nodes)) else Ending.UNSURE
+    if alert.kind == "last-report-failed" and _has_unusable_luns(alert.nodes, now):
+        return Ending.STILL_FAILED
+    # error counters need no I/O, but latency does
+    if alert.is_about_latency and any(now.is_unmeasured(item.id) for item in alert.items[:1]):
+        return Ending.UNMEASURED
+    fell = given_up(alert, now)
+    if fell and all(fell):
+        return Ending.GIVEN_UP
+    if any(mode_of(item.id) is Mode.UNSTEADY for item in alert.items[:1]):
+        return _ending_of_flapping(alert, now)
+    if any(mode_of(item.id) is Mode.STALLED for item in alert.items[:1]):
+        return Ending.REPAIRED
+    if alert.kind == NVME_GONE and fell:  # a reboot or a maintenance window also ends it
+        is_connected = all(working == total for _, working, total in now.expected(alert.items[0]))
+        return Ending.REPAIRED if is_connected else Ending.UNSURE
+    rule = BY_CODE.get(_CODES.get(alert.kind, alert.kind))
+    ending = Ending.UNSURE if rule and rule.may_leave and (any(fell) or not fell) else Ending.REPAIRED
+    return Ending.PARTLY if remainders(alert, now) else ending

@@ -1,0 +1,101 @@
+"""The state of an alert, and its transitions. The file has a state as the times that releases read."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import Enum, auto
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.record import Alert
+
+#: A problem is over after it was absent for this time, so that one that returns is not reported again.
+OVER_SECONDS: Final = 60
+
+
+class State(Enum):
+    """Where an alert is between its first sighting and its last message."""
+
+    WAITING = auto()  # not announced yet
+    HIDDEN = auto()  # the same for a part that comes and goes, while another failure hides it
+    OPEN = auto()
+    MUTED = auto()  # it is announced again when the mute ends
+    EASING = auto()  # an error that is about to become a warning
+    FADING = auto()  # an error that is about to end, because it is now part of a warning or of maintenance
+    ENDING = auto()
+
+
+class Sighting(Enum):
+    """What a node sees of the problem of an alert."""
+
+    PRESENT = auto()
+    MILDER = auto()  # present, but no longer an error
+    MUTED = auto()
+    UNKNOWN = auto()  # absent, but its nodes are silent or a wider problem has it
+    HARMLESS = auto()  # part of a wider problem that is no error
+    GONE = auto()
+
+
+_WAITING, _HIDDEN, _OPEN, _MUTED, _EASING, _FADING, _ENDING = State
+# fmt: off
+#: The next state for each sighting. None: the alert is forgotten.
+_NEXT: Final[Mapping[State, tuple[State | None, ...]]] = {
+    #          PRESENT   MILDER    MUTED   UNKNOWN   HARMLESS GONE
+    _WAITING: (_WAITING, _WAITING, None,   _WAITING, _HIDDEN, _HIDDEN),
+    _HIDDEN:  (_WAITING, _WAITING, None,   _HIDDEN,  _HIDDEN, _HIDDEN),
+    _OPEN:    (_OPEN,    _EASING,  _MUTED, _OPEN,    _FADING, _ENDING),
+    _MUTED:   (_MUTED,   _EASING,  _MUTED, _MUTED,   _FADING, _ENDING),
+    _EASING:  (_OPEN,    _EASING,  _MUTED, _OPEN,    _FADING, _ENDING),
+    _FADING:  (_OPEN,    _EASING,  _MUTED, _ENDING,  _FADING, _ENDING),
+    _ENDING:  (_OPEN,    _EASING,  _MUTED, _ENDING,  _FADING, _ENDING),
+}
+# fmt: on
+#: After these transitions, the time in the former state still counts.
+_CONTINUED: Final = (
+    (_FADING, Sighting.MILDER),
+    (_FADING, Sighting.UNKNOWN),
+    (_ENDING, Sighting.HARMLESS),
+)
+UNANNOUNCED: Final = (_WAITING, _HIDDEN)
+NO_ERROR: Final = (_EASING, _FADING)
+CLOSING: Final = (_FADING, _ENDING)
+
+
+def state_of(alert: Alert) -> State:
+    """Return the state of an alert."""
+    if not alert.message:
+        return _HIDDEN if alert.over else _WAITING
+    if alert.over:
+        return _FADING if alert.eased else _ENDING
+    return _EASING if alert.eased else _MUTED if alert.muted else _OPEN
+
+
+def entered(alert: Alert) -> int:
+    """Return since when an alert has its state. For an open one, that is its beginning."""
+    return alert.over or alert.eased or alert.muted or alert.since
+
+
+def is_dormant(alert: Alert, alerts: Mapping[str, Alert]) -> bool:
+    """Return whether an alert is part of one that is muted or about to end. It then covers no further outage."""
+    wider = alerts.get(alert.part_of or "")
+    return wider is not None and state_of(wider) is not _OPEN
+
+
+def in_state(alert: Alert, state: State, since: int) -> Alert:
+    """Return an alert in a state. One that was muted falls back to that state until it is announced again."""
+    return replace(
+        alert,
+        over=since if state in (_HIDDEN, *CLOSING) else None,
+        eased=since if state in NO_ERROR else None,
+        muted=alert.muted or (since if state is _MUTED else None),
+    )
+
+
+def moved(alert: Alert, sighting: Sighting, now: int) -> Alert | None:
+    """Return an alert after a sighting, None if it is forgotten."""
+    state = state_of(alert)
+    following = _NEXT[state][sighting.value - 1]
+    if following is None:
+        return None
+    return in_state(alert, following, entered(alert) if following is state or (state, sighting) in _CONTINUED else now)

@@ -1,0 +1,234 @@
+"""What an outage has meant for its users: how long their I/O waited, and which of them need a check."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.conditions import Condition, makes_luns_unusable
+from pathfleet.core.alerts.impact import Impact
+from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Interruption
+from pathfleet.core.alerts.situation import Now
+from pathfleet.core.alerts.state import CLOSING, State, entered, state_of
+from pathfleet.core.doctor.rules.failed_io import to_check
+from pathfleet.core.doctor.silent_guests import LAST_REPORT_FAILED
+from pathfleet.core.fabric.model.ids import Mode, mode_of
+from pathfleet.core.text.quantities import duration_text
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import listed
+
+#: With more guests, the outcome names their nodes instead.
+_GUESTS_NAMED: Final = 3
+#: Up to this time, a duration is in seconds, because timeouts are too.
+_EXACT_SECONDS: Final = 300
+#: Nodes see the same change within this time.
+_APART_SECONDS: Final = 10
+
+
+class Outcome(NamedTuple):
+    """The first lines of an end. `headline`: what its subject must add, because the admin is not done."""
+
+    sentences: tuple[str, ...] = ()
+    headline: str = ""
+
+
+def interruption_of(condition: Condition, row: Alert, now: Now) -> Interruption | None:
+    """Return the interruption of a row after a message about its problem, None if no user waits."""
+    impact = condition.impact
+    if impact is None or not _interrupts(condition, impact):
+        return row.interruption
+    current = _at_present(condition, impact, _start_of_outage(condition, row, now), now)
+    return _updated(row.interruption or current, current)
+
+
+def _interrupts(condition: Condition, impact: Impact) -> bool:
+    return bool(impact.nodes_without_io or impact.silent) and condition.kind != LAST_REPORT_FAILED
+
+
+def _at_present(condition: Condition, impact: Impact, start: int, now: Now) -> Interruption:
+    """Return an interruption with only what the nodes report now."""
+    queue = now.queue([condition])
+    is_held = queue.queued_indefinitely or queue.queued_until is not None or mode_of(condition.id) is Mode.STALLED
+    is_failing = queue.io_fails or bool(impact.without_map)
+    return Interruption(
+        start=start,
+        nodes=tuple(impact.nodes_without_io),
+        guests=tuple(impact.guests),
+        luns=tuple(impact.luns),
+        was_queued=is_held and not is_failing,
+        queued_until=queue.queued_until,
+        is_background=condition.is_background,
+        silent=dict(impact.silent),
+        awaits_queue=not (is_held or is_failing),
+        other_luns=condition.luns,
+    )
+
+
+def _updated(earlier: Interruption, current: Interruption) -> Interruption:
+    """Return an interruption with a later look at it. A look that shows nothing of the queue changes nothing.
+
+    A queue that is seen late has held I/O from the start, because only a path that returns turns it on again.
+    """
+    whole = _joined([earlier, current])
+    if earlier.awaits_queue:
+        return replace(whole, was_queued=current.was_queued, awaits_queue=current.awaits_queue)
+    if current.awaits_queue:
+        return replace(whole, was_queued=earlier.was_queued)
+    return whole
+
+
+def _start_of_outage(condition: Condition, row: Alert, now: Now) -> int:
+    """Return when the users of a problem lost their last path. With two causes, the later one took it."""
+    users = condition.impact.users if condition.impact else frozenset()
+    partners = (other for other in now.conditions if other.impact and other.impact.users == users)
+    return min(now.time, max((other.since or row.since for other in partners), default=row.since))
+
+
+def _joined(parts: Collection[Interruption]) -> Interruption:
+    """Return several interruptions as one. It has an end only if all have one."""
+    ends = [part.end for part in parts if part.end is not None]
+    luns = sorted({wwid for part in parts for wwid in part.luns})[:LUNS_KEPT]
+    other_luns = sorted({wwid for part in parts for wwid in part.other_luns}.difference(luns))
+    return Interruption(
+        start=min(part.start for part in parts),
+        nodes=tuple(in_order({node for part in parts for node in part.nodes})),
+        guests=tuple(in_order({guest for part in parts for guest in part.guests})[: _GUESTS_NAMED + 1]),
+        luns=tuple(luns),
+        end=max(ends) if len(ends) == len(parts) else None,
+        was_queued=all(part.was_queued for part in parts),
+        queued_until=min((part.queued_until for part in parts if part.queued_until), default=None),
+        is_background=all(part.is_background for part in parts),
+        silent=_joined_silent(part.silent for part in parts),
+        other_luns=tuple(other_luns[: LUNS_KEPT - len(luns)]),
+    )
+
+
+def _joined_silent(parts: Iterable[Mapping[str, Iterable[str]]]) -> dict[str, tuple[str, ...]]:
+    """Return the silent nodes of all parts, each with its first few guests."""
+    guests: dict[str, set[str]] = {}
+    for part in parts:
+        for node, names in part.items():
+            guests.setdefault(node, set()).update(names)
+    return {node: tuple(in_order(names)[:_GUESTS_NAMED]) for node, names in guests.items()}
+
+
+def followed(rows: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
+    """Return the rows with the current state of their interruptions."""
+    after = {name: _with_current_interruption(row, now) for name, row in rows.items()}
+    ended = [row.interruption for row in after.values() if row.interruption and row.interruption.end]
+    for condition in now.conditions:
+        row = after.get(condition.id)
+        if row and not row.message:
+            after[condition.id] = replace(row, interruption=_continued(condition, row, ended))
+        elif row and row.interruption and condition.impact and _interrupts(condition, condition.impact):
+            # after the page, paths fail, a countdown begins, and nodes turn out to be affected or silent
+            current = _at_present(condition, condition.impact, row.interruption.start, now)
+            current = replace(current, is_background=row.interruption.is_background)
+            updated = replace(_updated(row.interruption, current), end=row.interruption.end)
+            after[condition.id] = replace(row, interruption=updated)
+    return after
+
+
+def _with_current_interruption(row: Alert, now: Now) -> Alert:
+    """Return a row whose interruption has an end once the row is no lasting error."""
+    interruption = row.interruption
+    if interruption is None:
+        return row
+    if state_of(row) in (State.EASING, *CLOSING):
+        end = interruption.end or entered(row)
+        return replace(row, interruption=replace(interruption, end=end, was_queued=_was_queued_at(end, interruption)))
+    is_in_sight = now.unknown.isdisjoint(interruption.nodes)
+    was_queued = is_in_sight and _was_queued_at(now.time, interruption)
+    awaits_queue = is_in_sight and interruption.awaits_queue
+    return replace(row, interruption=replace(interruption, end=None, was_queued=was_queued, awaits_queue=awaits_queue))
+
+
+def _was_queued_at(time: int, interruption: Interruption) -> bool:
+    has_run_out = interruption.queued_until is not None and time > interruption.queued_until
+    return interruption.was_queued and not has_run_out
+
+
+def _continued(condition: Condition, row: Alert, ended: Iterable[Interruption]) -> Interruption | None:
+    """Return the interruption that a new outage continues, as when an array returns without one of its LUNs."""
+    impact = condition.impact
+    if impact is None:
+        return None
+    if row.interruption:
+        return row.interruption
+    for earlier in ended:
+        is_without_pause = (condition.appeared or row.since) <= (earlier.end or 0) + _APART_SECONDS
+        if is_without_pause and impact.nodes.intersection(earlier.nodes) and impact.luns.intersection(earlier.luns):
+            nodes = tuple(sorted(impact.nodes))
+            return replace(earlier, nodes=nodes, guests=(), luns=(), other_luns=(), end=None, silent={})
+    return None
+
+
+def of(rows: Iterable[Alert], now: Now) -> Outcome:
+    """Return the outcome of the outage of some rows, which is empty if they had none."""
+    interrupted = [row for row in rows if row.interruption]
+    if not interrupted:
+        return Outcome()
+    whole = _joined([row.interruption for row in interrupted if row.interruption])
+    is_timed = not any(row.is_mistimed for row in interrupted)
+    without_io = {node for outage in filter(makes_luns_unusable, now.conditions) for node in _nodes_without_io(outage)}
+    still_lost = [node for node in in_order({*whole.nodes, *whole.silent}) if node in without_io]
+    if not still_lost:
+        return _of_recovered(whole, now, is_timed=is_timed)
+    headline = f"There is still an outage on {listed(still_lost)}"
+    recovered = tuple(node for node in whole.nodes if node not in without_io)
+    silent = {node: guests for node, guests in whole.silent.items() if node not in without_io}
+    others = replace(whole, nodes=recovered, guests=(), silent=silent)
+    of_others = _of_recovered(others, now, is_timed=is_timed) if recovered or silent else Outcome()
+    return Outcome((f"{headline}. See `pathfleet status`.", *of_others.sentences), headline)
+
+
+def _of_recovered(interruption: Interruption, now: Now, *, is_timed: bool) -> Outcome:
+    """Return the outcome for nodes whose outage is over."""
+    all_nodes = tuple(in_order({*interruption.nodes, *interruption.silent}))
+    aftermath = now.aftermath(replace(interruption, nodes=all_nodes))
+    silent = {node: guests for node, guests in interruption.silent.items() if node not in aftermath.failed}
+    unwatched = [node for node in interruption.nodes if node in aftermath.unwatched]
+    interruption = replace(interruption, nodes=tuple(in_order({*interruption.nodes, *aftermath.failed})))
+    if not interruption.nodes:
+        return Outcome(_doubt((), silent))
+    harmed = {user.name for failure in aftermath.failed.values() for user in failure.users}
+    if aftermath.failed and harmed.isdisjoint(interruption.guests):  # "some of it failed" is not true of these
+        interruption = replace(interruption, guests=())
+    users = _users(interruption)
+    seconds = (interruption.end or now.time) - interruption.start
+    duration = f"about {_duration(seconds)}" if is_timed else "an unknown time, because a clock was set"
+    interrupted = f"I/O {users} was interrupted for {duration}."
+    if aftermath.failed:
+        sentences = interrupted, f"Some of it failed. {to_check(aftermath.failed)}", *_doubt(unwatched, silent)
+        return Outcome(sentences, "I/O failed: check the guests and mounts")
+    if not unwatched and not interruption.was_queued:
+        unwatched = list(interruption.nodes)
+    if unwatched or silent:
+        return Outcome((interrupted, *_doubt(unwatched, silent)))
+    hosts = "hosts" if len(interruption.nodes) > 1 else "host"  # a guest's own timeout can still have run out
+    return Outcome((f"I/O {users} was queued for {duration}. None failed on the {hosts}.",))
+
+
+def _nodes_without_io(outage: Condition) -> Collection[str]:
+    return outage.impact.nodes_without_io if outage.impact else outage.nodes
+
+
+def _users(interruption: Interruption) -> str:
+    if 0 < len(interruption.guests) <= _GUESTS_NAMED:
+        return f"of {listed(interruption.guests)}"
+    return f"on {listed(interruption.nodes)}"
+
+
+def _duration(seconds: int) -> str:
+    return f"{max(seconds, 1)} s" if seconds <= _EXACT_SECONDS else duration_text(seconds)
+
+
+def _doubt(unwatched: Collection[str], silent: Mapping[str, Iterable[str]]) -> tuple[str, ...]:
+    nodes = in_order({*unwatched, *silent})
+    if not nodes:
+        return ()
+    guests = [f"{guest} on {node}" for node in nodes for guest in silent.get(node, ())]
+    including = f", including {listed(guests[:_GUESTS_NAMED])}" if guests else ""
+    return (f"It is unknown whether I/O failed on {listed(nodes)}. Check the guests and mounts there{including}.",)

@@ -1,0 +1,121 @@
+"""The text of a message about current problems. A phone shows about five lines, so those must be enough to act.
+
+They say who is affected, how long their I/O can still wait, the cause, and the first step. The details follow, and
+repeat no sentence.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from datetime import datetime, tzinfo
+from typing import Final
+
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.situation import Now
+from pathfleet.core.doctor.harm import Harm
+
+_PROVISIONAL: Final = "The cause is not certain yet, because reports still arrive. `pathfleet status` has the latest."
+_BETWEEN_SENTENCES: Final = re.compile(r"(?<=[.?]) (?=[A-Z`0-9])")
+
+
+def sections(
+    conditions: Sequence[Condition], undescribed: Sequence[Condition], now: Now, outcome: Sequence[str] = ()
+) -> tuple[list[str], list[str]]:
+    """Return the lines of the summary, and a paragraph for each condition. The most urgent condition is the first.
+
+    `undescribed`: the conditions for which the message has no room. They count in the harm and in the time left.
+    """
+    harms = now.harm([*conditions, *undescribed])
+    summary = [*outcome, *_summary(conditions, undescribed, harms, now)]
+    said = {sentence for line in summary for sentence in _BETWEEN_SENTENCES.split(line)}
+    paragraphs = []
+    for condition in conditions:
+        lines = [_not_said_yet(line, said) for line in _details(condition, summary, has_harm=bool(harms))]
+        heading = f"{condition.short_id}  Since {moment(condition.since or 0, now.zone)}.".lstrip()
+        paragraphs.append("\n".join(filter(None, (heading, *lines))))
+    return summary, paragraphs
+
+
+def _summary(
+    conditions: Sequence[Condition], undescribed: Sequence[Condition], harms: Sequence[Harm], now: Now
+) -> list[str]:
+    first, *others = conditions
+    worst = [harm for harm in harms if harm.severity == first.severity]
+    if worst:
+        time_left = _time_left([*conditions, *undescribed], worst, now)
+        lines = [" ".join(f"{harm.text}." for harm in worst), time_left, _cause(first)]
+    else:
+        lines = [f"{_with_id(first.title, first)}.", "" if harms else first.effect]
+    if first.action:
+        lines.append(f"First step: {first.action}.")
+    lines += [line for condition in conditions for line in condition.further]
+    for other in others:
+        problem = _with_id(other.title, other)
+        lines.append(f"Also: {problem}: {other.action}." if other.action else f"Also: {problem}.")
+    lines += [f"{harm.severity.capitalize()}: {harm.text}." for harm in harms if harm not in worst]
+    return [line for line in lines if line]
+
+
+def _time_left(conditions: Sequence[Condition], harms: Iterable[Harm], now: Now) -> str:
+    """Return how long I/O can still wait, or an empty text if none is known to wait."""
+    kinds = {harm.kind for harm in harms}
+    has_users = any(condition.impact and condition.impact.nodes for condition in conditions)
+    if has_users and not kinds.isdisjoint(("no-path", "no-map")):
+        queue = now.queue(conditions)
+        text = queue.queue_text(now.time)
+        if queue.queued_until and queue.queued_until > now.time:  # the message may be read later
+            text += f", at {datetime.fromtimestamp(queue.queued_until, now.zone):%H:%M:%S %Z}"
+        if text:
+            return f"{text[0].upper()}{text[1:]}."
+        if "no-path" in kinds:
+            return "It is unknown whether I/O fails or is queued."
+    if "stalled" in kinds:
+        return "It is unknown when that I/O fails over, or fails."
+    return ""
+
+
+def _cause(condition: Condition) -> str:
+    if condition.diagnosis:
+        return f"{_with_id(condition.diagnosis, condition)}."
+    if condition.cause is None:
+        return f"Problem: {_with_id(condition.title, condition)}."
+    return f"{'Possible cause' if condition.is_provisional else 'Cause'}: {_with_id(condition.title, condition)}."
+
+
+def _with_id(text: str, condition: Condition) -> str:
+    return f"{text} ({condition.short_id})" if condition.short_id else text
+
+
+def _details(condition: Condition, summary: Sequence[str], *, has_harm: bool) -> list[str]:
+    """Return the lines of a condition that the summary may lack."""
+    if not has_harm:
+        evidence = condition.effect
+    elif condition.beside_harm is not None:
+        evidence = condition.beside_harm
+    else:
+        evidence = condition.evidence or condition.effect
+    return [
+        evidence,
+        "" if _are_all_named(condition.guest_names, summary) else condition.guests,
+        _PROVISIONAL if condition.is_provisional else "",
+        condition.remedy,
+        f"Note: {condition.note}" if condition.note else "",
+    ]
+
+
+def _are_all_named(guests: Sequence[str], lines: Sequence[str]) -> bool:
+    text = "\n".join(lines)
+    return bool(guests) and all(re.search(rf"{re.escape(guest)}(?!\w)", text) for guest in guests)
+
+
+def _not_said_yet(line: str, said: set[str]) -> str:
+    """Return a line without the sentences that are among the `said` ones, and add its own to these."""
+    sentences = [sentence for sentence in dict.fromkeys(_BETWEEN_SENTENCES.split(line)) if sentence not in said]
+    said.update(sentences)
+    return " ".join(sentences)
+
+
+def moment(time: int, zone: tzinfo) -> str:
+    """Return a time with its date and zone."""
+    return f"{datetime.fromtimestamp(time, zone):%Y-%m-%d %H:%M:%S %Z}"

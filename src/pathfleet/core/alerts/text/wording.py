@@ -1,0 +1,291 @@
+"""The messages about alerts. Each function takes the alerts by id, the worst first, and the routes."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import accumulate
+from typing import Final
+from urllib.parse import urlencode
+
+from msgspec.structs import replace
+
+from pathfleet.core.alerts import failed_io_timing
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.record import Alert, Event, Failover, Item, Message
+from pathfleet.core.alerts.situation import Ending, Now, ending_of, items_of, remainders
+from pathfleet.core.alerts.state import NO_ERROR, entered, state_of
+from pathfleet.core.alerts.text import outcome, page
+from pathfleet.core.alerts.text.length import Outline
+from pathfleet.core.alerts.text.page import moment
+from pathfleet.core.fabric.model.ids import Mode, mode_of
+from pathfleet.core.text import words
+from pathfleet.core.text.quantities import duration_text
+from pathfleet.core.text.words import listed
+
+_SHOWN: Final = 20
+_NO_OUTCOME: Final = outcome.Outcome()
+_EASED: Final = "Downgraded to warning: "
+_ASTRAY: Final = "path-of-another-lun"
+_STAYS_A_WARNING: Final = (
+    "It has not happened again. It stays a warning until its guests were restarted and its file "
+    "systems mounted again, or you acknowledge it."
+)
+#: The start of the subject, and the text.
+_ENDINGS: Final = {
+    Ending.REPAIRED: ("Resolved: ", "This is over: {title}"),
+    Ending.GIVEN_UP: (
+        "No longer expected: ",
+        "{title}.\nWhat was missing is no longer expected: it was decommissioned, retired or released",
+    ),
+    Ending.REMOVED: ("No longer expected: ", "{title}.\nRemoved from the cluster: {nodes}"),
+    Ending.UNSURE: (
+        "Closed: ",
+        "This is no longer a problem: {title}.\nWhat was missing is back, or is no longer expected",
+    ),
+    Ending.STILL_FAILED: ("Closed: ", "The state of {nodes} is known again, and it still cannot use some LUNs"),
+    Ending.UNMEASURED: ("Closed: ", "{title}.\nIt has too little I/O to be measured, so it may still be slow"),
+    Ending.QUIET: (
+        failed_io_timing.PREFIX,
+        "{title}.\nIt has been stable for a while. Unless you repaired it, it may fail again",
+    ),
+    Ending.REPLACED: ("Closed: ", "{title}.\nIt was marked as replaced, so its earlier failures no longer count"),
+    Ending.NARROWED: (
+        "Closed: ",
+        "{title}.\nThe nodes that report again do not show this so far. The fault on the others has its own alert",
+    ),
+    Ending.PARTLY: ("Closed: ", "{title}.\nOnly a part of this is over. This goes on: {remainders}"),
+    Ending.NO_NOTICE: (
+        failed_io_timing.PREFIX,
+        "{title}.\nUnless you have added space, the pool is still nearly full",
+    ),
+    Ending.NOT_REPEATED: (failed_io_timing.PREFIX, "{title}.\n" + failed_io_timing.ENDING),
+}
+
+
+def beginning(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now, included: Sequence[Alert] = ()) -> Message:
+    """Return the message about current problems: what a phone must show, and then the details of each."""
+    by_id = {condition.id: condition for condition in now.conditions}
+    conditions = {name: replace(by_id[name], since=alert.since) for name, alert in alerts.items()}
+    foreground_first = sorted(conditions.values(), key=lambda condition: condition.is_background)
+    subjects = _subjects(foreground_first[:_SHOWN], alerts, now)
+    alerts = {name: alerts[name] for name in dict.fromkeys((*subjects, *alerts))}
+    shown = [conditions[name] for name in subjects]
+    undescribed = foreground_first[_SHOWN:]
+
+    eased = [alert for alert in alerts.values() if state_of(alert) in NO_ERROR]
+    summary, details = page.sections(shown, undescribed, now, outcome.of(eased, now).sentences)
+    head = ["\n".join(summary), "Details:"]
+    if included:
+        titles = (alert.title for alert in included[:_SHOWN])
+        details.append("\n".join(("This includes what was reported before:", *titles)))
+    count = sum(not condition.is_background for condition in conditions.values())
+    message = _message("begin", alerts, _topic(subjects[shown[0].id], count), head + details, now)
+
+    own_subjects = {item.key: _clean(subjects[item.id]) for item in message.alerts if item.id in subjects}
+    outline = Outline(
+        summary=1,
+        checks=tuple(_clean(condition.check) for condition in shown if condition.check),
+        places=_places(message.alerts, head, details),
+        subjects=own_subjects if len(subjects) > 1 else {},
+    )
+    return replace(message, to=to, outline=outline)
+
+
+def _subjects(conditions: Sequence[Condition], alerts: Mapping[str, Alert], now: Now) -> Mapping[str, str]:
+    """Return the subject of each condition by id, the most urgent first."""
+    if state_of(alerts[conditions[0].id]) in NO_ERROR:
+        return {condition.id: _EASED + condition.title for condition in conditions}
+    return now.subjects(conditions)
+
+
+def update(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now) -> Message:
+    """Return the message with the better cause of an outage. As a reminder, it opens no second incident."""
+    message = beginning(alerts, to, now)
+    topic = f"Update: {message.topic}"
+    title = message.title.removesuffix(message.topic) + topic
+    return replace(message, event="reminder", id=message_id("update", message.id), title=title, topic=topic)
+
+
+def summary(failovers: Sequence[Failover], to: tuple[str, ...], now: Now) -> Message:
+    """Return the notice about short failovers. As an end without alerts, it opens no incident."""
+    topic = f"Notice: {words.count(len(failovers), 'short failover')} outside of maintenance"
+    lines = ["These failed, and were back before an alert was due:"]
+    for failover in failovers:
+        duration = duration_text(failover.end - failover.start)
+        lines.append(f"  {moment(failover.start, now.zone)}  {failover.name}, for {duration}")
+    lines.append("Check their logs, unless you know the reason.")
+    return Message(
+        id=message_id("summary", failovers[0].part, str(failovers[0].start)),
+        event="end",
+        severity="info",
+        time=now.time,
+        title=_clean(f"[{now.cluster}] {topic}" if now.cluster else topic),
+        text="\n".join(map(_clean, lines)) + "\n",
+        to=to,
+        cluster=now.cluster,
+        topic=topic,
+    )
+
+
+def reminder(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now) -> Message:
+    """Return the message about alerts that are still open."""
+    shown = [*alerts.values()][:_SHOWN]
+    parts = [f"{alert.title}.\nSince {moment(alert.since, now.zone)}." for alert in shown]
+    message = _message("reminder", alerts, _topic(f"Still open: {shown[0].title}", len(alerts)), parts, now)
+    return replace(message, to=to, id=message_id("reminder", *_id_parts("reminder", alerts, f"{now.time} {to}")))
+
+
+def end(
+    alerts: Mapping[str, Alert],
+    to: tuple[str, ...],
+    now: Now,
+    lasting: Sequence[Alert] = (),
+    result: outcome.Outcome = _NO_OUTCOME,
+) -> Message:
+    """Return the message about alerts that are over, or no longer errors. It begins with the `result` of their outage.
+
+    `lasting`: the further causes of that outage, which stay open as warnings.
+    """
+    alerts = dict(sorted(alerts.items(), key=lambda named: _place_in_end(named[1])))
+    over = [alert for alert in alerts.values() if state_of(alert) not in NO_ERROR]
+    ending = _common_ending(over, now) if over else None
+    first = next(iter(alerts.values()))
+    headline = result.headline
+    if not headline and any(alert.kind == _ASTRAY for alert in over):
+        headline = "Check the data on both LUNs"
+    topic = _topic(first.title, len(over or alerts)) + _clean(f". {headline}" if headline else "")
+
+    parts = [_end(alert, now) for alert in (*[*alerts.values()][:_SHOWN], *lasting[:_SHOWN])]
+    parts[0] = "\n".join((*result.sentences, parts[0]))
+    message = _message("end", alerts, (_ENDINGS[ending][0] if ending else _EASED) + topic, parts, now)
+    if ending is Ending.REPAIRED:
+        message = replace(message, topic=topic, is_resolved=True)
+    return replace(message, to=to)
+
+
+def _place_in_end(alert: Alert) -> tuple[bool, bool]:
+    """Return a sort key that begins with what is over, and of that with the cause that led its page."""
+    return state_of(alert) in NO_ERROR, bool(alert.interruption and alert.interruption.is_background)
+
+
+def _common_ending(alerts: Sequence[Alert], now: Now) -> Ending:
+    endings = {ending_of(alert, now) for alert in alerts}
+    if endings == {Ending.GIVEN_UP, Ending.REMOVED}:
+        return Ending.GIVEN_UP
+    return endings.pop() if len(endings) == 1 else Ending.UNSURE
+
+
+def message_id(event: str, *about: str) -> str:
+    """Return the Message-ID of an event. It is always the same, so that mail clients show a repetition once."""
+    digest = hashlib.sha256("\n".join((event, *about)).encode()).hexdigest()
+    return f"<{digest[:40]}@alerts.pathfleet>"
+
+
+#: The `message` of an error that only an update has named. Releases up to 0.5 keep this field.
+UNPAGED: Final = message_id("unpaged")
+
+
+def _id_parts(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iterator[str]:
+    """Yield what tells a message from others about the same alerts. All releases must agree on it exactly.
+
+    `occasion`: the time and routes of a reminder, whose alerts are the same each time.
+    """
+    rows = alerts.values()
+    yield from (f"{name} {alert.since}" for name, alert in sorted(alerts.items()))
+    yield from occasion
+    if event == "begin":
+        yield from _reasons_to_announce_again(rows)
+    yield from (f"eased {row.eased}" for row in rows if row.eased)
+    if event == "end":  # by the rules of 0.6, a flapping part can end more than once with the same start
+        yield from (f"narrowed {row.over}" for row in rows if row.is_narrowed)
+    was_announced_before = any(row.message for row in rows)
+    if event == "begin" and was_announced_before:
+        yield "worse"
+
+
+def _reasons_to_announce_again(rows: Collection[Alert]) -> Iterator[str]:
+    yield from (f"unmuted {row.muted}" for row in rows if row.muted)
+    yield from (f"spread {row.spread}" for row in rows if row.spread)
+    yield from (f"unshown {row.unshown}" for row in rows if row.unshown)
+    yield from (f"marked {row.marked}" for row in rows if row.marked)
+    yield from (f"again {row.outlasted}" for row in rows if row.outlasted)
+
+
+def _message(event: Event, alerts: Mapping[str, Alert], topic: str, parts: list[str], now: Now) -> Message:
+    """Return a message without routes. `parts`: its paragraphs."""
+    first = next(iter(alerts.values()))
+    items = tuple(items_of(name, alert, now)[0] for name, alert in alerts.items())
+    if len(alerts) > _SHOWN:
+        parts = [*parts, f"And {len(alerts) - _SHOWN} more."]
+    if link := _link(items[0], first, now):
+        parts = [*parts, link]
+    severity = "" if event == "end" else f"{first.severity}: "
+    tag = f"[{now.cluster}] {severity}" if now.cluster else ""
+    return Message(
+        message_id(event, *_id_parts(event, alerts)),
+        event,
+        first.severity,
+        now.time,
+        _clean(tag) + topic,
+        "\n".join(map(_clean, "\n\n".join(parts).split("\n"))) + "\n",
+        (),
+        None if first.message == UNPAGED else first.message,  # unrelated mails must not share a thread
+        items[0].key,
+        now.cluster,
+        items,
+        topic,
+        outline=Outline(places=_places(items, (), parts)),
+    )
+
+
+def _link(item: Item, alert: Alert, now: Now) -> str | None:
+    """Return the address of an alert's incident, which still works after its end."""
+    if now.history_page is None:
+        return now.page
+    return f"{now.history_page}?{urlencode({'id': item.id, 'at': alert.marked or alert.since})}"
+
+
+def _places(items: Sequence[Item], head: Sequence[str], parts: Sequence[str]) -> dict[str, int]:
+    """Return by key the number of the paragraph with which the part of each alert begins."""
+    starts = [0, *accumulate(part.count("\n\n") + 1 for part in (*head, *parts))]
+    return dict(zip((item.key for item in items[:_SHOWN]), starts[len(head) :], strict=False))
+
+
+def _topic(title: str, count: int) -> str:
+    return _clean(f"{title}, and {count - 1} more" if count > 1 else title)
+
+
+def _clean(line: str) -> str:
+    """Return a line without control characters, because devices choose some names."""
+    return "".join(each if each.isprintable() else "\N{REPLACEMENT CHARACTER}" for each in line)
+
+
+def _mixed_up(alert: Alert) -> str:
+    """Return the LUNs that an array has mixed up."""
+    luns = [wwid for item in alert.items[:1] for wwid in item.luns]
+    if luns and alert.other_lun:
+        return f"LUN {listed(luns)} and on LUN {alert.other_lun}"
+    return "each LUN of this alert, and on the LUN that had its number"
+
+
+def _end(alert: Alert, now: Now) -> str:
+    ending, time = ending_of(alert, now), moment(entered(alert), now.zone)
+    lasting = "; ".join(condition.title for condition in remainders(alert, now)[:_SHOWN])
+    text = _ENDINGS[ending][1].format(title=alert.title, nodes=listed(alert.nodes, _SHOWN), remainders=lasting)
+    if ending is Ending.NOT_REPEATED:
+        return f"{alert.title}.\n{_STAYS_A_WARNING}" if state_of(alert) in NO_ERROR else text
+    if state_of(alert) in NO_ERROR:
+        if any(mode_of(item.id) is Mode.STALLED for item in alert.items[:1]):
+            return f"{alert.title}.\nThe component still fails. No stall has been seen since {time}."
+        return f"{alert.title}.\nThis goes on, but has not been an error since {time}."
+    if ending is Ending.REPAIRED and alert.part_down:
+        text = f"{alert.part_down} works again"
+    if alert.kind == "last-report-failed":
+        text += ".\nI/O may have failed while the state was unknown. Check the guests and mounts on these LUNs"
+    if alert.kind == _ASTRAY:
+        text += f".\nWrites may have reached the wrong volume. Check the data on {_mixed_up(alert)}"
+    word = "Resolved" if ending is Ending.REPAIRED else "Closed"
+    if alert.is_narrowed or alert.is_mistimed:  # its start was lost when it was replaced, or the clock was set
+        return f"{text}.\n{word} at {time}."
+    return f"{text}.\n{word} at {time}, after {duration_text(entered(alert) - alert.since)}."

@@ -1,0 +1,457 @@
+"""Find the effects of a configuration change on a node: names and values of maps, and which LUNs get maps."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Hashable, Iterator, Mapping
+from typing import Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.config import (
+    drift,
+    failover_times,
+    hiding,
+    map_names,
+    outranking,
+    proxmox,
+    reservations,
+    resolved_values,
+)
+from pathfleet.core.config.failover_times import MapSettings
+from pathfleet.core.config.hiding import Hiding, Paths
+from pathfleet.core.config.language import fatal
+from pathfleet.core.config.language.effective import Model, Resolver, Settings, layered, merged, model_of, of_node
+from pathfleet.core.config.map_names import Kept, Names, Renames, Seen
+from pathfleet.core.config.outranking import Layers, MappedLun, Outranked
+from pathfleet.core.config.path_choice import WWIDS, Candidate
+from pathfleet.core.config.properties import STRICT
+from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.resolved_values import NewValue
+from pathfleet.core.config.rollout.map_changes import UNTIL_RELOAD, some, waiting_io_at_risk, why_not_reload, why_wait
+from pathfleet.core.maps.maps import Map
+from pathfleet.core.text.pasted_commands import argument
+
+_RETRY = "no_path_retry"
+_POLICY = ("defaults", "find_multipaths")
+_POLLING_SECONDS = 5
+#: Every baseline sets these, even if no change names them.
+_IMPLIED = (_POLICY, ("defaults", "user_friendly_names"))
+_UNSET = (
+    "when no path works, I/O fails immediately once a map is reloaded; the node reloads the maps whose queueing it "
+    "turned on, and `pathfleet config status` names the others"
+)
+_UNSET_BY_PROXMOX = (
+    f"when no path works, I/O is queued indefinitely, {UNTIL_RELOAD}; `pathfleet config status` names these maps; "
+    "to make it fail without a reload, set `no-path-retry=fail` instead"
+)
+_CORRECT_FIRST = "correct this first, because Proxmox VE reconfigures multipathd"
+#: The kernel keeps these values when their keyword is gone.
+_LASTING = ("dev_loss_tmo", "eh_deadline", "max_retries")
+
+
+class Setup(Struct, frozen=True, rename="kebab"):
+    """The state of a node that a change can affect.
+
+    `listed` are the LUNs on its allowlist, `owned` those that pathfleet added. The node has disks of `luns`. `arrays`
+    has vendor and product of each map by WWID, and `revisions` those that are known. `effective` is the reply to `show
+    config local` without reservation keys, None if multipathd does not respond. `version` is that of multipath-tools.
+    `paths` are those of the maps. `stranded` names the maps that queue I/O and have no disk left.
+    `bare` has the disks of each LUN without a map. `timers` has those of each map's paths, null for one that is off.
+    `queued` has the WWIDs of all maps that queue I/O now, or will when their stalled paths fail.
+    `stalled` names the maps whose reload would hang.
+    """
+
+    names: Seen
+    listed: tuple[str, ...] = ()
+    owned: tuple[str, ...] = ()
+    luns: tuple[str, ...] = ()
+    arrays: dict[str, tuple[str, str]] = {}
+    effective: str | None = None
+    version: str | None = None
+    revisions: dict[str, str] = {}
+    paths: tuple[Paths, ...] = ()
+    stranded: tuple[str, ...] = ()
+    bare: dict[str, list[Candidate]] = {}
+    timers: dict[str, list[dict[str, float | None]]] = {}
+    queued: tuple[str, ...] = ()
+    stalled: tuple[str, ...] = ()
+
+    def model(self, wwid: str) -> Model:
+        """Return the model of a LUN that has a map."""
+        vendor, product = self.arrays.get(wwid, ("", ""))
+        return model_of(Map(vend=vendor, prod=product, rev=self.revisions.get(wwid, "")))
+
+    @property
+    def models(self) -> dict[str, Model]:
+        """The model of each map by WWID."""
+        return {wwid: self.model(wwid) for wwid in self.names.maps}
+
+
+class Configured(Struct, frozen=True):
+    """The drop-ins and the allowlist of a node. `of_others`: new LUNs on it whose `nodes` leave this one out."""
+
+    drop_ins: DropIns
+    wwids: frozenset[str]
+    of_others: frozenset[str] = frozenset()
+
+    @property
+    def settings(self) -> Settings:
+        """The settings of the cluster."""
+        return merged((self.drop_ins.baseline, self.drop_ins.overrides))
+
+
+class Effect(Struct, frozen=True):
+    """A change on a node, or a name that stays despite the configuration."""
+
+    about: Literal["names", "queueing", "values", "luns"]
+    what: str
+
+
+class Effects(Struct, frozen=True):
+    """All effects on a node. `renames` need a confirmation. In `taken`, another device already has the name.
+
+    `outranked` has the changed settings that some maps do not use. `dangers` has what does harm when multipathd
+    reads its files again. `hidden` has by WWID the running maps that it then hides. `values` are the new ones of
+    the maps. In the maps of `steered`, they alter which paths carry I/O, or when it fails.
+    """
+
+    effects: tuple[Effect, ...]
+    renames: tuple[Kept, ...] = ()
+    taken: tuple[Kept, ...] = ()
+    outranked: tuple[Outranked, ...] = ()
+    dangers: tuple[str, ...] = ()
+    hidden: dict[str, Hiding] = {}
+    values: tuple[NewValue, ...] = ()
+    steered: frozenset[str] = frozenset()
+    alters_queueing: bool = False
+
+
+def of(
+    setup: Setup, before: Configured, after: Configured, *, confirmed: Renames, naming: str | None = None
+) -> Effects:
+    """Return the effects of a change on a node.
+
+    `confirmed` are renames that an administrator allowed earlier. `naming` is a LUN whose map gets the configured
+    alias, even if the change does not affect that.
+    """
+    then = map_names.after(
+        setup.names, after.drop_ins, confirmed=confirmed, gone=map_names.let_go(setup.names, setup.owned, after.wwids)
+    )
+    known = map_names.after(setup.names, before.drop_ins, confirmed=confirmed).kept
+    fresh = [kept for kept in then.kept if kept not in known or kept.wwid == naming]
+    new = _values(setup, before, after, _UNSET)
+    effects = (*_names(setup, then), *new.effects, *_luns(setup, before, after))
+    effects += tuple(_left_out(setup, before, after))
+    free, taken = tuple(kept for kept in fresh if kept.taken is None), tuple(kept for kept in fresh if kept.taken)
+    hidden = _unlisted(setup, before, after, setup.owned) | _blacklisted(setup, before, after, DropIns())
+    hidden |= hiding.by_new_wwids(new.values)
+    dangers = _dangers(setup, before, after, hidden, "the node does not apply the change until you correct this")
+    outranked = _outranked(setup, before, after)
+    return replace(
+        new, effects=effects, renames=free, taken=taken, outranked=outranked, dangers=(*dangers,), hidden=hidden
+    )
+
+
+def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
+    """Return the effects on a node that Proxmox VE configures. It renames maps that are in use too."""
+    setup = replace(setup, names=proxmox.without_drop_ins(setup.names))
+    # until the migration, the files of pathfleet outrank those of Proxmox VE
+    ours = filter(None, (setup.names.ours.baseline, setup.names.ours.overrides, setup.names.ours.names))
+    seen = replace(setup.names, later=(*setup.names.later, *ours))
+    renames = map_names.renamed(seen, before.drop_ins, after.drop_ins)
+    unmigrated = map_names.renamed(setup.names, before.drop_ins, after.drop_ins)
+    staying = [each.name for each in unmigrated if each not in renames]
+    renames += tuple(_by_devices(setup, seen, before, after, but={each.wwid for each in unmigrated}))
+    free = tuple(each for each in renames if each.taken is None)
+    taken = tuple(each for each in renames if each.taken is not None)
+    new = _values(setup, before, after, _UNSET_BY_PROXMOX)
+    effects = *new.effects, *_luns(setup, before, after)
+    if staying:
+        effects += (Effect("names", f"maps keep their names until `pathfleet config migrate`: {some(staying)}"),)
+    leaving = (before.wwids - after.wwids).intersection(setup.owned)
+    hidden = _unlisted(setup, before, after, leaving) | _blacklisted(setup, before, after, setup.names.ours)
+    hidden |= hiding.by_new_wwids(new.values)
+    dangers = _dangers(setup, before, after, hidden, _CORRECT_FIRST)
+    outranked = _outranked(setup, before, after)
+    return replace(
+        new, effects=effects, renames=free, taken=taken, outranked=outranked, dangers=(*dangers,), hidden=hidden
+    )
+
+
+def of_migration(setup: Setup, after: Configured) -> Effects:
+    """Return the new values and the dangers on a node whose drop-ins give way to those of Proxmox VE."""
+    setup = replace(setup, names=proxmox.without_drop_ins(setup.names))
+    before = replace(after, drop_ins=setup.names.ours)
+    dangers = tuple(_dangers(setup, before, after, {}, _CORRECT_FIRST))
+    return replace(_values(setup, before, after, _UNSET_BY_PROXMOX), dangers=dangers)
+
+
+def _by_devices(setup: Setup, seen: Seen, before: Configured, after: Configured, *, but: set[str]) -> Iterator[Kept]:
+    """Yield the maps without an alias that a device entry renames, because it changes `user_friendly_names`."""
+    files = merged((*seen.earlier, after.drop_ins.baseline, *seen.later))
+    now, then = map(Resolver, _settings(setup, before, after))
+    for wwid, name in seen.maps.items():
+        if wwid not in but and not files.get(("multipaths", wwid, "alias")):
+            was, will = (each.choose(wwid, setup.model(wwid), "user_friendly_names").value for each in (now, then))
+            new = seen.bindings.get(wwid, map_names.NEW) if will == "yes" else wwid
+            if (was == "yes") != (will == "yes") and new != name:
+                yield Kept(wwid, name, new)
+
+
+def why_keep_queueing(setup: Setup, before: Configured, after: Configured) -> str | None:
+    """Return why a change must wait for I/O that is queued now, None if it cannot fail that I/O sooner."""
+    maps = losing_queued_io(setup, before, after)
+    return waiting_io_at_risk(maps, "this change") if maps else None
+
+
+def losing_queued_io(setup: Setup, before: Configured, after: Configured) -> list[str]:
+    """Return the names of the maps whose queued I/O a change can fail sooner."""
+    if not setup.queued:
+        return []
+    resolved = [(settings, Resolver(settings)) for settings in _settings(setup, before, after)]
+    maps = []
+    for wwid in setup.queued:
+        now, then = (MapSettings(settings, resolver, wwid, setup.model(wwid)) for settings, resolver in resolved)
+        if failover_times.shortens_queueing(now, then):
+            maps.append(setup.names.maps.get(wwid, wwid))
+    return sorted(maps)
+
+
+def _dangers(
+    setup: Setup, before: Configured, after: Configured, hidden: Mapping[str, Hiding], if_fatal: str
+) -> Iterator[str]:
+    if stopping := fatal.lines(setup.names, after.drop_ins, setup.version):
+        # an older executor sends no paths, and reconfigures nevertheless
+        yield f"{some(stopping)}; {if_fatal if setup.names.paths else 'correct this first'}"
+    if why := why_wait(setup.stranded) or why_not_reload(setup.stalled) or why_keep_queueing(setup, before, after):
+        yield f"{why}; {if_fatal}"
+    for cause in dict.fromkeys(hidden.values()):
+        if cause.is_local:
+            yield cause.text(some(sorted(setup.names.maps[wwid] for wwid in hidden if hidden[wwid] == cause)))
+
+
+def _blacklisted(setup: Setup, before: Configured, after: Configured, staying: DropIns) -> dict[str, Hiding]:
+    return hiding.by_blacklist(
+        setup.models,
+        setup.paths,
+        effective=setup.effective,
+        local=setup.names.files,
+        before=(before.drop_ins.baseline, before.drop_ins.overrides, setup.names.ours.overrides),
+        after=(after.drop_ins.baseline, after.drop_ins.overrides, staying.overrides),
+    )
+
+
+def _unlisted(setup: Setup, before: Configured, after: Configured, owned: Collection[str]) -> dict[str, Hiding]:
+    """Return the maps that `wwids` lacks afterward. Only `strict` ends a running map for that (should_multipath)."""
+    others = setup.names.maps.keys() - after.wwids
+    found = dict.fromkeys(sorted(others.intersection(owned)), Hiding("allowlist"))
+    if unlisted := sorted(others.difference(setup.listed, owned)):
+        then = _settings(setup, before, after)[1]
+        if then.get(_POLICY) == STRICT and then.get(("defaults", "wwids_file"), WWIDS) == WWIDS:
+            found |= dict.fromkeys(unlisted, Hiding("find_multipaths"))
+    return found
+
+
+def replaced(setup: Setup, before: Configured, after: Configured) -> list[tuple[str, str, str]]:
+    """Return keyword, running and new value where a change replaces a local value, or one that every baseline sets."""
+    now, then = map(Resolver, _settings(setup, before, after))
+    own = merged((*setup.names.earlier, *setup.names.later))
+    models = {Model(), *map(setup.model, setup.names.maps)}
+    found = set()
+    for key in after.settings:
+        keyword = key[-1]
+        if keyword in ("alias", "reservation_key") or key[0].startswith("blacklist"):  # these have their own effects
+            continue
+        luns = [(key[1], setup.model(key[1]))] if key[0] == "multipaths" else [("", model) for model in models]
+        for wwid, model in luns:
+            was, will = now.choose(wwid, model, keyword), then.choose(wwid, model, keyword)
+            if was.value and will.value and was.value != will.value and (was.key in own or key in _IMPLIED):
+                found.add((keyword, was.value, will.value))
+    return sorted(found)
+
+
+def _outranked(setup: Setup, before: Configured, after: Configured) -> tuple[Outranked, ...]:
+    layers = Layers(_settings(setup, before, after)[1], after.settings, merged(setup.names.later))
+    luns = [MappedLun(wwid, name, setup.model(wwid)) for wwid, name in setup.names.maps.items()]
+    return tuple(outranking.of_change(layers, before.settings, luns))
+
+
+def _names(setup: Setup, then: Names) -> Iterator[Effect]:
+    there = map_names.pinned(setup.names.ours.names)
+    given = {kept.wwid for kept in then.kept}
+    if fresh := sorted(name for wwid, name in then.pins.items() if wwid not in there and wwid not in given):
+        yield Effect("names", f"maps keep their names: {some(fresh)}")
+
+
+def _values(setup: Setup, before: Configured, after: Configured, if_unset: str) -> Effects:
+    """Return the values and times that change for the maps. `if_unset`: the meaning of an unset `no_path_retry`."""
+    now, then = _settings(setup, before, after)
+    edited = resolved_values.edited_keywords(before.settings, after.settings)
+    found = _compared(setup, now, then, edited, if_unset)
+    if not found.steered:
+        return found
+    # the node may not have applied the previous change yet, which had its own consent
+    running_later = {key: now[key] for key in merged(setup.names.later) if key in now}
+    promised = layered(now, before.settings, running_later)
+    own = _compared(setup, promised, then, edited, if_unset)
+    alters_queueing = found.alters_queueing and own.alters_queueing
+    return replace(found, steered=found.steered & own.steered, alters_queueing=alters_queueing)
+
+
+def _compared(setup: Setup, now: Settings, then: Settings, edited: Collection[str], if_unset: str) -> Effects:
+    values = resolved_values.compare(now, then, setup.models, edited)
+    polling = then.get(("defaults", "polling_interval"), "")
+    effects = []
+    for value in values:
+        maps = _which(setup, [setup.names.maps[wwid] for wwid in value.wwids])
+        if value.keyword == _RETRY:
+            meaning = _meaning(value.after, int(polling) if polling.isdigit() else _POLLING_SECONDS)
+            if value.after is None and value.before not in (None, "fail", "0"):
+                meaning = if_unset
+            effects.append(Effect("queueing", value.text(maps, meaning)))
+        elif value.keyword != _POLICY[1]:  # `_policy` tells which disks get maps
+            effects.append(Effect("values", value.text(maps)))
+    steered = {wwid for value in values if value.keyword in resolved_values.STEERING_IO for wwid in value.wwids}
+    for what, wwids in _new_times(setup, now, then).items():
+        effects.append(Effect("queueing", f"for {_which(setup, [setup.names.maps[wwid] for wwid in wwids])}, {what}"))
+        steered.update(wwids)
+    effects += _only_for_new_maps(setup, values)
+    alters_queueing = any(effect.about == "queueing" for effect in effects)
+    return Effects(tuple(effects), values=tuple(values), steered=frozenset(steered), alters_queueing=alters_queueing)
+
+
+def _new_times(setup: Setup, now: Settings, then: Settings) -> dict[str, list[str]]:
+    """Return the times of failover and queueing that change, and the timers that stay, each with its WWIDs."""
+    resolved = (now, Resolver(now)), (then, Resolver(then))
+    changed: dict[str, list[str]] = {}
+    for wwids in _maps_with_equal_times(setup, now, then):
+        wwid = wwids[0]
+        old, new = (MapSettings(settings, resolver, wwid, setup.model(wwid)) for settings, resolver in resolved)
+        paths = [
+            {timer: math.inf if seconds is None else seconds for timer, seconds in path.items()}
+            for path in setup.timers.get(wwid, ())
+        ]
+        clauses = failover_times.changes(old, new, paths)
+        if staying := [keyword for keyword in _LASTING if old.value(keyword) and not new.value(keyword)]:
+            clauses.append(f"the kernel can keep {some(staying)}, and `pathfleet config status` then shows the step")
+        if clauses:
+            changed.setdefault("; ".join(clauses), []).extend(wwids)
+    return changed
+
+
+def _maps_with_equal_times(setup: Setup, now: Settings, then: Settings) -> Iterator[list[str]]:
+    for wwids in resolved_values.alike(setup.models, now, then):
+        by_timers: dict[Hashable, list[str]] = {}
+        for wwid in wwids:
+            timers = tuple(tuple(path.items()) for path in setup.timers.get(wwid, ()))
+            by_timers.setdefault(timers, []).append(wwid)
+        yield from by_timers.values()
+
+
+def _which(setup: Setup, maps: Collection[str]) -> str:
+    return "all maps" if len(maps) == len(setup.names.maps) else some(sorted(maps))
+
+
+def _settings(setup: Setup, before: Configured, after: Configured) -> tuple[Settings, Settings]:
+    """Return the effective settings before and after the change. multipathd then reads the local files again too."""
+    old, new = before.settings, after.settings
+    files = *setup.names.earlier, before.drop_ins.baseline, before.drop_ins.overrides, *setup.names.later
+    now = merged(files) if setup.effective is None else of_node(setup.effective, files)
+    kept = {key: value for key, value in now.items() if key not in old}
+    return now, layered(kept, merged(setup.names.earlier), new, merged(setup.names.later))
+
+
+def _meaning(retry: str | None, polling: int) -> str:
+    if retry == "queue":
+        return "while no path works, I/O is queued indefinitely"
+    if retry is not None and retry.isdigit() and int(retry):
+        return f"while no path works, I/O is queued for about {int(retry) * polling} s, then it fails"
+    return "when no path works, I/O fails immediately"
+
+
+def _luns(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
+    maps = setup.names.maps
+    now, then = _settings(setup, before, after)
+    added, removed = after.wwids - before.wwids, before.wwids - after.wwids
+    blocked = _blocked(setup, after, sorted(added - {*maps}))
+    for why in dict.fromkeys(blocked.values()):
+        yield Effect("luns", f"will get no map of {some([wwid for wwid in blocked if blocked[wwid] == why])}: {why}")
+    if fresh := sorted(added - {*maps, *blocked}):
+        seen = [wwid for wwid in fresh if wwid in setup.luns]
+        if seen:
+            yield Effect("luns", f"will get a map of {some(seen)}")
+        for is_of_others, rest in (False, ""), (True, ", unless it was retired there; `nodes` leaves this node out"):
+            if unseen := [wwid for wwid in fresh if wwid not in seen and (wwid in after.of_others) is is_of_others]:
+                yield Effect("luns", f"will get a map of {some(unseen)} when it sees the LUN{rest}")
+    returning = "" if then.get(_POLICY, STRICT) == STRICT else ", but return unless a blacklist hides them"
+    for word, owned in (
+        (f"removed when they are not in use{returning}", True),
+        ("kept, because local files allow them", False),
+    ):
+        if going := sorted(maps[wwid] for wwid in removed if wwid in maps and (wwid in setup.owned) is owned):
+            yield Effect("luns", f"maps that are {word}: {some(going)}")
+    if _POLICY in then:
+        yield from _policy(setup, now.get(_POLICY, STRICT), then[_POLICY], after)
+    yield from _keys(setup, before, after)
+    yield from _restarts(now, then)
+
+
+def _restarts(now: Settings, then: Settings) -> Iterator[Effect]:
+    for keyword in drift.NEED_RESTART:
+        if drift.needs_restart(keyword, now.get(("defaults", keyword)), then.get(("defaults", keyword))):
+            yield Effect(
+                "luns", f"the change of {keyword} needs a restart of multipathd; see `pathfleet config status`"
+            )
+
+
+def _only_for_new_maps(setup: Setup, values: Collection[NewValue]) -> Iterator[Effect]:
+    """Yield the maps with a new value that not even a reload applies (sysfs_set_max_sectors_kb, setup_scsi_dh)."""
+    for keyword, verb in ("max_sectors_kb", "need"), ("hardware_handler", "can need"):
+        wwids = [wwid for value in values if value.keyword == keyword for wwid in value.wwids]
+        if late := sorted(setup.names.maps[wwid] for wwid in wwids):
+            yield Effect("luns", f"existing maps {verb} a reboot for the change of {keyword}: {some(late)}")
+
+
+def _blocked(setup: Setup, after: Configured, wwids: list[str]) -> dict[str, str]:
+    """Return by WWID why new LUNs of the allowlist get no map."""
+    if not wwids:
+        return {}
+    texts = after.drop_ins.baseline, after.drop_ins.overrides
+    settings = hiding.choice_after(setup.effective, setup.names.files, texts)
+    disks = {wwid: setup.bare.get(wwid) or [Candidate(wwid=wwid)] for wwid in wwids}
+    return {wwid: why for wwid in wwids if (why := hiding.why_no_map(settings, disks[wwid]))}
+
+
+def _keys(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
+    """Yield the maps whose key from a local file the cluster configuration starts to outrank."""
+    seen = setup.names
+    own, old, new = (
+        reservations.of_luns(merged((*seen.earlier, ours.baseline, ours.overrides, *seen.later)), seen.maps)
+        for ours in (DropIns(), before.drop_ins, after.drop_ins)
+    )
+    if lost := sorted(seen.maps[wwid] for wwid, key in own.items() if key == old.get(wwid) != new.get(wwid)):
+        yield Effect("luns", f"maps that lose the node's own reservation key, which fencing may need: {some(lost)}")
+
+
+def _left_out(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
+    """Yield the maps that the first entries of the allowlist leave out."""
+    if before.wwids or not after.wwids or _settings(setup, before, after)[1].get(_POLICY, STRICT) != STRICT:
+        return
+    if others := sorted(name for wwid, name in setup.names.maps.items() if wwid not in after.wwids):
+        what = f"the new allowlist leaves out {some(others)}, whose maps depend on local files"
+        yield Effect("luns", f"{what}; `pathfleet config import` adds the LUNs of a node")
+
+
+def _policy(setup: Setup, now: str, then: str, after: Configured) -> Iterator[Effect]:
+    maps = setup.names.maps
+    if then not in (now, STRICT):
+        which = "all disks with several paths" if then in ("on", "smart") else "all disks, even local ones,"
+        others = sorted({*setup.luns} - {*maps, *after.wwids})
+        affected = f"; this can affect {some(others)}" if others else ""
+        yield Effect("luns", f"{which} get a map unless a blacklist hides them (find_multipaths was {now}){affected}")
+    elif then != now:
+        what = f"new LUNs get a map only if they are on the allowlist (find_multipaths was {now})"
+        keep = f"`pathfleet config set find-multipaths={argument(now, 'VALUE')}`"
+        yield Effect("luns", f"{what}; if LUNs appear on demand, run {keep}")

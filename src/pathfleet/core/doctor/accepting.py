@@ -1,0 +1,449 @@
+"""Decide how to accept a problem, what remains of it afterward, and when an acceptance is over."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from copy import copy
+from typing import Final, Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.doctor import acknowledged_guests
+from pathfleet.core.doctor.diagnosis import Concerned, Problem, acceptance, run, stands_for
+from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule
+from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
+from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Places, grouped
+from pathfleet.core.doctor.problems.examined import subject_of
+from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, covered
+from pathfleet.core.fabric.answers import edits
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.matrix.causes import CauseEntry, Cells, without_io
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.report import notes
+from pathfleet.core.report.cause_users import by_name
+from pathfleet.core.report.examination import mark, split
+from pathfleet.core.report.fabric import GONE
+from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.text.plan import ChangePlan
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import count, listed
+from pathfleet.core.use.reports import active_users
+from pathfleet.core.wire.reasons import Unread
+from pathfleet.errors import Malformed, NotFound
+
+#: `acknowledge` only silences a problem. `decommission` ends it, because its subject is gone for good.
+Action = Literal["acknowledge", "decommission"]
+How = Literal["baseline", "replaced", "mute", "dropped", "cleared"]
+
+#: The problems that follow from fewer expected paths.
+_FOLLOWING: Final = tuple(rule.code for rule in RULES if rule.accepted == "follows")
+FOLLOWS: Final = "fewer paths than on other nodes, no optimized path, or a single point of failure"
+_QUESTIONS: Final = {"mute": "Acknowledge it?", "cleared": "Is the cause of the outage gone?"}
+_IF_IN_REPAIR: Final = "If you wait for a repair, acknowledge the problem instead."
+#: Stands for the node or the LUN of a problem that has none.
+_NONE: Final = ""
+
+
+class Plan(Struct, frozen=True):
+    """What accepts a problem, and its `steps` in words. `luns`: those whose baseline falls, by node.
+
+    `thinned`: those of them that still have paths. `needs_date`: it mutes an error.
+    `can_decommission`: the problem can be decommissioned now, whatever this plan does.
+    """
+
+    problem: Problem
+    how: How
+    steps: tuple[str, ...]
+    luns: Places = {}
+    thinned: Places = {}
+    mute: Mute | None = None
+    needs_date: bool = False
+    can_decommission: bool = False
+
+    @property
+    def change(self) -> ChangePlan:
+        """This plan in the form of all changes."""
+        steps = (self.problem.title, *(f"  {step}" for step in self.steps))
+        return ChangePlan(changes=steps, question=_QUESTIONS.get(self.how, "Decommission it?"))
+
+    def has_effect_of(self, other: Plan) -> bool:
+        """Return whether two plans do the same. The steps of a mute also have hints, which a repair changes."""
+        if self.how == other.how == "mute":
+            return self.mute == other.mute
+        return (self.steps, self.luns, self.mute) == (other.steps, other.luns, other.mute)
+
+
+class _Refusal(Struct, frozen=True):
+    """Why a problem cannot be decommissioned. Without an `obstacle`, nothing of it is gone."""
+
+    obstacle: str | None = None
+
+    def __str__(self) -> str:
+        reason = self.obstacle or "it is not about paths or maps that the kernel has removed"
+        return f"this problem can only be acknowledged, because {reason}"
+
+
+def plan(
+    problem: Problem,
+    examined: Examined,
+    san: Fabric,
+    until: int | None,
+    reason: str,
+    *,
+    date: str,
+    action: Action = "acknowledge",
+) -> Plan:
+    """Return how to accept a problem. `date` has `until` in words. Raises Unfit if the `action` is not possible."""
+    decommission = _decommission(problem, examined, san)
+    if action == "decommission":
+        if isinstance(decommission, _Refusal):
+            raise Unfit({"id": str(decommission)})
+        return decommission
+
+    acknowledgment = _acknowledgment(problem, examined, until, reason, date)
+    return replace(acknowledgment, can_decommission=isinstance(decommission, Plan))
+
+
+def _acknowledgment(problem: Problem, examined: Examined, until: int | None, reason: str, date: str) -> Plan:
+    rule = rule_of(problem.code)
+    needs_date = problem.severity == "error" and rule.events is None
+    if until:
+        duration = f"until {date} at the latest"
+    elif needs_date:
+        duration = "until a date that you choose"
+    elif problem.code == IO_FAILED and problem.events:
+        duration = "until the next I/O error"
+    else:
+        duration = "while it lasts"
+    quiet = "does not count in `doctor`" if problem.advice else "sends no alert and is OK in `status --one-line`"
+    ends = "" if rule.accepted == "unwatched" else " This ends with the problem."
+    steps = (
+        f"Acknowledge this {'advice' if problem.advice else problem.severity} {duration}.",
+        f"It {quiet}, unless it gets worse.{ends}",
+        *(covered(incident, examined) for incident in examined.incidents_of(problem)),
+        *_about_later_errors(problem, examined, until),
+    )
+    mute = acceptance(problem, examined, until or FOREVER, reason)
+    cause = _cause_of(problem, examined)
+    if cause and cause.severity == "error":  # a further outage cannot raise this severity
+        mute = mute.limited_to_outage(without_io(cause.cells))
+    if problem.severity == "error" and (cause or any(cell.code == problem.code for cell in examined.broken)):
+        outage = without_io(cause.cells) if cause else _places(problem.cells)
+        mute = replace(mute, evidence=acknowledged_guests.evidence(outage, examined.columns))
+    return Plan(problem, "mute", steps, mute=mute, needs_date=needs_date)
+
+
+def _about_later_errors(problem: Problem, examined: Examined, until: int | None) -> Iterator[str]:
+    """Yield what happens if requests still fail after an acknowledgment."""
+    if problem.code != IO_FAILED or problem.severity != "error" or not problem.events:
+        return
+    recent = [failure for incident in examined.incidents_of(problem) for failure in incident.recent]
+    if stopped := listed(f"{name} on {node}" for node, io in recent for name in io.stopped):
+        caution = "" if until else " Unless it is unmounted, mounted anew or resumed by now, the error returns."
+        yield f"Stopped at the last reading: {stopped}.{caution}"
+    if until:
+        yield "It holds while the same errors go on. A further user, LUN or reason ends it."
+    else:
+        yield (
+            "If requests still fail, the error returns at once and alerts again. "
+            "To wait for a repair, acknowledge it until a date (in a terminal: --days or --until)."
+        )
+
+
+def _decommission(problem: Problem, examined: Examined, san: Fabric) -> Plan | _Refusal:
+    if rule_of(problem.code).accepted == "dropped":
+        step = "Stop reporting this work, without an undo. Its completed steps stay, and no other one runs."
+        return Plan(problem, "dropped", (step,), can_decommission=True)
+    if rule_of(problem.code).accepted == "cleared":
+        step = "Allow work on its components again, without an undo. The window and the history keep the outage."
+        return Plan(problem, "cleared", (step,), can_decommission=True)
+    cause = _cause_of(problem, examined)
+    if cause and _ends_if_replaced(cause, san, examined.now):
+        step = f"Mark the component as replaced, so that its {len(cause.losses)} past losses no longer count."
+        return Plan(problem, "replaced", (step, _IF_IN_REPAIR), can_decommission=True)
+    luns = _gone(problem, cause, examined, san)
+    if not luns:
+        return _Refusal()
+    if obstacle := next(_obstacles(problem, luns, examined, san), None):
+        return _Refusal(obstacle)
+    return _lowering(problem, luns, examined)
+
+
+def _cause_of(problem: Problem, examined: Examined) -> CauseEntry | None:
+    if problem.kind != "cause":
+        return None
+    return next((cause for cause in examined.causes if cause.id == problem.cause), None)
+
+
+def _ends_if_replaced(cause: CauseEntry, san: Fabric, now: int) -> bool:
+    if not cause.losses:
+        return False
+    after = copy(san)
+    try:
+        after.note(notes.encode(edits.replaced(san.graph(san.stored_notes), cause.id, now)))
+    except (Malformed, NotFound):  # it cannot be marked, which must not prevent an acknowledgment
+        return False
+    return all(each.id != cause.id for each in after.under(san.windows, now).causes(now).causes)
+
+
+def _places(cells: Iterable[Concerned | Cells]) -> dict[str, frozenset[str]]:
+    found: dict[str, frozenset[str]] = {}
+    for each in cells:
+        luns = frozenset(each.luns)
+        found |= {node: found[node] | luns if node in found else luns for node in each.nodes}
+    return found
+
+
+def _overlap(one: Places, other: Places) -> bool:
+    return any(not luns.isdisjoint(other.get(node, ())) for node, luns in one.items())
+
+
+def _lacks_paths(column: Column, wwid: str) -> bool:
+    """Return whether the kernel no longer lists a path or the map that the node expects."""
+    if wwid not in column.maps:
+        return wwid in column.had
+    return wwid in column.details and column.details[wwid].expected > column.maps[wwid].paths_total
+
+
+def _lacking_controllers(column: Column) -> frozenset[str]:
+    """Return the namespaces of a node's gone controllers. If the node does not name them, all that lack paths."""
+    info = column.published.info
+    named = set(split(info.nvme.lacking if info and info.nvme else ""))
+    lacking = (wwid for wwid in (*column.nvme.maps, *column.nvme.had) if _lacks_paths(column, wwid))
+    return frozenset(wwid for wwid in lacking if not named or mark(wwid) in named)
+
+
+def _gone(problem: Problem, cause: CauseEntry | None, examined: Examined, san: Fabric) -> Places:
+    """Return the LUNs of a problem by node, if it is about paths or maps that the kernel no longer lists."""
+    accepted = rule_of(problem.code).accepted
+    if accepted == "controller":
+        return {node: lacking for node in problem.nodes if (lacking := _lacking_controllers(examined.columns[node]))}
+    if cause is None:
+        return _places(problem.cells) if accepted == "baseline" else {}
+    luns = _places(cause.cells)
+    return luns if not cause.disks and _removed(cause, examined, san) == luns else {}
+
+
+def _removed(cause: CauseEntry, examined: Examined, san: Fabric) -> Places:
+    """Return the LUNs of a cause, by node, of which the kernel has removed the paths that it takes."""
+    if cause.state == "unsteady":
+        return {}
+    connections = san.connections([san.parts[cause.id]]) if cause.id in san.parts else []
+    without = {each.node for each in connections} - {each.node for each in connections if each.session != GONE}
+
+    def is_removed(column: Column, wwid: str) -> bool:
+        map_ = column.maps.get(wwid)
+        has_no_failed_path = map_ is None or map_.paths_active == map_.paths_total
+        return _lacks_paths(column, wwid) and (has_no_failed_path or column.node in without)
+
+    return {
+        node: frozenset(wwid for wwid in luns if is_removed(examined.columns[node], wwid))
+        for node, luns in _places(cause.cells).items()
+        if node in examined.columns
+    }
+
+
+def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) -> Iterator[str]:
+    """Yield why a lower baseline would be wrong, or would not end a problem."""
+    if san.windows_trouble:
+        yield "the maintenance windows cannot be read"
+    awaited = {each.node for window in examined.planned.windows for each in window.missing} | examined.planned.nodes
+    if nodes := in_order(awaited.intersection(luns)):
+        yield f"a maintenance window waits for paths of {listed(nodes)}"
+    for node, wwids in luns.items():
+        column = examined.columns.get(node)
+        if column is None or column.doubt or column.by_proxmox:
+            yield f"no agent reports the paths of {node} now"
+            return
+        for wwid in sorted(wwids):
+            if why := _kept(column, wwid, examined):
+                yield why.format(lun=f"LUN {examined.label(wwid)}", node=node)
+    for other in examined.causes if rule_of(problem.code).accepted != "controller" else ():
+        is_replaced = other.id in san.parts and san.is_replaced(san.parts[other.id])
+        if other.id != problem.cause and not is_replaced and _overlap(luns, _removed(other, examined, san)):
+            yield f"another problem also takes paths of these LUNs: {other.title}"
+
+
+def _kept(column: Column, wwid: str, examined: Examined) -> str | None:
+    map_, expected = column.maps.get(wwid), examined.expectations.get(wwid)
+    if map_ is None and expected and expected.is_declared_on(column.node):
+        where = "storage.cfg" if expected.storages else "multipath.cfg"
+        return f"{where} expects {{lun}} on {{node}}; if the LUN is gone for good, change that file"
+    if map_ and expected and map_.paths_total < (expected.paths or 0):
+        return "multipath.cfg sets `paths-expected` for {lun}; if the paths are gone for good, lower it"
+    if map_ and not map_.paths_active:
+        return "{lun} still has a map on {node}, but no working path"
+    return None if _lacks_paths(column, wwid) else "{node} does not expect more of {lun} than it has"
+
+
+def _lowering(problem: Problem, luns: Places, examined: Examined) -> Plan:
+    alike = dict[tuple[int, int, tuple[str, ...]], list[str]]()
+    for node in in_order(luns):
+        column, counted = examined.columns[node], dict[tuple[int, int], list[str]]()
+        for wwid in sorted(luns[node]):
+            map_ = column.maps.get(wwid)
+            paths = (map_.paths_total, column.details[wwid].expected) if map_ else (0, 0)
+            counted.setdefault(paths, []).append(examined.label(wwid))
+        for paths, of in counted.items():
+            alike.setdefault((*paths, tuple(in_order(of))), []).append(node)
+    steps = []
+    for (now, before, named), nodes in alike.items():
+        which = f"{count(len(named), 'LUN')} on {listed(nodes, 6)}: {listed(named, 6)}"
+        steps.append(f"Expect {count(now, 'path')} instead of {before} for {which}." if now else f"Forget {which}.")
+    known = active_users(examined.columns[node] for node in in_order(luns))
+    forgotten = {node: of.difference(examined.columns[node].maps) for node, of in luns.items()}
+    if users := by_name(
+        (node, user) for node, of in known.items() for user in of.users if user.luns & forgotten[node]
+    ):
+        steps.append(f"No longer report that these guests and mounts have lost a LUN: {listed(users, 6)}.")
+    thinned = {node: left for node, of in luns.items() if (left := of.intersection(examined.columns[node].maps))}
+    if thinned:
+        steps.append(f"For these LUNs, acknowledge {FOLLOWS}.")
+    steps.append(f"This cannot be undone, but what returns is expected again. {_IF_IN_REPAIR}")
+    return Plan(problem, "baseline", tuple(steps), luns, thinned, can_decommission=True)
+
+
+def with_following(
+    known: Collection[Mute], thinned: Places, reason: str, author: str | None, origin: str | None = None
+) -> tuple[Mute, ...]:
+    """Return the mutes with those of the problems that follow if these LUNs have fewer expected paths.
+
+    `origin` is the id of the accepted problem.
+    """
+    made = []
+    for code in _FOLLOWING:
+        # one mute must cover all LUNs of a node's problem
+        earlier = [each for each in known if each.code == code and each.until == FOREVER]
+        places = _joined(thinned, *(each.places for each in earlier if each.subject in (LOWERED, *thinned)))
+        origins = {name: nodes for mute in earlier for name, nodes in mute.origins if mute.places.keys() & nodes}
+        if origin:
+            origins[origin] = tuple(in_order(thinned))
+        made.append(
+            Mute(code, FOREVER, reason, LOWERED, grouped(places), author, "warning", origins=(*origins.items(),))
+        )
+    return (*(each for each in known if each.subject != LOWERED or each.code not in _FOLLOWING), *made)
+
+
+def _joined(*several: Places) -> Places:
+    nodes = {node for each in several for node in each}
+    return {node: frozenset[str]().union(*(each.get(node, ()) for each in several)) for node in nodes}
+
+
+def withdrawn(mute: Mute, problem: Problem) -> Mute | None:
+    """Return what is left of an acceptance without one of its problems."""
+    return without(mute, _places(problem.cells)) if mute.subject == LOWERED else None
+
+
+def accepted_as(name: str, mute: Mute) -> dict[str, Places]:
+    """Return the accepted problems of a mute that an id or short id stands for, each with its places."""
+    whole = _whole(mute)
+    found: dict[str, Places]
+    if mute.subject == LOWERED:
+        found = {origin: {node: whole[node] for node in nodes if node in whole} for origin, nodes in mute.origins}
+    else:
+        found = dict.fromkeys((mute.code, f"{mute.code}:{mute.subject}", mute.subject or mute.code), whole)
+    if mute.code == IO_FAILED:
+        found[ALL_FAILED_IO] = whole
+    return {
+        origin: places for origin, places in found.items() if mute.accepted and places and stands_for(name, origin)
+    }
+
+
+def remaining(done: Plan, problems: Iterable[Problem], examined: Examined) -> list[str]:
+    """Return what is neither over nor accepted after a plan was carried out, as sentences."""
+    before, places = done.problem, done.luns or _places(done.problem.cells)
+    of_baseline = (rule.code for rule in RULES if rule.accepted in ("baseline", "controller", "follows"))
+    codes = (before.code, *of_baseline) if done.luns else (before.code,)
+    same = [
+        each
+        for each in problems
+        if each.id == before.id or (each.code in codes and not each.cause and _overlap(places, _places(each.cells)))
+    ]
+    if before.incidents:  # another incident of failed I/O can have the same LUNs
+        same = [each for each in same if before.id == ALL_FAILED_IO or each.incidents == before.incidents]
+    must_end = None if done.mute else before.id  # an earlier acknowledgment does not complete a decommission
+    left = (each for each in same if each.id == must_end or not (each.mute and each.mute.accepted))
+    found = [f"Still reported as {each.short_id}: {each.title}." for each in left]
+    if not same and (silent := [node for node in before.nodes if _is_silent(examined, node)]):
+        found.append(f"The state of {listed(silent)} is unknown now.")
+    return found
+
+
+def _is_silent(examined: Examined, node: str) -> bool:
+    return node in examined.columns and examined.columns[node].doubt is not None
+
+
+def absent(mute: Mute, examined: Examined, san: Fabric) -> Places:
+    """Return the places of an acceptance that are known not to have its problem now."""
+    rules = [rule for rule in RULES if mute.code in (rule.code, *rule.muted_with)]
+    matches, failed = run(replace(examined, mutes=()), rules)
+    is_watched = mute.code in BY_CODE and BY_CODE[mute.code].accepted != "unwatched"
+    if failed or not is_watched or examined.store_trouble or not examined.quorate:
+        return {}
+    present = _places(cell for _, match in matches for cell in _meant(mute, match, examined))
+    places = {node: left for node, luns in _whole(mute).items() if (left := luns.difference(present.get(node, ())))}
+    is_known = not any(_is_unknown(examined, node, BY_CODE[mute.code]) for node in _whole(mute))
+    if mute.code not in OF_CAUSES:
+        return places if is_known and not _overlap(places, _hidden(mute.code, examined)) else {}
+    subject = mute.subject or ""
+    if present:
+        is_alone = all(each.id == subject or not _overlap(places, _places(each.cells)) for each in examined.causes)
+        return places if is_known and is_alone else {}
+    # a part that works for one node is not down, whatever the others would report
+    is_known = is_known or (mute.code == "part-down" and subject in san.parts)
+    is_settled = all(cause.settled or places.keys().isdisjoint(cause.nodes) for cause in examined.causes)
+    is_wider = mute.code != "part-down" and _overlap(places, _hidden(mute.code, examined))
+    return places if is_known and is_settled and not is_wider and san.successor(subject) is None else {}
+
+
+def _whole(mute: Mute) -> Places:
+    """Return the places of a mute, in which `_NONE` stands for no node or no LUN."""
+    return {node: luns or frozenset([_NONE]) for node, luns in (mute.places or {_NONE: frozenset()}).items()}
+
+
+def _meant(mute: Mute, match: Match, examined: Examined) -> Iterator[Concerned]:
+    """Yield the places of a match that a mute would cover if the problem were no worse."""
+    if match.broken:
+        yield from (Concerned((each.node,), (each.wwid,), "") for each in match.broken)
+    elif match.kind == "lun":
+        yield Concerned(match.nodes or tuple(examined.nodes), (match.subject,), "")
+    elif match.incident or mute.is_about(match.key or match.subject) or mute.is_about(match.subject):
+        causes = (each for each in examined.causes if match.kind == "cause" and subject_of(each) == match.subject)
+        luns = next((each.luns for each in causes), match.luns)
+        yield Concerned((*match.nodes, _NONE), (*luns, _NONE), "")
+
+
+def _is_unknown(examined: Examined, node: str, rule: Rule) -> bool:
+    column = examined.columns.get(node)
+    if column is None:  # it has left the cluster
+        return False
+    found, needs = column.published.examination, {*rule.needs} - {"cluster"}
+    gaps = [gap for gap in found.gaps() if gap.kind != Unread.LVM or "lvm" in needs] if found else []
+    is_examined = found and not found.cut and not gaps
+    return bool(column.doubt or node in examined.planned.nodes or ((rule.is_local or needs) and not is_examined))
+
+
+def _hidden(code: str, examined: Examined) -> Places:
+    """Return the LUNs by node on which a wider problem or a window can hide the problems with this code."""
+    effects, harms = ["no-path", "unknown"], ["no-path", "no-map", "unknown"]
+    if REDUNDANCY in BY_CODE[code].groups:
+        effects, harms = [*effects, "fewer-paths", "marginal"], [*harms, "fewer"]
+    codes = {rule.code for rule in RULES if rule.harm in harms}
+    explained = (*examined.planned.cells, *(each for cause in examined.causes for each in cause.cells))
+    cells = (each for each in explained if each.effect in effects)
+    broken = (Concerned((each.node,), (each.wwid,), "") for each in examined.broken if each.code in codes)
+    return _places((*cells, *broken))
+
+
+def without(mute: Mute, places: Mapping[str, Collection[str]]) -> Mute | None:
+    """Return an acceptance without some of its places, None if it has no others."""
+    left = {node: rest for node, luns in _whole(mute).items() if (rest := luns.difference(places.get(node, ())))}
+    affected = (
+        part
+        for each in mute.affected
+        for part in grouped({node: each.luns & left[node] for node in each.nodes if node in left}, each.paths)
+        if part.luns or not each.luns
+    )
+    return replace(mute, affected=tuple(affected)) if left else None

@@ -1,0 +1,244 @@
+"""Run the rules, and make problems and advice of their matches. Every output filters and prints these two lists."""
+
+from __future__ import annotations
+
+import hashlib
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from itertools import product
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.findings import ITEMS, PARTS, SEVERITIES, Examined, Match, Rule, listed
+from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO, IO_FAILED
+from pathfleet.core.doctor.mutes import Affected, Mute, grouped
+from pathfleet.core.doctor.problems.outputs import Concerned as Concerned  # noqa: PLC0414 - also a name of this module
+from pathfleet.core.doctor.problems.outputs import Problem as Problem  # noqa: PLC0414 - also a name of this module
+from pathfleet.core.doctor.problems.outputs import Unchecked as Unchecked  # noqa: PLC0414 - also a name of this module
+from pathfleet.core.doctor.problems.record import ProblemRecord, records_of, users_clause
+from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
+from pathfleet.core.doctor.rules.current.cluster import check_failed
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report.examination import mark
+from pathfleet.core.text.typed_names import hint, in_order
+from pathfleet.errors import BadRequest, NotFound
+
+#: Short ids alternate between these, which have no characters that look alike.
+_LETTERS, _DIGITS = "abcdefghjkmnpqrstuvwxyz", "23456789"
+_SHORT, _LONG = 3, 12
+_MESSAGES: Final = "the kernel's messages"
+_IN_STORE: Final = "the results are in the cluster store"
+_TOO_OLD: Final = "the agent is too old for it; upgrade pathfleet"
+_PLACES: Final = {rule.code: (rule.cause != "store", rule.delay != 0, place) for place, rule in enumerate(RULES)}
+
+
+def run(examined: Examined, rules: Iterable[Rule]) -> tuple[list[tuple[Rule, Match]], list[tuple[Rule, Exception]]]:
+    """Return the matches of these rules, and the rules that failed."""
+    found, failed = list[tuple[Rule, Match]](), list[tuple[Rule, Exception]]()
+    for rule in rules:
+        try:
+            found += [(rule, match) for match in rule.matches(examined)]
+        except Exception as error:  # noqa: BLE001 - a defect in one rule must not hide other problems
+            failed.append((rule, error))
+    return found, failed
+
+
+def problems(examined: Examined) -> tuple[Problem, ...]:
+    """Return all problems, the worst first."""
+    return tuple(each for each in judged(examined, is_advice=False) if not each.advice)
+
+
+def advice(examined: Examined) -> tuple[Problem, ...]:
+    """Return all advice, the most urgent first."""
+    found = (*judged(examined, is_advice=False), *judged(examined, is_advice=True))
+    return in_turn(each for each in found if each.advice)
+
+
+def judged(examined: Examined, *, is_advice: bool) -> tuple[Problem, ...]:
+    """Return the results of the rules for problems, of which some can be advice, or of the rules for advice."""
+    return in_turn(record.problem() for record in records(examined, is_advice=is_advice))
+
+
+def records(examined: Examined, *, is_advice: bool = False) -> list[ProblemRecord]:
+    """Run the rules for problems, or those for advice. A rule that fails is a problem too."""
+    from pathfleet.core.doctor.problems import same_fact  # noqa: PLC0415 - `status` only prints
+
+    found, failed = run(examined, (rule for rule in RULES if rule.is_advice == is_advice and rule is not check_failed))
+    others = (BY_CODE[code] for code in sorted(same_fact.partners({rule.code for rule, _ in found})))
+    of_other_kind, _ = run(examined, (rule for rule in others if rule.is_advice != is_advice))
+    both = same_fact.one_row_per_fact((*found, *of_other_kind), examined)
+    found = [(rule, match) for rule, match in both if rule.is_advice == is_advice]
+    known = () if is_advice else examined.defects
+    if defects := (*known, *(f"rule {rule.code}: {error!r}" for rule, error in failed)):
+        matches = check_failed.matches(Examined(examined.now, mutes=examined.mutes, defects=defects))
+        found += [(check_failed, replace(each, is_advice=is_advice)) for each in matches]
+    return [*records_of(found, examined)]
+
+
+def of_matches(
+    found: Iterable[tuple[Rule, Match]], examined: Examined, *, in_doctor: bool = False
+) -> tuple[Problem, ...]:
+    """Return the problems and advice of these matches, the worst first."""
+    from pathfleet.core.doctor.problems import same_fact  # noqa: PLC0415 - `status` only prints
+
+    rows = records_of(same_fact.one_row_per_fact(found, examined), examined)
+    return in_turn(record.problem(in_doctor=in_doctor) for record in rows)
+
+
+def in_turn(found: Iterable[Problem]) -> tuple[Problem, ...]:
+    """Return problems before advice, each the worst first, and with short ids that differ."""
+    ordered = sorted(
+        found, key=lambda each: (each.advice, SEVERITIES.index(each.severity), _PLACES.get(each.code, ()))
+    )
+    digests = _digests(ordered)
+    starts = Counter(each[:length] for each in {*digests} for length in range(_SHORT, _LONG))
+    short = (next((each[:n] for n in range(_SHORT, _LONG) if starts[each[:n]] == 1), each) for each in digests)
+    return tuple(replace(each, short_id=text) for each, text in zip(ordered, short, strict=True))
+
+
+def _digests(found: Collection[Problem]) -> list[str]:
+    """Return the long forms of the short ids. The only problem of its LUNs keeps its own when it is muted."""
+    plain = [each.id.replace(f":muted:{each.mute.subject or ''}", "") if each.mute else each.id for each in found]
+    counts = Counter(plain)
+    return [_digest(name if counts[name] == 1 else each.id) for each, name in zip(found, plain, strict=True)]
+
+
+def _digest(name: str) -> str:
+    alphabets = (_LETTERS, _DIGITS) * (_LONG // 2)
+    numbers = hashlib.sha256(name.encode(errors="replace")).digest()
+    return "".join(of[number % len(of)] for of, number in zip(alphabets, numbers, strict=False))
+
+
+def named(text: str, found: Collection[Problem]) -> Problem:
+    """Return the problem with this id or short id. Raises NotFound, BadRequest."""
+    typed = text.strip().lower()
+    fitting = [each for each in found if each.id.lower() == typed]
+    fitting = fitting or [each for each in _node_by_node(found) if each.id.lower() == typed]
+    digests = zip(found, _digests(found), strict=True)
+    fitting = fitting or [each for each, digest in digests if len(typed) >= _SHORT and digest.startswith(typed)]
+    fitting = fitting or failed_io_named(text, found)
+    if not fitting:
+        known = [each.short_id for each in found]
+        raise NotFound(f"no problem has the id {text!r} now{hint(typed, known)}; `pathfleet status` lists all")
+    if fitting[1:]:
+        raise BadRequest({"id": f"{text!r} fits several problems: {listed(each.short_id for each in fitting)}"})
+    return fitting[0]
+
+
+def short_id_of(full: str) -> str:
+    """Return the short id that a problem has unless another one begins with the same."""
+    return _digest(full)[:_SHORT]
+
+
+def failed_io_named(text: str, found: Collection[Problem]) -> list[Problem]:
+    """Return the problem of the incident with this id or short id, or for `io-failed:cluster` all as one."""
+    failed_io = [problem for problem in found if problem.code == IO_FAILED]
+    if failed_io and stands_for(text, ALL_FAILED_IO):
+        from pathfleet.core.doctor.io_errors.together import as_one  # noqa: PLC0415 - `status` only prints
+
+        return [replace(as_one(failed_io), short_id=short_id_of(ALL_FAILED_IO))]
+    return [problem for problem in failed_io if any(stands_for(text, name) for name in problem.incidents)]
+
+
+def stands_for(text: str, full: str) -> bool:
+    """Return whether a text is this id, or one of its short ids."""
+    typed = text.strip().lower()
+    return typed == full.lower() or (len(typed) >= _SHORT and _digest(full).startswith(typed))
+
+
+def _node_by_node(found: Iterable[Problem]) -> Iterator[Problem]:
+    """Yield the share of each node in the lost NVMe controllers of several."""
+    for each in (each for each in found if each.code == "nvme-controller-gone"):
+        for node in each.nodes:
+            title_ = title(each.code, (), [node])
+            yield replace(each, id=f"{each.code}:{node}", kind="node", subject=node, nodes=(node,), title=title_)
+
+
+def acceptance(problem: Problem, examined: Examined, until: int, reason: str) -> Mute:
+    """Return the mute that covers a problem until it gets worse. `mutes.FOREVER` stands for no date."""
+    paths = {(each.node, each.wwid): each.paths for each in examined.broken if each.code == problem.code}
+    luns: dict[int, dict[str, set[str]]] = {}
+    for each in problem.cells if not problem.cause else ():
+        for node, wwid in product(each.nodes, each.luns):
+            luns.setdefault(paths.get((node, wwid), 0), {}).setdefault(node, set()).add(wwid)
+    by_count = (grouped({node: frozenset(wwids) for node, wwids in of.items()}, count) for count, of in luns.items())
+    causes = (each for each in examined.causes if each.id == problem.cause and problem.kind == "cause")
+    whole = next((each.luns for each in causes), () if problem.cause else problem.luns)
+    affected = [each for of in by_count for each in of] or [Affected(frozenset(problem.nodes), frozenset(whole))]
+    subject = problem.subject if problem.cause else problem.id.removeprefix(f"{problem.code}:")
+    rule = rule_of(problem.code)
+    published = [match for node, match in examined.published.get(problem.code, ()) if node in problem.nodes]
+    is_of_luns = problem.id.removesuffix(":advice") == problem.code or problem.id.startswith(f"{problem.code}:muted:")
+    if is_of_luns or any(match.kind == "lun" and match.key for match in published):
+        # all LUNs of a rule; release 0.3 would take a mute without a subject for one of any LUN
+        cells = sorted((node, wwid) for each in affected for node in each.nodes for wwid in each.luns)
+        subject = f"luns-{_digest(repr(cells))[:5]}"
+    evidence = tuple(sorted({mark(match.seen) for match in published if match.kind == "node" and not rule.is_advice}))
+    if PARTS in rule.groups:
+        evidence = tuple(sorted({mark(finding.seen) for finding, _ in rule.findings(examined, {})}))
+    if ITEMS in rule.groups:
+        texts = [match.seen for match in rule.matches(examined) if set(match.nodes) <= set(problem.nodes)]
+        # release 0.7 looks for the mark of the whole text
+        evidence = tuple(sorted(set(map(mark, texts)).union(*map(rule.marks, texts))))
+    if problem.code == IO_FAILED:
+        from pathfleet.core.doctor.io_errors import acknowledging  # noqa: PLC0415 - `status` only prints
+
+        evidence = acknowledging.evidence(problem, examined)
+    elif events := rule.events:
+        evidence = events(examined)
+    return Mute(problem.code, until, reason, subject, tuple(affected), accepted=problem.severity, evidence=evidence)
+
+
+def unchecked(examined: Examined) -> tuple[Unchecked, ...]:
+    """Return what the agents that report have not examined."""
+    nodes: dict[tuple[str, str], list[str]] = {}
+    for node, column in examined.columns.items():
+        info, found = column.published.info, column.published.examination
+        if not column.online or column.by_proxmox or info is None:
+            continue
+        gaps = [*found.unexamined] if found else []
+        if found is None:
+            why = "the first examination has not finished" if info.examines else _TOO_OLD
+            gaps.append(("disks, LVM and local files", _IN_STORE if examined.is_store_unread else why))
+        elif found.cut:
+            gaps.append(("further problems", "they do not fit into the report; run `pathfleet doctor`"))
+        later = {each.code for each in found.matches if each.code not in BY_CODE} if found else ()
+        gaps += [(f"the problem {shortened(code, 60)}", "only a later release has it") for code in sorted(later)]
+        gaps += unread_messages(column)
+        for gap in gaps:
+            nodes.setdefault(gap, []).append(node)
+    return tuple(Unchecked(*gap, tuple(in_order(of))) for gap, of in nodes.items())
+
+
+def unread_messages(column: Column) -> list[tuple[str, str]]:
+    """Return a subject and a reason if a node does not read its journal, unless another notice has that reason."""
+    info, log = column.published.info, column.published.log
+    if not column.online or column.by_proxmox or info is None:
+        return []
+    if not info.reads_messages:
+        return [(_MESSAGES, _TOO_OLD)] if info.examines else []
+    if log is None or log.unread is None or (log.lacks_executor and _shows_lack_of_executor(column)):
+        return []
+    return [(_MESSAGES, shortened(log.unread, 200))]
+
+
+def _shows_lack_of_executor(column: Column) -> bool:
+    """Return whether the examination of a node that never had an executor asks for one."""
+    if column.published.applied:
+        return False
+    return column.published.examination is not None and bool(column.published.examination.uncounted)
+
+
+def in_use(problem: Problem, examined: Examined, wwid: str | None = None) -> str:
+    """Return a clause with the users of a problem's LUNs, or of one of them. A cause names its users itself."""
+    if problem.cause or problem.advice:
+        return ""
+    cells = [replace(group, luns=(wwid,)) for group in problem.cells if wwid in group.luns] if wwid else problem.cells
+    return users_clause(rule_of(problem.code), cells, examined)
+
+
+def title(code: str, names: Sequence[str], nodes: Iterable[str], subject: str = "", seen: str = "") -> str:
+    """Return the title of a problem of the LUNs with these names."""
+    return BY_CODE[code].titled(names, nodes, subject, seen)

@@ -1,0 +1,146 @@
+"""The forms in which the record of a problem leaves: as a problem, and as findings of the doctor."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final, Literal
+
+from msgspec import Struct
+
+from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.problems import older
+from pathfleet.core.report.log_events import LogEvent
+from pathfleet.core.report.notes import OnDemandOffer
+from pathfleet.core.wire.wire import Severity as Severity  # noqa: PLC0414 - also a name of this module
+
+Kind = Literal["cluster", "node", "lun", "storage", "cause"]
+Plugin = Literal["CRITICAL", "WARNING", "UNKNOWN", "OK"]
+
+NO_TARGET: Final = "no-notification-target"
+#: The doctor prints these remedies for each finding, because they have the exact commands.
+_OWN_REMEDIES: Final = (
+    "nvme-controller-gone",
+    "interfaces-share-subnet",
+    "mtu-differs",
+    "array-setting-harmful",
+    "work-unfinished",
+)
+
+
+class _Advised(Struct, frozen=True, kw_only=True):
+    """Fields by keyword, so that those of subclasses keep their positions."""
+
+    advice: bool = False
+    name: str | None = None
+    label: str | None = None
+
+
+class Finding(_Advised, frozen=True, rename="kebab"):
+    """A problem with its evidence, meaning and remedy. `subject`: a node, WWID, storage, cause or `cluster`.
+
+    `alias`: the name of the LUN, if all nodes use the same one. `advice`: it is a risk or a fault of the set-up,
+    and sends no alert. `name`: what an admin called the LUN. `label`: what texts call it, unless its WWID.
+    """
+
+    code: str
+    severity: Severity
+    kind: Kind
+    subject: str
+    nodes: tuple[str, ...]
+    seen: str
+    meaning: str
+    remedy: str
+    alias: str | None = None
+
+    @property
+    def heading(self) -> tuple[str, ...]:
+        """What findings share that are listed together. Causes and some rules have a remedy for each finding."""
+        is_own = self.kind == "cause" or self.code in _OWN_REMEDIES
+        return self.severity, self.code, self.remedy if is_own else ""
+
+
+class Unchecked(Struct, frozen=True):
+    """Something that these nodes have not examined, and the reason."""
+
+    what: str
+    why: str
+    nodes: tuple[str, ...]
+
+
+class Concerned(Struct, frozen=True):
+    """Each of these LUNs on each of these nodes, for one reason."""
+
+    nodes: tuple[str, ...]
+    luns: tuple[str, ...]
+    reason: str
+
+
+def concerned(cells: Iterable[tuple[str, str, str]]) -> tuple[Concerned, ...]:
+    """Group cells, each given as a WWID, a node and a reason."""
+    nodes: dict[tuple[str, str], list[str]] = {}
+    for wwid, node, reason in cells:
+        nodes.setdefault((wwid, reason), []).append(node)
+    luns: dict[tuple[tuple[str, ...], str], list[str]] = {}
+    for (wwid, reason), of in sorted(nodes.items()):
+        luns.setdefault((tuple(of), reason), []).append(wwid)
+    return tuple(Concerned(of, tuple(wwids), reason) for (of, reason), wwids in luns.items())
+
+
+class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
+    """A problem as all outputs show it. Its `id` stays while it lasts. All LUNs with one code are one problem.
+
+    `detail` continues the `title`. `plugin`: what `status --one-line` makes of it. `cause`: the id of the cause that
+    it is. `since`: epoch seconds, null if unknown. `settled`: only a further failure can change it.
+    `short-id` stands for `id` in commands. `action`: the first step of the remedy. `note`: text that a user typed.
+    `as-of`: when the doctor found it in LVM's metadata (epoch seconds), null if it rests on current facts.
+    `silent`: it is that one node does not report. Null from releases up to 0.4.
+    `offers`: always empty since release 0.7.
+    `events`: the messages that show it or its reason.
+    `incidents`: of failed I/O, an id that stays when `id` changes with the number of incidents. `arrays`: the ids of
+    the arrays that have refused its requests.
+    """
+
+    id: str
+    title: str
+    detail: str
+    plugin: Plugin
+    cells: tuple[Concerned, ...] = ()
+    cause: str | None = None
+    since: int | None = None
+    settled: bool = True
+    mute: Mute | None = None
+    short_id: str = ""
+    action: str = ""
+    note: str = ""
+    as_of: int | None = None
+    silent: bool | None = None
+    offers: tuple[OnDemandOffer, ...] = ()
+    events: tuple[LogEvent, ...] = ()
+    incidents: tuple[str, ...] = ()
+    arrays: tuple[str, ...] = ()
+
+    @property
+    def is_monitored(self) -> bool:
+        """Whether alerts, metrics and the history can have it. The lack of a target is only for an admin to see."""
+        return self.code != NO_TARGET
+
+    @property
+    def is_by_lun(self) -> bool:
+        """Whether it joins the LUNs of a rule, whose alerts have other ids than the problem."""
+        return bool(self.cells) and not (self.cause or self.incidents) and self.id != f"{self.code}:{self.subject}"
+
+    @property
+    def luns(self) -> tuple[str, ...]:
+        """The WWIDs of all its cells."""
+        return tuple(sorted({wwid for each in self.cells for wwid in each.luns}))
+
+    @property
+    def silence_remark(self) -> str | None:
+        """The rest of a title about one node that does not report, None for another problem."""
+        if len(self.nodes) != 1 or self.silent is False:
+            return None
+        return older.after_silence(self.title, self.nodes[0]) if self.silent is None else ""
+
+
+#: The API has another schema of this name: an invalid line of a file.
+Problem = ClusterProblem

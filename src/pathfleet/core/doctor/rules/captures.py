@@ -1,0 +1,377 @@
+"""Rules about the captures of an audit, and about what only their listings show."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.findings import RESCAN, USERS, Examined, Match, Rule, filled, listed, rule
+from pathfleet.core.doctor.problems.examined import Captured, LostPort, OftenFailed
+from pathfleet.core.doctor.problems.outputs import Concerned
+from pathfleet.core.doctor.rules import disks, logins
+from pathfleet.core.doctor.rules.current import broken_luns
+from pathfleet.core.logs.kinds import MOST_EVENTS, UNREAD_ERROR, as_evidence, kind_of
+from pathfleet.core.report.fabric import connections_of, portal_of
+from pathfleet.core.report.log_events import Event
+from pathfleet.core.report.notes import port_name
+from pathfleet.core.text.remedy import step
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import count
+
+#: A failure can begin or end between captures that are further apart.
+APART_SECONDS: Final = 600
+#: The first step and the remedy, by the kind of a trouble that a new capture does not end.
+_BY_KIND: Final = {
+    "differing": (
+        "keep one listing for each host",
+        "If the listings are from one host, delete all but the newest. Otherwise save each in a file of its own.",
+    ),
+    "log": (
+        "add a listing of its paths",
+        "For a verdict, add the output of `multipath -ll` or `nvme list-subsys` from the same host.",
+    ),
+    "unconfigured": (
+        "create /etc/multipath.conf",
+        "If NODE needs maps, run `mpathconf --enable --with_multipathd y` there. Then capture it again.",
+    ),
+}
+_FIND_OPERATION: Final = (
+    "On NODE, `journalctl -k | grep -e CDB -e Sense` shows the failed commands. A refused WRITE SAME or UNMAP is "
+    "harmless. After any other, find the LUN's guests and mounts with `lsblk`, and look for I/O errors in their logs."
+)
+
+
+def _on(nodes: tuple[str, ...], seen: str, title: str, key: str, luns: tuple[str, ...] = ()) -> Match:
+    if nodes[1:]:
+        return Match("cluster", "cluster", seen, nodes, title=title, key=key, luns=luns)
+    return Match("node", "".join(nodes), seen, nodes, title=title, key=key, luns=luns)
+
+
+@rule(
+    "capture-unread",
+    "warning",
+    "The state of the node's LUNs is unknown.",
+    "Remove the reason and capture the node again. Leave out a host that has no SAN.",
+    action="capture the node again",
+    plugin="UNKNOWN",
+)
+def capture_unread(examined: Examined) -> Iterator[Match]:
+    captures = examined.captures or {}
+    for node, each in captures.items():
+        if each.trouble and each.doubts is not None:
+            match = _on((node,), each.trouble, f"{node} is known only in part", node)
+            yield _by_kind(_partly_read(match, each.doubts), each.trouble_kind)
+        elif each.trouble:
+            yield _by_kind(_on((node,), each.trouble, f"{node} is unknown", node), each.trouble_kind)
+    for node, each in captures.items():
+        if each.earlier_trouble:
+            yield _on((node,), each.earlier_trouble, f"The earlier state of {node} is unknown", f"earlier:{node}")
+
+
+def _by_kind(match: Match, kind: str) -> Match:
+    return replace(match, action=_BY_KIND[kind][0], steps=(step(_BY_KIND[kind][1]),)) if kind in _BY_KIND else match
+
+
+class _Unknown(Concerned, frozen=True):
+    """LUNs that a capture does not show. Programs for release 0.4 find their reason under `effect`."""
+
+    effect: str = "unknown"
+
+
+def _partly_read(match: Match, doubts: Mapping[str, tuple[str, str]]) -> Match:
+    match = replace(match, steps=(step("Capture the node again."),))
+    if not doubts:
+        return replace(match, meaning="The rows of the node were read, but it may have further LUNs or other states.")
+    return replace(
+        match,
+        title=broken_luns.luns_unknown.titled([name for name, _ in doubts.values()], match.nodes),
+        meaning="The state of these LUNs is unknown. The other rows of the node were read.",
+        seen=listed(f"{why} ({name})" for name, why in doubts.values()),
+        cells=(_Unknown(match.nodes, tuple(doubts), "unknown"),),
+    )
+
+
+@rule(
+    "no-luns",
+    "warning",
+    "An audit has nothing to judge.",
+    "Check that these are the hosts with SAN storage.",
+    action="check the list of hosts",
+    plugin="UNKNOWN",
+)
+def no_luns(examined: Examined) -> Iterator[Match]:
+    if examined.captures is not None and examined.is_empty_audit:
+        nodes = tuple(in_order(examined.captures))
+        found = _on(nodes, "no capture has a map or a namespace", "No LUN was found", "cluster")
+        for reason in (logins.session_without_disks, logins.nvme_without_namespace):
+            if idle := next(reason.find(examined), None):
+                found = replace(
+                    found, seen=f"no disk from {idle.seen}", action=reason.action, remedy=filled(reason.remedy, idle)
+                )
+        if failed := next(logins.without_any_session(examined), None):
+            found = replace(failed, key=found.key)
+        if bare := next(disks.disks_without_map.matches(examined), None):
+            found = replace(found, title="No LUN has a map", seen=bare.seen, action=bare.action, remedy=bare.remedy)
+        yield _with_unchecked_maps(examined) or found
+
+
+def _with_unchecked_maps(examined: Examined) -> Match | None:
+    """Return the match of an audit that lists no LUN only because multipathd does not work."""
+    infos = {node: column.published.info for node, column in examined.columns.items()}
+    nodes = tuple(in_order(node for node, info in infos.items() if info and info.unchecked_maps))
+    if not nodes:
+        return None
+    seen = "the kernel has maps, but multipathd does not report their paths"
+    match = _on(nodes, seen, "The state of all LUNs is unknown", "cluster")
+    return replace(match, action="capture the node again", steps=(step("Capture NODE again when multipathd works."),))
+
+
+@rule(
+    "io-unclear",
+    "warning",
+    "The log has recent I/O errors, and the capture does not show whether they reached a user of a LUN.",
+    "On NODE, run `lsblk`, and audit its output in one text with the listing and the log. If the capture is from the "
+    "script, run that as root instead. If guests use the device, look for I/O errors in their logs.",
+    action="find out what uses the device",
+    plugin="UNKNOWN",
+)
+def io_unclear(examined: Examined) -> Iterator[Match]:
+    for node, capture in (examined.captures or {}).items():
+        if not capture.unjudged:
+            continue
+        events = capture.unjudged
+        luns = tuple(sorted({wwid for event in events for wwid in event.luns}))
+        devices = [*map(examined.label, luns), *in_order({event.device for event in events if not event.luns})]
+        title = f"I/O errors of {listed(devices)} on {node} may have reached a user"
+        match = _on((node,), "; ".join(dict.fromkeys(map(_why_unclear, events))), title, node, luns)
+        if events[0].kind == UNREAD_ERROR:
+            match = replace(match, action="give the log in another format", steps=(step(kind_of(events[0]).step),))
+        elif all(event.luns and not event.operation for event in events):
+            match = replace(match, action="find out which command failed", steps=(step(_FIND_OPERATION),))
+        yield replace(match, events=tuple(as_evidence(node, event) for event in events[:MOST_EVENTS]))
+
+
+def _why_unclear(harm: Event) -> str:
+    if harm.kind == UNREAD_ERROR:
+        return "the log has an unknown format, which does not show who wrote the error, or when"
+    if not harm.luns:
+        return "the capture does not show whether the device is a volume on a LUN"
+    if not harm.operation:
+        return "the message names no operation, so it may be a lost write or a harmless probe"
+    return "a read has failed, and the capture does not show whether anything uses the LUN"
+
+
+def _in_listings(_: Examined) -> Iterator[Match]:
+    """Yield nothing: an audit adds the matches to the examination of each capture."""
+    return iter(())
+
+
+listing_wwid_differs = Rule(
+    "listing-wwid-differs",
+    "error",
+    "multipath found a path that leads to another LUN than its map. Writes over this path destroy data.",
+    "On NODE, stop the guests and mounts that use the map, and delete the disk with "
+    "`echo 1 > /sys/block/DISK/device/delete`. Check both LUNs for damage. Set `recheck_wwid yes` in multipath.conf.",
+    _in_listings,
+    title="multipath reports a path to another LUN on {nodes}",
+    action="stop the guests and mounts that use the map",
+    error_if="data-at-risk",
+)
+
+listing_config_fault = Rule(
+    "listing-config-fault",
+    "warning",
+    "multipath cannot read lines of its files, so their settings have no effect.",
+    "Correct the lines on NODE, until `multipath -t` prints no message. Then run `multipathd reconfigure`.",
+    _in_listings,
+    title="multipath reports invalid lines on {nodes}",
+    action="correct the lines",
+    is_advice=True,
+)
+
+
+@rule(
+    "luns-on-some-nodes",
+    "info",
+    "A capture does not show whether the other nodes need these LUNs.",
+    "If the other nodes need them, check the mapping on the array.",
+    action="check the mapping on the array",
+    groups=(USERS,),
+)
+def luns_on_some_nodes(examined: Examined) -> Iterator[Match]:
+    if examined.captures is None:
+        return
+    known = {node for node, column in examined.columns.items() if column.doubt is None}
+    nodes = defaultdict[str, list[str]](list)
+    for node in in_order(examined.columns):
+        for wwid in {*examined.columns[node].maps, *examined.columns[node].had}:
+            nodes[wwid].append(node)
+    alike = defaultdict[tuple[str, ...], list[str]](list)
+    aliases = examined.aliases()  # the first LUN gives the id, which no label may change
+    for wwid in sorted(nodes, key=lambda wwid: (aliases.get(wwid, wwid), wwid)):
+        if not known.issubset(nodes[wwid]):
+            alike[tuple(nodes[wwid])].append(wwid)
+    for of, luns in sorted(alike.items(), key=lambda each: -len(each[0])):
+        seen = f"not in the capture of {listed(in_order(known.difference(of)))}"
+        seen += f". LUNs: {listed(examined.label(wwid) for wwid in luns)}"
+        yield _on(of, seen, f"{count(len(luns), 'LUN')} only on {listed(of)}", luns[0], tuple(luns))
+
+
+@rule(
+    "one-scsi-host",
+    "warning",
+    "All paths of the LUN have one SCSI host, and the capture names no ports. The ports of a SAS adapter share one "
+    "host. With Fibre Channel, a host is one port, and so a single point of failure.",
+    "Unless the adapter is SAS, check the cable and the zones of the other port of NODE. For a verdict, capture the "
+    "host with the script, which reads its ports.",
+    title="{luns} {have} all paths on one SCSI host on {nodes}",
+    action="unless it is SAS, check the other port",
+    plugin="UNKNOWN",
+    groups=(RESCAN,),
+)
+def one_scsi_host(examined: Examined) -> Iterator[Match]:
+    named = {(cell.node, cell.wwid) for cell in examined.broken} if examined.captures else ()
+    for node, capture in (examined.captures or {}).items():
+        for wwid, host in capture.on_one_host.items():
+            if (node, wwid) not in named and not capture.trouble:
+                yield Match("lun", wwid, f"all paths have SCSI {host}", (node,))
+
+
+def _lost(examined: Examined, *, unlinked: bool) -> Iterator[tuple[str, LostPort]]:
+    """Yield the lost ports with their nodes, except those of connections that the causes cover."""
+    for node, capture in (examined.captures or {}).items():
+        report = examined.columns[node].published.fabric if capture.lost else None
+        known = [*connections_of(report)] if report else []
+        pairs = {(each.initiator.name, each.target.name) for each in known}
+        ports = {name for each in known for name in (each.initiator.name, each.initiator.parent)}
+        for lost in capture.lost:
+            is_covered = lost.initiator in ports if unlinked else (lost.initiator, lost.target) in pairs
+            if lost.is_unlinked == unlinked and not is_covered:
+                yield node, lost
+
+
+@rule(
+    "host-port-down",
+    "warning",
+    "A Fibre Channel port that reached storage since the boot has no link, and the kernel has removed its paths. "
+    "A fabric that no capture reaches has no letter in an audit, so the letters of the others can change.",
+    "Check the cable, the SFP and the switch port. For several ports, check their switch first. A port that "
+    "you retired is listed until the next boot.",
+    action="check the cable and the switch port",
+)
+def host_port_down(examined: Examined) -> Iterator[Match]:
+    targets = defaultdict[tuple[str, str], set[str]](set)
+    labels = {}
+    for node, each in _lost(examined, unlinked=True):
+        labels[node, each.initiator] = f"{node} {each.host or port_name(each.initiator)}"
+        targets[node, each.initiator].add(each.target)
+    alike = defaultdict[frozenset[str], list[tuple[str, str]]](list)
+    for port in sorted(targets):
+        alike[frozenset(targets[port])].append(port)
+    for lost, ports in alike.items():
+        nodes, named = tuple(in_order(dict(ports))), listed(f"{port_name(port)} on {node}" for node, port in ports)
+        title = f"{len(ports)} HBA ports on {listed(nodes)} are down"
+        if len(ports) == 1:
+            title = f"{labels[ports[0]]}: link is down"
+        seen = f"no link at {named}; lost since the boot: {listed(map(port_name, sorted(lost)))}"
+        yield _on(nodes, seen, title, "/".join(ports[0]))
+
+
+@rule(
+    "target-ports-lost",
+    "warning",
+    "The kernel has given up Fibre Channel ports and removed their paths. A port that was taken out of the zone looks "
+    "the same, so this is only information unless another node still reaches it.",
+    "Check the ports and their controller on the array, then the zoning. A port that you retired is listed until the "
+    "next boot.",
+    action="check the target ports and the zoning",
+)
+def target_ports_lost(examined: Examined) -> Iterator[Match]:
+    losses = defaultdict[tuple[str, tuple[str, ...]], list[tuple[str, LostPort]]](list)
+    for node, each in _lost(examined, unlinked=False):
+        losses[each.target, each.reached_by].append((node, each))
+    alike = defaultdict[tuple[tuple[str, ...], tuple[str, ...]], list[tuple[str, LostPort]]](list)
+    for (_, others), of in losses.items():
+        alike[tuple(in_order(dict(of))), others] += of
+    for (nodes, others), of in alike.items():
+        targets = sorted({each.target for _, each in of})
+        initiators = sorted({port_name(lost.initiator) for _, lost in of})
+        seen = f"{listed(map(port_name, targets))}, formerly reached from {listed(initiators)}"
+        seen += f"; still reached by {listed(in_order(others))}" if others else ""
+        title = f"{listed(nodes)} lost {count(len(targets), 'target port')} since the boot"
+        yield replace(_on(nodes, seen, title, f"{nodes[0]}/{targets[0]}"), severity=None if others else "info")
+
+
+@rule(
+    "sessions-dropping",
+    "warning",
+    "The log shows an iSCSI session that logs in and drops again and again. I/O is delayed each time, although its "
+    "paths can work at the moment of the capture.",
+    "If pings time out, check the MTU of all switches. If the target closes the connection, look for another host "
+    "with the same initiator name.",
+    action="check MTU and initiator names",
+)
+def sessions_dropping(examined: Examined) -> Iterator[Match]:
+    from pathfleet.core.doctor import logged_reasons  # noqa: PLC0415 - `status` loads the rules only to print
+
+    if examined.is_audit:  # agents see the drops themselves
+        yield from logged_reasons.dropping_sessions(examined)
+
+
+@rule(
+    "paths-failed-often",
+    "warning",
+    "Paths have failed far more often than others of their LUN. The counts have no times, so the fault may be over. "
+    "This is only information if the capture has just the sum for a map.",
+    "On NODE, find the times with `journalctl -k -g 'Failing path'`. If they are recent, check the cables, switch "
+    "ports and target ports of these paths. When all paths work again, `multipathd reload map MAP` and "
+    "`multipathd reset map MAP stats` reset the counts.",
+    action="find the times in the log, and check their links",
+    is_advice=True,
+)
+def paths_failed_often(examined: Examined) -> Iterator[Match]:
+    for node, capture in (examined.captures or {}).items():
+        if paths := [failed for failed in capture.often_failed if failed.device]:
+            luns = tuple(sorted({path.wwid for path in paths}))
+            title = f"{count(len(paths), 'path')} of {node} failed far more often than others"
+            yield _on((node,), "; ".join(_failures_by_connection(paths)), title, node, luns)
+        if sums := {failed.wwid: failed.count for failed in capture.often_failed if not failed.device}:
+            seen = listed(f"{total} path failures of {examined.label(wwid)}" for wwid, total in sums.items())
+            match = _on((node,), seen, f"Paths of {node} failed often", f"{node}:info", tuple(sorted(sums)))
+            yield replace(match, severity="info")
+
+
+def _failures_by_connection(paths: Sequence[OftenFailed]) -> Iterator[str]:
+    by_ends = defaultdict[tuple[str, str], dict[str, int]](dict)
+    for path in paths:
+        by_ends[path.initiator, portal_of(path.target)][path.device] = path.count
+    for (initiator, target), counts in sorted(by_ends.items()):
+        fewest, most = min(counts.values()), max(counts.values())
+        times = str(most) if fewest == most else f"{fewest} to {most}"
+        start = f" from {port_name(initiator)}" if initiator else ""
+        end = f" to {port_name(target)}" if target else ""
+        yield f"{listed(in_order(counts))}{start}{end} failed {times} times"
+
+
+def apart(captures: Mapping[str, Captured]) -> str | None:
+    """Return a sentence if the captures may show different moments."""
+    times = sorted((each.time, node) for node, each in captures.items() if each.time is not None)
+    if times and (seconds := times[-1][0] - times[0][0]) > APART_SECONDS:
+        unit, name = next(each for each in ((86400, "day"), (3600, "hour"), (60, "minute")) if seconds >= 2 * each[0])
+        return f"The captures of {times[0][1]} and {times[-1][1]} are {count(seconds // unit, name)} apart."
+    return None
+
+
+@rule(
+    "captures-apart",
+    "info",
+    "The captures of an audit may not show one state of the SAN.",
+    "Capture all nodes at the same time.",
+    action="capture all nodes at once",
+)
+def captures_apart(examined: Examined) -> Iterator[Match]:
+    if examined.captures and (sentence := apart(examined.captures)):
+        yield _on(tuple(in_order(examined.captures)), sentence, "The captures show different times", "cluster")

@@ -1,0 +1,193 @@
+"""Rules that compare a node with its peers: its paths, its settings and its name."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator
+
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.findings import REDUNDANCY, RESCAN, USERS, Examined, Match, listed, rule
+from pathfleet.core.doctor.rules.logins import if_login_refused, if_not_logged_in
+from pathfleet.core.fabric.model.graph import Weakness
+from pathfleet.core.maps.health import Flag
+from pathfleet.core.matrix.causes import OF_UNKNOWN
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report import examination
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import count
+
+#: Admins add paths to one node after the other.
+_SET_UP_SECONDS = 600
+#: The kinds of causes that keep no new LUN from its paths.
+_NO_PARTS = (*OF_UNKNOWN, "lun", "path", "scattered")
+
+
+@rule(
+    "single-point-of-failure",
+    "warning",
+    "All paths of the node to the LUN share one component, unlike those of other nodes. If this component fails, "
+    "the LUN fails.",
+    "Compare the cables, zones and portals of NODE with those of the other nodes, and add the missing paths. Then run "
+    "`pathfleet storage rescan`.",
+    action="compare its cables and zones",
+    delay=_SET_UP_SECONDS // 2,
+    muted_with=("single-path", "single-domain"),
+    needs=("cluster",),
+    without_agent="Compare the cables, zones and portals of NODE with those of the other nodes.",
+    groups=(REDUNDANCY, USERS, RESCAN),
+    harm="one-part",
+    accepted="follows",
+    adjust=if_login_refused,
+)
+def single_point_of_failure(examined: Examined) -> Iterator[Match]:
+    for node, luns, found in _by_node((each for each in examined.weaknesses if each.part), examined):
+        first, others = found[0].own_part or found[0].part, {each.part for each in found} - {found[0].part}
+        way = "one path" if all(each.paths == 1 for each in found) else "one component each" if others else first
+        title = f"{node} reaches {count(len(luns), 'LUN')} only through {way}"
+        match = Match("node", node, _evidence(found, luns, examined), (node,), title=title, luns=luns)
+        yield _after_causes(match, examined)
+
+
+@rule(
+    "luns-below-peers",
+    "warning",
+    "The node has fewer paths to the LUN than other nodes. This is only advice if most nodes have as few.",
+    "Compare the cables, zones and portals of NODE with those of the other nodes, and add the missing paths. Then run "
+    "`pathfleet storage rescan`.",
+    action="compare its cables and zones",
+    delay=_SET_UP_SECONDS,
+    needs=("cluster",),
+    without_agent="Compare the cables, zones and portals of NODE with those of the other nodes.",
+    groups=(REDUNDANCY, USERS, RESCAN),
+    accepted="follows",
+    adjust=if_login_refused,
+)
+def luns_below_peers(examined: Examined) -> Iterator[Match]:
+    fewer = (each for each in examined.weaknesses if not each.part)
+    declared = {wwid for wwid, expected in examined.expectations.items() if expected.paths}
+    for node, luns, found in _by_node(fewer, examined, but=declared):
+        title = f"{node} has fewer paths to {count(len(luns), 'LUN')} than other nodes"
+        seen, is_usual = _evidence(found, luns, examined), all(each.is_usual for each in found)
+        yield _after_causes(Match("node", node, seen, (node,), title=title, luns=luns, is_advice=is_usual), examined)
+
+
+def _after_causes(match: Match, examined: Examined) -> Match:
+    """Name a broken part that took the paths of other LUNs. A LUN that came later never had these paths."""
+    node = match.subject
+    for cause in examined.causes:
+        if cause.state == "down" and cause.kind not in _NO_PARTS:
+            hit = {wwid for each in cause.cells if node in each.nodes for wwid in each.luns}
+            if hit and hit.isdisjoint(match.luns):
+                seen = f"{match.seen}. Likely reason: {cause.title}"
+                return replace(match, seen=seen, action="first repair the component that is down")
+    if faults := examined.last_faults.get(node):
+        seen = f"{match.seen}. Likely reason, last reported as down: {listed(faults)}"
+        return replace(match, seen=seen, action="first repair the component that was down")
+    return match
+
+
+def _by_node(
+    weaknesses: Iterable[Weakness], examined: Examined, but: Collection[str] = ()
+) -> Iterator[tuple[str, tuple[str, ...], list[Weakness]]]:
+    """Yield each node with its weak LUNs. Those that have lost paths are left to the rules about that."""
+    luns, found = defaultdict[str, set[str]](set), defaultdict[str, list[Weakness]](list)
+    for each in weaknesses:
+        column = examined.columns.get(each.node)
+        maps, details = (column.maps, column.details) if column else ({}, {})
+        # the connections of failed or removed paths can be unknown
+        lacking = {w for w in each.luns & maps.keys() if maps[w].paths_active < maps[w].paths_total > each.paths}
+        short = (wwid for wwid in each.luns & details.keys() if details[wwid].expected > each.paths)
+        # an audit expects the paths of the peers, which does not name the part
+        is_named = examined.captures is None or not each.part
+        lacking |= {wwid for wwid in short if is_named or Flag.SINGLE_DOMAIN in details[wwid].flags}
+        if whole := each.luns.difference(but, lacking):
+            luns[each.node] |= whole
+            found[each.node].append(each)
+    return ((node, tuple(sorted(luns[node])), found[node]) for node in in_order(luns))
+
+
+def _evidence(found: Iterable[Weakness], luns: Iterable[str], examined: Examined) -> str:
+    counts = dict.fromkeys(_counts(each) for each in found)
+    return f"{listed(counts)}. LUNs: {listed(map(examined.label, luns))}"
+
+
+def _counts(found: Weakness) -> str:
+    through = f" through {found.part}" if found.part else ""
+    return (
+        count(found.paths, "path") + through + (f" where a peer has {found.best}" if found.best > found.paths else "")
+    )
+
+
+@rule(
+    "no-optimized-path",
+    "warning",
+    "The node does not reach the controller that owns the LUN. The kernel may have removed those paths.",
+    "Check the controllers of the array, and the zones or connections to them.",
+    title="{luns} {have} no optimized path on {nodes}",
+    action="check the array's controllers",
+    delay=_SET_UP_SECONDS,
+    needs=("maps",),
+    groups=(REDUNDANCY,),
+    accepted="follows",
+    adjust=if_not_logged_in,
+)
+def no_optimized_path(examined: Examined) -> Iterator[Match]:
+    by_peers = "luns-below-expected" if examined.captures is not None else None  # no path has failed then
+    troubled = {(each.node, each.wwid) for each in examined.broken if each.code != by_peers}
+    for wwid, values in examined.answers(examination.NON_OPTIMIZED).items():
+        nodes = (node for of in values.values() for node in of if wwid not in examined.explained.get(node, ()))
+        if whole := tuple(in_order(node for node in nodes if (node, wwid) not in troubled)):
+            detail = "all paths are non-optimized"
+            yield Match("lun", wwid, f"{detail} on {listed(whole)}", whole, detail=detail)
+
+
+@rule(
+    "iscsi-initiator-name-shared",
+    "warning",
+    "Several nodes have the same iSCSI initiator name. An array takes them for one host, and their logins can end "
+    "each other's sessions.",
+    "On all but one of the nodes, write the output of `iscsi-iname` after `InitiatorName=` in "
+    "/etc/iscsi/initiatorname.iscsi. Allow the new name on the array, then restart the node.",
+    title="{nodes} have the same iSCSI initiator name",
+    action="give each node its own name",
+    needs=("cluster",),
+)
+def iscsi_initiator_name_shared(examined: Examined) -> Iterator[Match]:
+    nodes = defaultdict[str, set[str]](set)
+    for node, result in examined.results.items():
+        for name in result.initiators:
+            nodes[name.lower()].add(node)  # RFC 3722
+    if shared := {name: in_order(of) for name, of in sorted(nodes.items()) if len(of) > 1}:
+        seen = "; ".join(f"{shortened(name)} on {listed(of)}" for name, of in shared.items())
+        yield Match("cluster", "cluster", seen, tuple(in_order({node for of in shared.values() for node in of})))
+
+
+@rule(
+    "settings-differ",
+    "warning",
+    "The nodes react differently when a path fails.",
+    "Compare `multipathd show config` on these nodes.",
+    action="compare `multipathd show config`",
+    is_advice=True,
+    needs=("effective", "cluster"),
+)
+def settings_differ(examined: Examined) -> Iterator[Match]:
+    if examined.is_rolling:
+        return
+    alike = defaultdict[tuple[tuple[str, tuple[str, ...]], ...], list[str]](list)
+    for wwid, values in sorted(examined.answers(examination.SETTINGS, differing=True).items()):
+        alike[tuple(values.items())].append(wwid)
+    for answers, luns in alike.items():
+        told = defaultdict[str, dict[str, list[str]]](dict)
+        for settings, nodes in answers:
+            for key, _, value in (each.partition("=") for each in settings.split(";")):
+                told[key].setdefault(value, []).extend(nodes)
+        for key, of in ((shortened(key, 40), of) for key, of in told.items() if len(of) > 1):
+            seen = "; ".join(f"{value[:60]!r} on {listed(in_order(nodes))}" for value, nodes in of.items())
+            seen = f"{key} is {seen}. LUNs: {listed(map(examined.label, luns))}"
+            concerned = tuple(in_order(node for each in of.values() for node in each))
+            if silent := [node for node in concerned if (column := examined.columns.get(node)) and column.doubt]:
+                seen += f". There is no current report of {listed(silent)}, so that value can be out of date"
+            title = f"Nodes differ in {key}"
+            yield Match("cluster", "cluster", seen, concerned, title=title, luns=tuple(luns), key=f"{key}:{luns[0]}")

@@ -1,0 +1,491 @@
+"""The rules about I/O that failed under a user, or soon will. They are about the past, because its harm can last."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.findings import Examined, Match, listed, rule
+from pathfleet.core.doctor.io_errors.unchecked_users import (
+    ALL_FAILED_IO,
+    acknowledged_marks,
+    identity,
+    is_covered,
+    node_mark,
+    track_mark,
+    without,
+)
+from pathfleet.core.doctor.io_errors.unchecked_users import IO_FAILED as IO_FAILED  # noqa: PLC0414 - also a name of this module
+from pathfleet.core.doctor.mutes import FOREVER, Mute
+from pathfleet.core.doctor.problems.outputs import Concerned, concerned
+from pathfleet.core.logs.kinds import ABOVE_LUN, MOST_EVENTS, as_evidence, is_answer
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.report.cause_users import by_name, summary
+from pathfleet.core.report.failed_io import SHOWN_SECONDS, STAND_INS, UNKNOWN_USER, FailedIo, both, with_one_stand_in
+from pathfleet.core.report.log_events import KEPT_SECONDS, Event
+from pathfleet.core.report.users import GROUP
+from pathfleet.core.text.remedy import step
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import and_more, count
+
+if TYPE_CHECKING:
+    from pathfleet.core.doctor.io_errors.incidents import Incident, NodeTrack
+
+POOL_NEARLY_FULL: Final = "pool-nearly-full"
+#: An audit ignores older notices of a pool.
+_NOTICE_SECONDS: Final = 7 * 86_400
+_EARLIER: Final = "io-failed-earlier"
+_USERS_NAMED: Final = 200
+_UNDATED: Final = "at an unknown time"
+_CONSEQUENCES: Final = "may have stopped, lost writes, or made their file systems read-only."
+_OF_LOST_PATHS: Final = (
+    "A LUN in use had no path, and its I/O failed instead of waiting. "
+    f"It has a path again, but its guests and mounts {_CONSEQUENCES}"
+)
+_TITLE: Final = "I/O to {luns} in use failed on {nodes}"
+_POOL_FULL: Final = "pool-full"
+_REMEDY: Final = (
+    "Look for I/O errors in the logs of the guests and the node. Then resume or restart the guests, and check the "
+    f"file systems. After {SHOWN_SECONDS // 60} minutes, the error becomes a warning. That ends when they were "
+    "restarted, or after `pathfleet accept {id} --acknowledge`. "
+    "A longer `no_path_retry`, or for NVMe `ctrl_loss_tmo` without `fast_io_fail_tmo`, queues I/O for longer."
+)
+
+
+class NodeFailure(Struct, frozen=True):
+    """Failed I/O on a node. `is_recent`: it is still an error. `is_accepted`: an admin has acknowledged it."""
+
+    node: str
+    io: FailedIo
+    is_recent: bool
+    is_accepted: bool
+
+    @property
+    def may_go_on(self) -> bool:
+        """Whether it may have later errors than the known ones. Nodes report those within minutes."""
+        return self.is_recent and bool(self.io.events) and not self.is_accepted
+
+
+def failures(examined: Examined) -> dict[str, FailedIo]:
+    """Return the failures that are still errors, as one for each node."""
+    found = {node: each.published.failed_io for node, each in examined.columns.items() if each.published.failed_io}
+    shown = (node for node in in_order(found) if found[node].is_shown(examined.now))
+    return {node: replace(found[node], unchecked=None, tracks=()) for node in shown}
+
+
+def open_failures(examined: Examined) -> list[NodeFailure]:
+    """Return the recent failures of all incidents, then the earlier ones with their unchecked users."""
+    return failures_of(examined.io_incidents, examined)
+
+
+def failed_cells(examined: Examined) -> frozenset[tuple[str, str]]:
+    """Return the node and the WWID of each LUN with a recent failure that is not acknowledged, logged or not."""
+    errors = (failure for failure in open_failures(examined) if failure.is_recent and not failure.is_accepted)
+    return frozenset((failure.node, wwid) for failure in errors for wwid in failure.io.luns)
+
+
+def failures_of(incidents: Iterable[Incident], examined: Examined) -> list[NodeFailure]:
+    """Return the recent failures of some incidents, then the earlier ones. No user of a track is in two."""
+    signs = acknowledged_marks(examined.mutes)
+    recent, earlier = [], []
+    for track in _tracks(incidents):
+        accepted = not signs.isdisjoint(track.marks)
+        if track.recent:
+            recent.append(NodeFailure(track.node, track.recent, is_recent=True, is_accepted=accepted))
+        unchecked = _before(track.recent, track.unchecked) if track.recent else track.unchecked
+        earlier += [NodeFailure(track.node, io, is_recent=False, is_accepted=accepted) for io in unchecked]
+    return recent + earlier
+
+
+def _tracks(incidents: Iterable[Incident]) -> list[NodeTrack]:
+    return [track for incident in incidents for track in incident.tracks]
+
+
+def _by_node(failed: Iterable[tuple[str, FailedIo]]) -> dict[str, FailedIo]:
+    """Return one failure for each node."""
+    by_node: dict[str, FailedIo] = {}
+    for node, io in failed:
+        old = by_node.get(node)
+        by_node[node] = replace(both(old, io), cut=old.cut + io.cut) if old else io
+    return {node: by_node[node] for node in in_order(by_node)}
+
+
+def off_clock_failures(examined: Examined) -> dict[str, FailedIo]:
+    """Return by node the failures that are recent only by the node's own clock. The error lists them as earlier."""
+    recent = failures(examined)
+    tracks = (track for track in _tracks(examined.io_incidents) if track.value.users and track.node not in recent)
+    open_tracks = (track for track in tracks if not is_covered(track.marks, examined.mutes))
+    wholes = {track.node: examined.columns[track.node].published.failed_io for track in open_tracks}
+    return {node: replace(whole, unchecked=None, tracks=()) for node, whole in wholes.items() if whole}
+
+
+def _before(recent: FailedIo, unchecked: Iterable[FailedIo]) -> tuple[FailedIo, ...]:
+    named = {identity(user) for user in recent.users}
+    earlier = (io for io in unchecked if not _is_counted_in(recent, io))
+    return without(earlier, lambda user: identity(user) in named)
+
+
+def _is_counted_in(recent: FailedIo, unchecked: FailedIo) -> bool:
+    if unchecked.start < recent.start:
+        return False
+    if recent.times > 1 and (recent.cut or unchecked.cut):  # names cannot show which users both have
+        return True
+    return unchecked.end >= recent.end  # a short failure can begin and end during a long one
+
+
+def _marks(examined: Examined) -> tuple[str, ...]:
+    """Return the marks of all open failures."""
+    return tuple(sorted({sign for track in _tracks(examined.io_incidents) for sign in track.marks}))
+
+
+def is_acknowledged(node: str, serial: str, mutes: Iterable[Mute]) -> bool:
+    """Return whether the failures of a node are acknowledged for good. With a date, they return at that date."""
+    return is_accepted(node, serial, (mute for mute in mutes if mute.until == FOREVER))
+
+
+def is_accepted(node: str, serial: str, mutes: Iterable[Mute]) -> bool:
+    """Return whether the failures of a node are acknowledged, with or without a date."""
+    return is_covered([node_mark(node, serial)], mutes)
+
+
+def luns_with_errors(node: str, failure: FailedIo | None, mutes: Iterable[Mute], now: float) -> frozenset[str]:
+    """Return the LUNs of a node with recent logged errors that are not acknowledged."""
+    marked = _marked(node, failure, [mute for mute in mutes if now < mute.until], now)
+    return frozenset[str]().union(*(track.luns for track in marked))
+
+
+def marked_failures(columns: Mapping[str, Column], mutes: Collection[Mute], now: float) -> dict[str, FailedIo]:
+    """Return by node the failures that have `luns_with_errors`."""
+    active = [mute for mute in mutes if now < mute.until]
+    published = {node: column.published.failed_io for node, column in columns.items()}
+    return _by_node((node, track) for node, io in published.items() for track in _marked(node, io, active, now))
+
+
+def _marked(node: str, whole: FailedIo | None, mutes: Collection[Mute], now: float) -> list[FailedIo]:
+    if whole is None or is_accepted(node, whole.serial, mutes):
+        return []
+    logged = (track for track in whole.tracks or [whole] if track.events and track.is_shown(now))
+    return [track for track in logged if not is_covered([track_mark(node, track)], mutes)]
+
+
+def at_one_time(found: Mapping[str, FailedIo]) -> list[dict[str, FailedIo]]:
+    """Return failures in groups whose times overlap, the oldest first."""
+    groups, end = list[dict[str, FailedIo]](), -1
+    for node, failed in sorted(found.items(), key=lambda pair: pair[1].start):
+        if failed.start > end:
+            groups.append({})
+        groups[-1][node], end = failed, max(end, failed.end)
+    return groups
+
+
+def unaccepted(examined: Examined) -> dict[str, FailedIo]:
+    """Return by node the recent failures that are not acknowledged, or else all."""
+    return _unaccepted(open_failures(examined))
+
+
+def _unaccepted(failed: Iterable[NodeFailure]) -> dict[str, FailedIo]:
+    recent = [failure for failure in failed if failure.is_recent]
+    unchecked = [failure for failure in recent if not failure.is_accepted]
+    return _by_node((failure.node, failure.io) for failure in unchecked or recent)
+
+
+def marks_of(found: Mapping[str, FailedIo]) -> tuple[str, ...]:
+    """Return a mark for each node, which changes with a further failure."""
+    return tuple(node_mark(node, io.serial) for node, io in found.items())
+
+
+def to_check(found: Mapping[str, FailedIo]) -> str:
+    """Return the sentence with the users, guests first."""
+    return f"Check {_names(found.items())}."
+
+
+def covered(incident: Incident, examined: Examined) -> str:
+    """Return the sentence with the time and all users of an incident, for its acknowledgment."""
+    failed = failures_of([incident], examined)
+    users = _names([(failure.node, failure.io) for failure in failed])
+    return f"It covers the I/O errors {period(failed, examined.now)} of {users}."
+
+
+def array_in_title(incident: Incident, examined: Examined) -> str:
+    """Return the name of an incident's array if the cluster has several, else an empty text."""
+    has_several = len(set(examined.lun_arrays.values())) > 1
+    return listed(incident.arrays.values()) if has_several else ""
+
+
+def _names(by_node: Collection[tuple[str, FailedIo]]) -> str:
+    nodes = [node for node, io in by_node for _ in io.users]
+    users = with_one_stand_in(user for _, io in by_node for user in io.users)
+    names = by_name(zip(nodes, users, strict=True))
+    more = len(names[_USERS_NAMED:]) + sum(io.cut for _, io in by_node)
+    return f"{', '.join(names[:_USERS_NAMED])}{and_more(more)}"
+
+
+def users_in_short(failed: Iterable[NodeFailure]) -> str:
+    """Return a few users by name, and the others counted."""
+    users = set()
+    is_cut = False
+    for failure in failed:
+        is_cut |= failure.io.cut > 0
+        # nodes share volume groups
+        users |= {("" if user.kind == GROUP else failure.node, user.kind, user.name) for user in failure.io.users}
+    named = {(node, kind, name) for node, kind, name in users if (kind, name) not in STAND_INS}
+    stand_ins = {name for _, _, name in users - named}
+    if len(stand_ins) > 1:
+        stand_ins = {UNKNOWN_USER[1]}
+    parts = [summary(named), *stand_ins, "unlisted guests and mounts" if is_cut else ""]
+    return ", ".join(filter(None, parts))
+
+
+def period(failed: Collection[NodeFailure], now: int) -> str:
+    """Return the time of failures, such as `from 08:06 to 08:07 UTC`. It has the dates unless it began today."""
+    dated = [failure.io for failure in failed if failure.io.end]
+    if not dated:
+        return _as_logged(failed)
+    start, latest = _utc(min(io.start for io in dated)), _utc(max(io.latest for io in dated))
+    times = _from_to(start, latest, now)
+    may_go_on = any(failure.may_go_on for failure in failed)
+    return f"{times} (may be ongoing)" if may_go_on else times
+
+
+def _as_logged(failed: Iterable[NodeFailure]) -> str:
+    from pathfleet.core.logs.clock import undated_period  # noqa: PLC0415 - only an audit needs it
+
+    return undated_period(event for failure in failed for event in failure.io.events) or _UNDATED
+
+
+def _from_to(start: datetime, end: datetime, now: int) -> str:
+    form = "%H:%M" if start.date() == _utc(now).date() else "%Y-%m-%d %H:%M"
+    first, last = start.strftime(form), end.strftime(form)
+    return f"at {first} UTC" if first == last else f"from {first} to {last} UTC"
+
+
+def _last_luns(found: Mapping[str, FailedIo]) -> list[str]:
+    """Return the LUNs of the most recent failure."""
+    last = at_one_time({node: failed.last or failed for node, failed in found.items()})[-1]
+    return sorted({wwid for failed in last.values() for user in failed.users for wwid in user.luns})
+
+
+def _utc(time: int) -> datetime:
+    return datetime.fromtimestamp(min(time, 1 << 36), UTC)
+
+
+@rule(
+    IO_FAILED,
+    "error",
+    "I/O to a LUN in use has failed: it had no path and did not queue I/O, the array refused requests, or a file "
+    f"system on it stopped. Its guests and mounts {_CONSEQUENCES}",
+    _REMEDY.format(id=ALL_FAILED_IO),
+    title=_TITLE,
+    action="check their guests and mounts",
+    delay=20,
+    error_if="failed-io",
+    events=_marks,
+)
+def io_failed(examined: Examined) -> Iterator[Match]:
+    for incident in examined.io_incidents:
+        yield _of_incident(incident, examined)
+
+
+def _of_incident(incident: Incident, examined: Examined) -> Match:
+    failed = failures_of([incident], examined)
+    recent = [failure for failure in failed if failure.is_recent]
+    earlier = [failure for failure in failed if not (failure.is_recent or failure.is_accepted)]
+    match = _without_words(incident, failed, examined)
+    array = array_in_title(incident, examined)
+    if not recent:
+        shown = earlier or failed
+        return _explained(_as_warning(match, shown, array, examined), shown, examined)
+    if not any(failure.io.events for failure in recent):
+        return _as_error(match, recent, earlier, array, examined)
+    error = _explained(_as_logged_error(match, recent, earlier, array, examined), recent, examined)
+    if incident.reasons == {_POOL_FULL} and len(incident.arrays) == 1 and not examined.is_audit:
+        return replace(error, title=_of_full_array(incident, recent, examined))
+    return error
+
+
+def _without_words(incident: Incident, failed: Collection[NodeFailure], examined: Examined) -> Match:
+    """Return the match of an incident. The only one has the id that programs for earlier releases look for."""
+    nodes = tuple(in_order({failure.node for failure in failed}))
+    cells = _cells(failed)
+    is_refused = any(is_answer(event) for failure in failed for event in failure.io.events)
+    match = Match(
+        "cluster",
+        "cluster",
+        "",
+        nodes,
+        mute=_acknowledgment(incident, examined.mutes),
+        luns=tuple(sorted({wwid for group in cells for wwid in group.luns})),
+        cells=cells,
+        meaning=_OF_LOST_PATHS,
+        incident=incident.id,
+        arrays=tuple(incident.arrays) if is_refused else (),
+    )
+    if len(examined.io_incidents) == 1:
+        return match
+    return replace(match, key=incident.id.removeprefix(f"{IO_FAILED}:"), steps=(step(_REMEDY.format(id=incident.id)),))
+
+
+def _acknowledgment(incident: Incident, mutes: Iterable[Mute]) -> Mute | None:
+    # older releases acknowledge only the recent failures, and must agree on whether the error is muted
+    needed = [track for track in incident.tracks if track.recent] or incident.tracks
+    for mute in mutes:
+        signs = acknowledged_marks([mute])
+        if not any(signs.isdisjoint(track.marks) for track in needed):
+            return mute
+    return None
+
+
+def _cells(failed: Collection[NodeFailure]) -> tuple[Concerned, ...]:
+    """Return the LUNs by node. Beside logged errors, which the matrix marks, earlier ones get another reason."""
+    has_marks = any(failure.is_recent and failure.io.events for failure in failed)
+    reasons: dict[tuple[str, str], str] = {}
+    for failure in failed:
+        reason = _EARLIER if has_marks and not failure.is_recent else IO_FAILED
+        for wwid in failure.io.luns:
+            reasons.setdefault((wwid, failure.node), reason)
+    return concerned((wwid, node, reason) for (wwid, node), reason in reasons.items())
+
+
+def _explained(match: Match, failed: Collection[NodeFailure], examined: Examined) -> Match:
+    if not any(failure.io.events for failure in failed):
+        return match
+    from pathfleet.core.doctor.rules.logged_io import explained  # noqa: PLC0415 - `status` rarely needs it
+
+    return explained(match, [(failure.node, failure.io) for failure in failed], examined)
+
+
+def _labels(failed: Iterable[NodeFailure], examined: Examined) -> list[str]:
+    return [examined.label(wwid) for wwid in sorted({wwid for failure in failed for wwid in failure.io.luns})]
+
+
+def _is_above_lun(io: FailedIo) -> bool:
+    return not io.lost_paths and all(event.kind in ABOVE_LUN for event in io.events)
+
+
+def _since(recent: Collection[NodeFailure], now: int) -> str:
+    """Return only the time of the start, because logged errors may go on."""
+    start = min((_utc(failure.io.start) for failure in recent if failure.io.start), default=None)
+    return f"first {_from_to(start, start, now)}" if start else _as_logged(recent)
+
+
+def _nodes(failed: Iterable[NodeFailure]) -> list[str]:
+    return list(dict.fromkeys(failure.node for failure in failed))
+
+
+def _luns_in_short(labels: Collection[str]) -> str:
+    return f"LUN {listed(labels)}" if len(labels) == 1 else count(len(labels), "LUN")
+
+
+def _names_no_user(failed: Iterable[NodeFailure], examined: Examined) -> bool:
+    """Return whether an audit knows no user. The titles of agents stay, because all releases must agree on them."""
+    return examined.is_audit and users_in_short(failed) == UNKNOWN_USER[1]
+
+
+def _on_array(title: str, array: str) -> str:
+    return f"Array {array}: {title}" if array else title
+
+
+def _of_full_array(incident: Incident, recent: Collection[NodeFailure], examined: Examined) -> str:
+    where = f"{_luns_in_short(_labels(recent, examined))} on {listed(_nodes(recent))} ({users_in_short(recent)})"
+    return f"Array {listed(incident.arrays.values())} is full: I/O failed on {where}, {_since(recent, examined.now)}"
+
+
+def _as_logged_error(
+    match: Match, recent: Collection[NodeFailure], earlier: Collection[NodeFailure], array: str, examined: Examined
+) -> Match:
+    labels, when = _labels(recent, examined), _since(recent, examined.now)
+    title, users = io_failed.titled(labels, _nodes(recent)), f" ({users_in_short(recent)})"
+    if _names_no_user(recent, examined):
+        title, users = f"I/O to {_luns_in_short(labels)} failed on {listed(_nodes(recent))}", ""
+    title = _on_array(title, array)
+    if all(_is_above_lun(failure.io) for failure in recent):
+        title = f"A volume on {_luns_in_short(labels)} had errors on {listed(_nodes(recent))}"
+    seen = f"I/O failed on {listed(labels)}, {when}. Check {_names(_unaccepted(recent).items())}"
+    if earlier:
+        seen += f". I/O also failed {_to_check_since(earlier, examined.now)}"
+    return replace(match, title=f"{title}{users}, {when}", seen=seen)
+
+
+def _as_warning(match: Match, failed: Collection[NodeFailure], array: str, examined: Examined) -> Match:
+    where = f"on {listed(_labels(failed, examined))} " if any(failure.io.events for failure in failed) else ""
+    whom = _luns_in_short(_labels(failed, examined)) if _names_no_user(failed, examined) else users_in_short(failed)
+    return replace(
+        match,
+        severity="warning",
+        title=_on_array(f"{whom} had I/O errors on {listed(_nodes(failed))}", array),
+        seen=f"I/O failed {where}{_to_check_since(failed, examined.now)}",
+        action="" if examined.is_audit else "check, then restart or acknowledge",
+    )
+
+
+def _to_check_since(failed: Collection[NodeFailure], now: int) -> str:
+    return f"{period(failed, now)}. Check {_names([(failure.node, failure.io) for failure in failed])}"
+
+
+def _as_error(
+    match: Match, failed: Collection[NodeFailure], earlier: Collection[NodeFailure], array: str, examined: Examined
+) -> Match:
+    recent = _by_node((failure.node, failure.io) for failure in failed)
+    start, end = _utc(min(io.start for io in recent.values())), _utc(max(io.end for io in recent.values()))
+    times = sum(max(io.times for io in group.values()) for group in at_one_time(recent))
+    how_often = f" {count(times, 'time')}" if times > 1 else ""
+    labels = _labels(failed, examined)
+    where, title = listed(labels), _on_array(io_failed.titled(labels, recent), array)
+    # accepted LUNs stay listed, because a report does not show whether they failed again before the last failure
+    if acknowledged_marks(examined.mutes) and not match.mute and 0 < len(last := _last_luns(recent)) < len(labels):
+        where += f", most recently on {listed(map(examined.label, last))}"
+        title += f", most recently to {len(last)} of these LUNs"
+    if match.key:  # only the users tell several incidents apart
+        title += f": {users_in_short([failure for failure in failed if not failure.is_accepted] or failed)}"
+    seen = (
+        f"I/O failed{how_often} between {start:%H:%M:%S} and {end:%H:%M:%S} UTC on {where}. "
+        f"Check {_names(_unaccepted(failed).items())}"
+    )
+    if earlier:
+        seen += f". I/O also failed {_to_check_since(earlier, examined.now)}"
+    return replace(match, seen=seen, title=title)
+
+
+@rule(
+    POOL_NEARLY_FULL,
+    "warning",
+    "The array has reported that the thin pool of a LUN is nearly full. Once it is full, writes fail.",
+    "Add space to the pool on the array. The array does not report that, so an agent ends the warning an hour after "
+    "the last notice.",
+    title="The pool of {luns} is nearly full",
+    action="add space on the array",
+    without_agent="Add space to the pool on the array, unless you have done so since.",
+)
+def pool_nearly_full(examined: Examined) -> Iterator[Match]:
+    notices = []
+    for node, column in examined.columns.items():
+        notices += [(node, event) for event in _recent_notices(column, examined.now)]
+    if not notices:
+        return
+    luns = tuple(sorted({wwid for _, event in notices for wwid in event.luns}))
+    yield Match(
+        "cluster",
+        "cluster",
+        f"the array has reported its warning threshold for {listed(map(examined.label, luns))}",
+        tuple(in_order({node for node, _ in notices})),
+        luns=luns,
+        events=tuple(as_evidence(node, event) for node, event in notices[:MOST_EVENTS]),
+    )
+
+
+def _recent_notices(column: Column, now: int) -> list[Event]:
+    log = column.published.log
+    if log is None:
+        return []
+    notices = [event for event in log.events if event.kind == POOL_NEARLY_FULL and event.luns]
+    if log.as_of is not None:
+        earliest = log.as_of - _NOTICE_SECONDS
+    elif column.doubt_kind in ("offline", "stopped"):
+        earliest = now - KEPT_SECONDS
+    else:  # the agent withdraws them by its own clock, which may be why its report looks stale
+        return notices
+    return [event for event in notices if event.last is None or event.last >= earliest]

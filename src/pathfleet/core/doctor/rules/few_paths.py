@@ -1,0 +1,95 @@
+"""Rules about LUNs whose paths depend on one component."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.findings import REDUNDANCY, RESCAN, Examined, Match, per_lun, rule
+from pathfleet.core.doctor.problems.examined import NodeMap
+from pathfleet.core.doctor.rules.disks import explained
+from pathfleet.core.doctor.rules.logins import if_login_refused
+from pathfleet.core.maps.health import Flag
+
+_IF_NOT_LONGHORN = "Otherwise log in to the other portals, so that the LUN has a second path."
+
+
+@rule(
+    "single-path",
+    "warning",
+    "The LUN has only one path. If this path fails, the LUN fails.",
+    "Log in to the other portals or zone the other ports. Then check `pathfleet status NODE --all`.",
+    title="{luns} {have} only one path on {nodes}",
+    action="add a second path",
+    muted_with=("single-point-of-failure",),
+    is_advice=True,
+    without_agent="Log in to the other portals, or zone the other ports.",
+    groups=(REDUNDANCY, RESCAN),
+    adjust=if_login_refused,
+)
+def single_path(examined: Examined) -> Iterator[Match]:
+    alone = [map_ for map_ in examined.single_path_maps() if map_.wwid not in examined.explained.get(map_.node, ())]
+    better = explained(examined) if alone else ()
+    return _weak((map_ for map_ in alone if (map_.node, map_.wwid) not in better), "one path", examined)
+
+
+def _weak(maps: Iterable[NodeMap], seen: str, examined: Examined) -> Iterator[Match]:
+    """Yield the matches of these maps. Those that `single-point-of-failure` also has are apart, for each node."""
+    usual: list[NodeMap] = []
+    for map_ in maps:
+        if map_.wwid in examined.weak.get(map_.node, ()):
+            yield from (replace(each, is_repeated=True) for each in per_lun([map_], seen))
+        else:
+            usual.append(map_)
+    yield from per_lun(usual, seen)
+
+
+@rule(
+    "longhorn-volume",
+    "warning",
+    "An IET VIRTUAL-DISK with one path may be a volume of Longhorn. Its map then blocks the mount, and more paths do "
+    "not help.",
+    "If it is, add six lines to /etc/multipath.conf on NODE, which hide all disks of this type: `blacklist {`, "
+    '`device {`, `vendor "IET"`, `product "VIRTUAL-DISK"`, `}`, `}`. Then run `multipathd reconfigure`. '
+    f"{_IF_NOT_LONGHORN}",
+    if_managed="If it is, run `multipath -f MAP` on NODE. Then add six lines in `pathfleet config overrides edit`, "
+    'which hide all disks of this type: `blacklist {`, `device {`, `vendor "IET"`, `product "VIRTUAL-DISK"`, `}`, '
+    f"`}}`. {_IF_NOT_LONGHORN}",
+    title="{luns} on {nodes} may belong to Longhorn",
+    action="blacklist these disks",
+    is_advice=True,
+    is_local=True,
+    needs=("disks",),
+)
+def longhorn_volume(examined: Examined) -> Iterator[Match]:
+    disks = (disk for facts in examined.facts.values() for disk in facts.disks or ())
+    if luns := {disk.map for disk in disks if (disk.vendor, disk.product) == ("IET", "VIRTUAL-DISK")}:
+        yield from (match for match in single_path.find(examined) if match.subject in luns)
+
+
+@rule(
+    "single-domain",
+    "warning",
+    "All usable paths share one initiator port, one adapter or one target port. That is a single point of failure.",
+    "Run `pathfleet status NODE --all`, and compare the ports with your cables, zones and portals.",
+    title="{luns} {have} all paths through one port or adapter on {nodes}",
+    action="check cables, zones and portals",
+    muted_with=("single-point-of-failure",),
+    ceiling="info",
+    milder="it warns only if other nodes have more redundancy",
+    in_audit="warning",
+    without_agent="On NODE, compare the ports of the paths with your cables, zones and portals.",
+    groups=(REDUNDANCY, RESCAN),
+)
+def single_domain(examined: Examined) -> Iterator[Match]:
+    flagged = (map_ for map_ in examined.flagged(Flag.SINGLE_DOMAIN, examined.explained) if map_.total > 1)
+    on_port, on_adapter = [], []
+    for map_ in flagged:
+        capture = (examined.captures or {}).get(map_.node)
+        if capture and map_.wwid in capture.on_one_adapter:
+            on_adapter.append(map_)
+        else:
+            on_port.append(map_)
+    yield from _weak(on_port, "all paths share one port", examined)
+    yield from _weak(on_adapter, "all paths share one adapter, whose ports are not shown", examined)

@@ -1,0 +1,382 @@
+"""Rules about files: multipath files of nodes, the cluster configuration and its storages."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import groupby
+
+from msgspec.structs import replace
+
+from pathfleet.core.config import path_choice, proxmox, reservations, retired
+from pathfleet.core.config.configuration import FILE as CONFIGURATION_FILE
+from pathfleet.core.config.language.effective import LISTED, Settings, merged, of_file, outranked
+from pathfleet.core.config.language.lint import lint
+from pathfleet.core.config.path_choice import Choice
+from pathfleet.core.config.render import OUR_FILES, OVERRIDES_FILE, DropIns, render
+from pathfleet.core.doctor import traits
+from pathfleet.core.doctor.findings import ITEMS, Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.rules.disks import REMEDIES
+from pathfleet.core.facts.disks import Disks
+from pathfleet.core.facts.node_facts import ConfFile, MapFacts, NodeFacts
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report import examination
+from pathfleet.core.storage.storagecfg import FILE as STORAGES_FILE
+from pathfleet.core.storage.storagecfg import volume
+from pathfleet.core.text.remedy import step
+
+_PROBLEMS_SHOWN = 3
+_LONE_STAR = re.compile(r'\b(\w{1,40})[ \t]+("\*"|\*(?!\S))')
+
+
+def _name(file: ConfFile) -> str:
+    return file.name.rpartition("/")[2]
+
+
+def _local(facts: NodeFacts) -> list[ConfFile]:
+    """Return the files that pathfleet did not write."""
+    return [file for file in facts.files if _name(file) not in (*OUR_FILES, retired.FILE)]
+
+
+@rule(
+    "local-config-conflict",
+    "warning",
+    "A local file overrides the cluster configuration, so the node uses other values than the rest.",
+    "Remove these lines from the local file, and run `multipathd reconfigure` on NODE. If all nodes need them, first "
+    "run `pathfleet config import` on NODE.",
+    title="A local file of {nodes} overrides the cluster configuration",
+    action="remove these lines",
+    groups=(ITEMS,),
+    is_advice=True,
+    is_local=True,
+    needs=("files",),
+)
+def local_config_conflict(examined: Examined) -> Iterator[Match]:
+    if examined.by_proxmox or (examined.configuration.empty and not examined.overrides.strip()):
+        return
+    for node, facts in examined.facts.items():
+        drop_ins = render(examined.configuration, examined.overrides, examined.digest or "", version=facts.version)
+        wanted = merged((drop_ins.without_default.baseline, drop_ins.overrides))
+        for file in _local(facts):
+            conflicts = [*_conflicts(file, wanted)]
+            if conflicts:
+                yield on_node(node, f"{shortened(file.name, 100)}: {listed(conflicts)}")
+
+
+def _conflicts(file: ConfFile, wanted: Settings) -> Iterator[str]:
+    last = "/conf.d/" in file.name and _name(file).encode() > OVERRIDES_FILE.encode()
+    for key, value in of_file(file.text).items():
+        keyword = key[-1]
+        if value == LISTED or keyword == "reservation_key":  # keys are hidden
+            continue
+        place = " ".join(part for part in key[:-1] if part)
+        ours = wanted.get(key)
+        if ours is not None:
+            if last and ours != value:
+                yield f"{place} {keyword} {value} is read after the cluster's {ours}"
+            continue
+        below = outranked(key, wanted)
+        if below is not None and below[1] != value:
+            yield f"{place} {keyword} {value} overrides the cluster's {below[0]} {keyword} {below[1]}"
+
+
+@rule(
+    "config-lint",
+    "warning",
+    "multipathd ignores or misreads lines of a local file. This is only advice, unless a line stops or hangs it at "
+    "its next start or reconfigure.",
+    "Correct the lines, and check that `timeout 10 multipath -t` exits. Then run `multipathd reconfigure` on NODE.",
+    title="A local multipath file of {nodes} has invalid lines",
+    action="correct the lines",
+    is_local=True,
+    needs=("files",),
+)
+def config_lint(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        versions = (facts.version,) if facts.version else ()
+        for file in _local(facts):
+            wrong = [
+                f"line {found.line}: {shortened(found.message)}"
+                for found in lint(_as_read(file.text, facts.effective or ""), versions=versions, is_local=True)
+                if found.severity == "error" and found.keyword != reservations.KEYWORD  # keys are hidden
+            ]
+            if wrong:
+                more = f" (and {len(wrong) - _PROBLEMS_SHOWN} more)" if len(wrong) > _PROBLEMS_SHOWN else ""
+                match = on_node(node, f"{shortened(file.name, 100)}, {'; '.join(wrong[:_PROBLEMS_SHOWN])}{more}")
+                yield replace(match, is_advice=not _fatal_lines(facts))
+
+
+def _fatal_lines(facts: NodeFacts) -> list[str]:
+    from pathfleet.core.config import map_names  # noqa: PLC0415 - `status` loads the rules only to print
+    from pathfleet.core.config.language import fatal  # noqa: PLC0415 - `status` loads the rules only to print
+
+    texts, paths = tuple(file.text for file in facts.files), tuple(file.name for file in facts.files)
+    return fatal.lines(map_names.Seen({}, earlier=texts, paths=paths), DropIns(), facts.version)
+
+
+def _as_read(text: str, effective: str) -> str:
+    """Return a file with `.*` for each lone `*` that the node's multipathd took for it, as that of RHEL does."""
+    return _LONE_STAR.sub(lambda found: fixed if (fixed := f'{found[1]} ".*"') in effective else found[0], text)
+
+
+def _if_only_paths(_: Examined, match: Match) -> Match:
+    if match.key != "paths":
+        return match
+    (action, remedy), title = REMEDIES["blacklist"], f"A blacklist hides paths of maps on {listed(match.nodes)}"
+    meaning = (
+        "A blacklist in a local file hides some paths of a map. multipathd stops using them when it reads the file."
+    )
+    return replace(match, title=title, meaning=meaning, action=action, steps=(step(remedy),))
+
+
+@rule(
+    "lun-blacklisted",
+    "warning",
+    "A blacklist in a local file hides a LUN of the allowlist, or one that has a map. The node loses the map, or "
+    "multipathd stops managing it. This is only advice if the cluster does not expect the LUN there, unless it has "
+    "several paths and is known to be in use. A line with another keyword than `wwid` is always advice, "
+    "and counts even if it hides only some paths.",
+    "Remove the line, or add the LUN to `blacklist_exceptions`. Then run `multipathd reconfigure` on NODE.",
+    title="A blacklist hides {luns} on {nodes}",
+    action="remove the line",
+    is_local=True,
+    needs=("files",),
+    adjust=_if_only_paths,
+)
+def lun_blacklisted(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        maps = {map_.wwid: map_ for map_ in facts.maps or ()}
+        places = path_choice.places_in((file.name, file.text) for file in _local(facts))
+        if not places:
+            continue
+        running, disks = path_choice.of_output(facts.effective or ""), Disks(facts)
+        others = (*path_choice.of_file(examined.overrides), *(entry for entry in running if entry.is_built_in))
+        by_files = Choice({entry: "" for entry in others if entry.is_exception} | places)
+        as_read = Choice(dict.fromkeys(running, ""))
+        for wwid in dict.fromkeys((*examined.configuration.wwids, *maps)):
+            expected, map_ = examined.expectations.get(wwid), maps.get(wwid)
+            if not (map_ or facts.disks is None or wwid in disks.luns or (expected and expected.is_declared_on(node))):
+                continue
+            if not (entry := disks.hidden_by(wwid, by_files)):
+                yield from _hidden_paths(node, wwid, disks, by_files)
+                continue
+            # multipathd removes a map when it reads the blacklist, unless the map is open
+            is_used = map_ and map_.slaves[1:] and (disks.hidden_by(wwid, as_read) or _has_group(facts, map_))
+            found = Match("lun", wwid, f"hidden on {shortened(node, 100)} by {by_files.described(entry)}", (node,))
+            if wwid in examined.configuration.wwids or is_used or (expected and expected.is_declared_on(node)):
+                yield replace(found, is_advice=entry.keyword != "wwid")
+            else:  # such as a local disk or a Longhorn volume, which is meant to lose its map
+                seen = f"{found.seen}; if you want this, only run `multipathd reconfigure`"
+                # the facts do not show all users of a map
+                yield replace(
+                    found, seen=seen, severity="warning" if map_ and map_.slaves[1:] else "info", is_advice=True
+                )
+
+
+def _hidden_paths(node: str, wwid: str, disks: Disks, settings: Choice) -> Iterator[Match]:
+    """Yield a match if the next reconfigure takes some paths from a map. To leave out a protocol can be a design."""
+    paths = [disk for disk in disks.candidates(wwid) if disk.is_path]
+    found = zip(paths, settings.obstacles(paths), strict=True)
+    if hidden := {path.device or "": hit.entry for path, hits in found for hit in hits if hit.is_sure and hit.entry}:
+        lines = " and ".join(dict.fromkeys(map(settings.described, hidden.values())))
+        seen = f"the map on {shortened(node, 100)} loses {listed(hidden)} at the next reconfigure, because of {lines}"
+        is_design = all(entry.keyword == "protocol" for entry in hidden.values())
+        yield Match(
+            "lun", wwid, seen, (node,), severity="info" if is_design else "warning", is_advice=True, key="paths"
+        )
+
+
+def _has_group(facts: NodeFacts, map_: MapFacts) -> bool:
+    volumes = (device.device.rpartition("/")[2] for device in (facts.lvm.devices if facts.lvm else ()) if device.group)
+    return map_.wwid in facts.physical_volumes or not {map_.name, map_.device}.isdisjoint(volumes)
+
+
+@rule(
+    "lun-retired",
+    "error",
+    "The node sees a LUN of the allowlist, but gives it no map: it was retired there, and its `nodes` leave the node "
+    "out. This is only advice unless a storage needs the LUN there.",
+    "To use the LUN on NODE, add the node with `pathfleet config lun set WWID nodes=NAMES`. Otherwise unmap the LUN "
+    "from NODE on the array.",
+    title="{luns} {are} still retired on {nodes}",
+    action="add the node to the LUN's `nodes`",
+    is_local=True,
+    is_of_allowlist=True,
+    needs=("files", "disks"),
+    harm="no-map",
+    error_if="outage",
+)
+def lun_retired(examined: Examined) -> Iterator[Match]:
+    configured = examined.configuration
+    for node, facts in examined.facts.items():
+        hidden = {wwid for file in facts.files if _name(file) == retired.FILE for wwid in retired.wwids_in(file.text)}
+        hidden.intersection_update(configured.wwids)
+        stale = {*facts.stale}
+        seen = {disk.wwid for disk in facts.disks or () if disk.device not in stale} if hidden else set()
+        # the executor ends the retirement of a LUN that is allowed here
+        for wwid in sorted(wwid for wwid in hidden if wwid in seen and not retired.is_allowed(configured, wwid, node)):
+            told = f"retired on {shortened(node, 100)}; `nodes` is {shortened(configured.wwids[wwid]['nodes'])}"
+            found, expected = Match("lun", wwid, told, (node,)), examined.expectations.get(wwid)
+            yield (
+                found
+                if expected and expected.is_declared_on(node)
+                else replace(found, severity="info", is_advice=True)
+            )
+
+
+@rule(
+    "configuration-problem",
+    "warning",
+    "Lines of a cluster file are invalid and ignored. If multipath.cfg is invalid, no node applies a change.",
+    "Run `pathfleet config show` and correct the lines. On Proxmox VE, the files are in /etc/pve.",
+    title="{subject} has invalid lines",
+    action="correct the lines",
+)
+def configuration_problem(examined: Examined) -> Iterator[Match]:
+    files = {CONFIGURATION_FILE: examined.configuration.problems, STORAGES_FILE: examined.storages.problems}
+    for name, problems in files.items():
+        if problems:
+            seen = listed(f"line {problem.line}: {shortened(problem.message)}" for problem in problems)
+            yield Match("cluster", name, seen)
+
+
+@rule(
+    "storage-lun-not-configured",
+    "warning",
+    "A storage uses a LUN that is neither on the allowlist nor in the wwids file of a node. That node can lose its "
+    "map at a restart.",
+    "Run `pathfleet config lun add WWID`, or `pathfleet config import` for all LUNs of a node.",
+    title="{luns} of a storage {are} not on the allowlist",
+    action="run `pathfleet config lun add WWID`",
+)
+def storage_lun_not_configured(examined: Examined) -> Iterator[Match]:
+    if not examined.configuration.wwids or not proxmox.is_strict(examined.configuration, examined.overrides):
+        return
+    for wwid, expected in examined.expectations.items():
+        if wwid in examined.configuration.wwids or wwid in examined.provided or expected.is_learned:
+            continue
+        has_it = {node: _is_in_wwids(examined, node, wwid) for node in examined.nodes if expected.on(node)}
+        used = f"used by storage {listed(expected.storages)}"
+        if lacking := tuple(node for node, found in has_it.items() if found is False):
+            yield Match("lun", wwid, f"{used}, and not in /etc/multipath/wwids on {listed(lacking)}", lacking)
+        elif unknown := tuple(node for node, found in has_it.items() if found is None):
+            seen = f"{used}; it is unknown whether /etc/multipath/wwids has it on {listed(unknown)}"
+            yield Match("lun", wwid, seen, unknown, severity="info", is_advice=True)
+
+
+def _is_in_wwids(examined: Examined, node: str, wwid: str) -> bool | None:
+    """Return whether the wwids file of a node has a LUN, None if that is unknown."""
+    facts, column = examined.facts.get(node), examined.columns.get(node)
+    if facts is not None and facts.wwids is not None:
+        return wwid in facts.wwids
+    if wwid in examined.unlisted.get(node, ()):
+        return False
+    # a node publishes this only for its maps
+    return True if node in examined.unlisted and column is not None and wwid in column.maps else None
+
+
+@rule(
+    "reservation-key-shared",
+    "warning",
+    "Several nodes have the same reservation key for a LUN. fence_mpath cannot fence one of them without the others.",
+    "Give each node its own `reservation_key` in its /etc/multipath.conf, and remove the key from the cluster "
+    "configuration. Then register the new keys, as your fencing requires.",
+    title="{nodes} have the same reservation key",
+    action="give each node its own key",
+    is_advice=True,
+    without_agent="Give each node its own `reservation_key`, and register the new keys.",
+)
+def reservation_key_shared(examined: Examined) -> Iterator[Match]:
+    ours = render(examined.configuration, examined.overrides, "")
+    texts = [text for text in (ours.baseline, ours.overrides) if text and reservations.KEYWORD in text]
+    if len(examined.columns) > 1 and any(reservations.is_key(key[-1], value) for key, value in merged(texts).items()):
+        yield Match("cluster", "cluster", "the cluster configuration gives one key to all nodes")
+        return
+    for mark, nodes in traits.shared(examined.results, examination.KEY_CHECKSUM):
+        for wwid in examined.luns_of([mark]):
+            yield Match("lun", wwid, f"the same key on {listed(nodes)}", nodes)
+
+
+@rule(
+    "storage-names-unknown-node",
+    "warning",
+    "The node list of a storage has an unknown name. The node was removed, or the name is misspelled. "
+    "This is only advice.",
+    "Correct `nodes` of the storage in storage.cfg.",
+    title="Storage {subject} names an unknown node",
+    action="correct the node list",
+    needs=("cluster",),
+)
+def storage_names_unknown_node(examined: Examined) -> Iterator[Match]:
+    storages = examined.storages.storages
+    for storage in storages.values() if examined.columns and not examined.is_store_unread else ():
+        base = volume(storage.base) if storage.base else None
+        concerns_us = storage.kind == "multipath" or (base is not None and base.storage in storages)
+        strangers = sorted((storage.nodes or frozenset()) - {*examined.columns})
+        if concerns_us and strangers:
+            seen = f"unknown nodes: {listed(strangers)}"
+            yield Match("storage", storage.id, seen, is_advice=not examined.keeps_former_alerts)
+
+
+@rule(
+    "drop-ins-outrank-proxmox",
+    "warning",
+    "Older files of pathfleet override the multipath configuration of Proxmox VE on this node.",
+    "Run `pathfleet config migrate` on a node. It moves the settings to Proxmox VE, and then removes the files.",
+    title="Files of pathfleet on {nodes} override those of Proxmox VE",
+    action="run `pathfleet config migrate`",
+    is_advice=True,
+)
+def drop_ins_outrank_proxmox(examined: Examined) -> Iterator[Match]:
+    for node in examined.proxmox_nodes:
+        facts, column = examined.facts.get(node), examined.columns.get(node)
+        files = [file.name for file in facts.files if _name(file) != retired.FILE] if facts else []
+        names = [name for name in files if name.rpartition("/")[2].startswith("zz-pathfleet-")]
+        applied = column.published.applied if column else None
+        if names:
+            yield on_node(node, listed(names))
+        elif applied is not None and applied.digest is not None:  # the executor reports them
+            yield on_node(node, f"files of configuration {shortened(applied.digest, 8)}")
+
+
+@rule(
+    "settings-ignored-by-proxmox",
+    "warning",
+    "multipath.cfg has settings that Proxmox VE ignores. It removes them when it next writes the file.",
+    "Run `pathfleet config migrate` on a node. It moves the defaults to Proxmox VE, and lists the settings that it "
+    "does not support.",
+    title="Proxmox VE ignores settings in multipath.cfg",
+    action="run `pathfleet config migrate`",
+    is_advice=True,
+)
+def settings_ignored_by_proxmox(examined: Examined) -> Iterator[Match]:
+    if not examined.by_proxmox:
+        return
+    kept = proxmox.defaults_in(examined.overrides)
+    defaults = [name for name, value in examined.configuration.defaults.items() if kept.get(name) != value]
+    if defaults:
+        yield Match("cluster", "cluster", f"defaults: {listed(defaults)}")
+    for wwid, found in groupby(proxmox.ignored(examined.configuration.wwids), lambda each: each.wwid):
+        # of the properties that it has, only the value is the trouble
+        shown = (
+            f"{each.name} {each.value}" if each.name in (*proxmox.OF_LUNS, "wwid") else each.name for each in found
+        )
+        yield Match("lun", wwid, listed(shown))
+
+
+@rule(
+    "storage-type-unknown",
+    "warning",
+    "Proxmox VE does not support storages of type multipath. It removes them when it next writes storage.cfg. "
+    "Storages that use them as `base` then fail.",
+    "In /etc/pve/storage.cfg, remove `base` from the LVM storages that name this storage, and set `shared 1` there. "
+    "Then remove the section.",
+    title="Proxmox VE does not support the storage {subject}",
+    action="remove it from storage.cfg",
+)
+def storage_type_unknown(examined: Examined) -> Iterator[Match]:
+    storages = examined.storages.storages.values() if examined.on_proxmox else ()
+    for storage in storages:
+        if storage.kind == "multipath":
+            users = [each.id for each in storages if (each.base or "").startswith(f"{storage.id}:")]
+            yield Match("storage", storage.id, f"the base of {listed(users)}" if users else "in storage.cfg")

@@ -1,0 +1,202 @@
+"""The words for failed I/O that messages show: its reasons, and the steps that fit them."""
+
+from __future__ import annotations
+
+import shlex
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from pathfleet.core.doctor import rescan
+from pathfleet.core.doctor.findings import Examined, Match, listed
+from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
+from pathfleet.core.doctor.rules.current.broken_luns import MAKE_WRITABLE
+from pathfleet.core.logs.kinds import (
+    ABOVE_LUN,
+    MOST_EVENTS,
+    NOT_SERVING,
+    RESERVED,
+    STOPPED,
+    as_evidence,
+    is_answer,
+    kind_of,
+    meaning,
+    rank,
+)
+from pathfleet.core.report.failed_io import FailedIo
+from pathfleet.core.report.log_events import Event, LogEvent
+from pathfleet.core.text.remedy import step, verbatim, worded
+from pathfleet.core.text.words import first_few
+
+_REASONS_IN_TITLE: Final = 3
+_FOR_MAPS: Final = {
+    RESERVED: "On NODE, run `mpathpersist --in -k /dev/mapper/MAP` and `mpathpersist --in -r /dev/mapper/MAP`.",
+    "write-protected": f"The map may have become read-only too. {MAKE_WRITABLE}",
+}
+_FOR_NAMESPACES: Final = {
+    RESERVED: "On NODE, run `nvme resv-report --eds /dev/disk/by-id/nvme-WWID`.",
+    "write-protected": f"If the namespace stays read-only, run {rescan.NAMESPACES} on NODE.",
+}
+_OF_REQUESTS: Final = (
+    "Requests to a LUN have failed. Its guests and mounts may have paused, lost writes, "
+    "or made their file systems read-only."
+)
+_OF_FILE_SYSTEM: Final = (
+    "A file system or volume on a LUN has stopped or lost writes. No request to the LUN is known to have failed, so "
+    "the fault may be on the host."
+)
+#: The kernel reports "callbacks suppressed" only with a later error, so the lack of that line proves nothing.
+_MAY_BE_MORE: Final = "Other LUNs may have errors too, because the kernel logs only some."
+_QUEUE_LONGER: Final = (
+    "Where all paths were lost, a longer `no_path_retry`, or for NVMe `ctrl_loss_tmo`, queues I/O for longer."
+)
+
+#: Failures with their nodes.
+_Failures = Sequence[tuple[str, FailedIo]]
+
+
+class _Reason(NamedTuple):
+    """The event that best explains the errors of a LUN on a node. `newer`: how many of its reasons began later."""
+
+    node: str
+    lun: str
+    event: Event
+    newer: int
+
+
+def explained(match: Match, failed: _Failures, examined: Examined) -> Match:
+    """Return a match with the reasons of its failures, and the meaning and remedy that fit them."""
+    reasons = sorted(_reasons(failed), key=lambda reason: (reason.newer, rank(reason.event)))
+    if not reasons:
+        return match
+    pools = [(node, name) for node, io in failed for name in io.suspended_pools]
+    suspended = listed(f"ZFS pool {name} on {node}" for node, name in pools)
+    stopped = listed(f"{name} on {node}" for node, io in failed for name in io.stopped if (node, name) not in pools)
+    lost_paths = any(io.lost_paths for _, io in failed)
+    names_luns = len({lun for _, io in failed for lun in io.luns}) > 1
+    short = _phrases(reasons, examined, names_luns=names_luns, with_codes=False)
+    exact = "; ".join(_phrases(reasons, examined, names_luns=names_luns, with_codes=True))
+    states = stopped and f"Still stopped: {stopped}", suspended and f"Still suspended: {suspended}"
+    sentences = [exact[0].upper() + exact[1:], *states, match.seen]
+    has_requests = any(reason.event.kind not in ABOVE_LUN for reason in reasons)
+    caveats = [_MAY_BE_MORE] if has_requests else []
+    repairs = _repairs(reasons, examined, lost_paths=lost_paths)
+    prevention = [_QUEUE_LONGER] if lost_paths else []
+    problem_id = match.incident if match.key else ALL_FAILED_IO
+    end = [] if examined.is_audit else [f"Finally run `pathfleet accept {shlex.quote(problem_id)} --acknowledge`."]
+    steps = dict.fromkeys([*repairs, *caveats, *_checks(failed, stopped, pools), *end, *prevention])
+    return replace(
+        match,
+        title=f"{match.title}: {first_few(short, _REASONS_IN_TITLE)}",
+        seen=". ".join(filter(None, sentences)),
+        meaning=_OF_REQUESTS if has_requests or lost_paths else _OF_FILE_SYSTEM,
+        action=match.action or _action(reasons[0].event, is_stopped=bool(stopped), is_suspended=bool(pools)),
+        steps=tuple(map(verbatim, steps)),
+        events=_evidence(failed, examined),
+    )
+
+
+def _reasons(failed: _Failures) -> Iterator[_Reason]:
+    """Yield for each LUN the array's answers, or else a failed request, or else its stopped file system."""
+    for node, io in failed:
+        for lun in sorted(io.luns):
+            events = [event for event in io.events if lun in event.luns]
+            events.sort(key=lambda event: (event.kind == STOPPED, rank(event)))
+            answers = list(filter(is_answer, events))
+            for event in answers or events[:1]:
+                newer = sum((answer.first or 0) > (event.first or 0) for answer in answers)
+                yield _Reason(node, lun, event, newer)
+
+
+def _phrases(reasons: Sequence[_Reason], examined: Examined, *, names_luns: bool, with_codes: bool) -> list[str]:
+    labels: dict[str, set[str]] = {}
+    for _, lun, event, _ in reasons:
+        if event.kind == NOT_SERVING:
+            text = "target ports were unavailable, and no path was left"
+        elif event.code and not is_answer(event):
+            text = f'the kernel reports "{event.code} error"'
+        elif with_codes or event.kind == "other-answer":
+            text = meaning(event)
+        else:
+            text = kind_of(event).meaning
+        labels.setdefault(text, set()).add(examined.label(lun))
+    return [f"{text} [{listed(sorted(luns))}]" if names_luns else text for text, luns in labels.items()]
+
+
+def _action(event: Event, *, is_stopped: bool, is_suspended: bool) -> str:
+    check = "unmount, check and mount the file system" if is_stopped else "check the guests and mounts"
+    if is_suspended:
+        check = "resume the ZFS pool"
+    if not is_answer(event):
+        return check
+    return f"{kind_of(event).action or 'check the array'}, then {check}"
+
+
+def _repairs(reasons: Sequence[_Reason], examined: Examined, *, lost_paths: bool) -> Iterator[str]:
+    """Yield the steps against each kind of reason. Commands name its first LUN."""
+    by_kind: dict[str, list[_Reason]] = {}
+    for reason in reasons:
+        by_kind.setdefault(reason.event.kind, []).append(reason)
+    for (node, lun, event, _), *others in by_kind.values():
+        if is_answer(event) or event.kind == NOT_SERVING:
+            yield kind_of(event).step
+        elif not lost_paths:
+            yield "Look for the reason in the kernel's messages of that time."
+            if event.kind in ABOVE_LUN:
+                yield "A thin pool or snapshot of LVM may be full."
+        commands = _FOR_NAMESPACES if lun in examined.namespaces else _FOR_MAPS
+        if event.kind in commands:
+            names = {"NODE": node, "WWID": lun, "MAP": examined.map_name(node, lun)}
+            yield worded([step(commands[event.kind])], names)
+            if any((other.node, other.lun) != (node, lun) for other in others):
+                yield "Do the same for the other LUNs and nodes."
+    if lost_paths:
+        yield "Check that each LUN has a path again."
+
+
+def _checks(failed: _Failures, stopped: str, pools: Sequence[tuple[str, str]]) -> Iterator[str]:
+    for node, pool in pools[:1]:
+        # zpool-clear(8): older releases never resume a pool with multihost. Newer ones check for another host first,
+        # but can refuse wrongly or hang (openzfs/zfs issues 19033 and 19036).
+        resume = step(
+            "Then run `zpool clear POOL` on NODE, unless another host has imported the pool. With `multihost=on`, "
+            "that command can fail or hang, so reboot NODE instead."
+        )
+        yield worded([resume], {"NODE": node, "POOL": pool})
+    if pools[1:]:
+        yield "Do the same for the other pools."
+    if stopped:
+        # backticks would make a command of a name
+        names = stopped.replace("`", "?")
+        yield f"Then unmount {names}, check the file system, and mount it again."
+    if any(io.has_cluster_stop for _, io in failed):
+        yield "Check GFS2 or OCFS2 only while no node has it mounted."
+    yield (
+        "Look for I/O errors in the logs of the guests and the node. Then resume or restart the guests, "
+        "and check the file systems."
+    )
+
+
+def _evidence(failed: _Failures, examined: Examined) -> tuple[LogEvent, ...]:
+    """Return a few events. LUNs and kinds take turns, so that one message on many nodes hides no other."""
+    events = [(node, event) for node, io in failed for event in io.events if not io.luns.isdisjoint(event.luns)]
+    events.sort(key=lambda pair: rank(pair[1]))
+    of_kind = Counter[str]()
+    of_luns = Counter[tuple[str, tuple[str, ...]]]()
+    turns = {}
+    for node, event in events:
+        repeats = of_luns[event.kind, event.luns]
+        turns[node, event] = repeats, of_kind[event.kind] > 0
+        of_luns[event.kind, event.luns] += 1
+        of_kind[event.kind] += 1
+    shown = sorted(turns, key=turns.__getitem__)[:MOST_EVENTS]
+    return tuple(_with_luns(node, event, examined) for node, event in shown)
+
+
+def _with_luns(node: str, event: Event, examined: Examined) -> LogEvent:
+    if len(event.luns) > 1:  # its device belongs to only one of them
+        event = replace(event, device="")
+    evidence = as_evidence(node, event)
+    return replace(evidence, text=f"{evidence.text} [{listed(sorted(map(examined.label, event.luns)))}]")

@@ -1,0 +1,298 @@
+"""Rules about logins, sessions and scans that give no path, and about the daemon that logs in again."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.doctor import rescan
+from pathfleet.core.doctor.findings import PARTS, REBOOT, TOGETHER, Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.problems.examined import subject_of
+from pathfleet.core.doctor.problems.outputs import Concerned
+from pathfleet.core.facts.boot.facts import ISCSI, Session
+from pathfleet.core.facts.logins import MOST, Pathless, record_commands
+from pathfleet.core.maps.health import Flag
+from pathfleet.core.report.fabric import DOWN, GONE, RETURNING, UP, connections_of, is_iscsi_connection, portal_of
+from pathfleet.core.text.remedy import step, verbatim
+from pathfleet.core.text.typed_names import in_order
+
+_IF_UNUSED: Final = "If a portal is not meant for storage traffic, delete its record instead, as with {}."
+_IF_IT_FAILS: Final = "If a login fails, check the target port, the network and the node's access on the array."
+_IF_ALL_FAIL: Final = (
+    "If a login is rejected, compare the initiator name and the CHAP settings with the array. If it times out, check "
+    "the address and the network."
+)
+#: Admins log in to one portal after the other.
+_SET_UP_SECONDS: Final = 300
+_NAMED_ELSEWHERE: Final = frozenset((Flag.BELOW_EXPECTED, Flag.SINGLE_DOMAIN))
+
+_Sessions = Sequence[Session]
+
+
+def _alike(examined: Examined, chosen: Callable[[str, Pathless], _Sessions]) -> Iterator[tuple[_Sessions, Match]]:
+    """Yield one match for the nodes with the same `chosen` sessions, which are the evidence."""
+    nodes = defaultdict[_Sessions, list[str]](list)
+    for node, result in examined.results.items():
+        if result.pathless and (sessions := chosen(node, result.pathless)):
+            nodes[tuple(sessions[:MOST])].append(node)
+    for sessions, of in nodes.items():
+        portals = defaultdict[str, set[str]](set)
+        for session in sessions:
+            portals[session.target].add(session.portal if session.port.isdecimal() else session.address)
+        seen = "; ".join(f"{target} at {listed(in_order(at))}" for target, at in portals.items())
+        first, *others = in_order(of)
+        match = Match("node", first, seen + "; there may be more" * (len(sessions) == MOST), (first, *others))
+        yield sessions, replace(match, kind="cluster", subject="cluster", key=f"like-{first}") if others else match
+
+
+def _has_loss(node: str, examined: Examined) -> bool:
+    """Return whether another problem is about the node's silence, or about paths that it had."""
+    if (column := examined.columns.get(node)) is None:
+        return False
+    report, result = column.published.fabric, column.published.examination
+    letters = "".join(report.profiles) if report else ""
+    is_away = (column.doubt and (column.maps or column.had)) or node in examined.planned.nodes
+    return bool(is_away or "g" in letters or RETURNING in letters or (result and result.not_logged_in))
+
+
+def _logins(records: _Sessions) -> str:
+    return record_commands(records, "--login")
+
+
+def _if_unused(records: _Sessions) -> str:
+    return _IF_UNUSED.format(record_commands(records[:1], "-o delete"))
+
+
+@rule(
+    "login-without-session",
+    "warning",
+    "An iSCSI node record is automatic, but has no session and so gives no path. This is only advice if the "
+    "portal may be unused on purpose, such as a management port.",
+    f"On NODE, run {_logins([Session()])}. {_IF_IT_FAILS} {_if_unused([Session()])}",
+    title="iSCSI portals have no session from {nodes}",
+    action="log in, or delete the records",
+    groups=(PARTS,),
+    delay=_SET_UP_SECONDS,
+    may_leave=True,
+)
+def login_without_session(examined: Examined) -> Iterator[Match]:
+    from pathfleet.core.doctor import logged_reasons  # noqa: PLC0415 - `status` loads the rules only to print
+
+    def unopened(node: str, pathless: Pathless) -> _Sessions:
+        return _unexplained(node, pathless.lacking, examined)
+
+    def maybe_unused(node: str, pathless: Pathless) -> _Sessions:
+        return () if _has_loss(node, examined) or _all_failed(examined, node, pathless) else pathless.stale
+
+    def with_steps(records: _Sessions, match: Match) -> Match:
+        steps = (
+            step("On NODE,"),
+            verbatim(f"run {_logins(records)}."),
+            step(_IF_IT_FAILS),
+            verbatim(_if_unused(records)),
+        )
+        return logged_reasons.with_refusals(replace(match, steps=steps), records, examined)
+
+    for records, match in _alike(examined, unopened):
+        lack = with_steps(records, match)
+        if examined.is_audit:  # a portal that refuses the login is not just unused
+            yield replace(lack, is_advice=not lack.events)
+        else:
+            yield replace(lack, is_advice=all(_is_known(node, records, examined) for node in match.nodes))
+    for records, stale in _alike(examined, maybe_unused):
+        match = with_steps(records, stale)
+        title = f"iSCSI portals that may be unused have no session from {listed(match.nodes)}"
+        unused = replace(match, steps=(*match.steps, verbatim(_if_unused(records)))) if match.events else match
+        yield replace(unused, severity="info", title=title, key=f"{match.key or match.subject}:info", is_advice=True)
+    for place, match in enumerate(without_any_session(examined)):
+        is_said_by_no_luns = place == 0 and examined.is_empty_audit
+        yield replace(match, is_advice=True, is_repeated=is_said_by_no_luns)
+
+
+def _all_failed(examined: Examined, node: str, pathless: Pathless) -> _Sessions:
+    """Return the automatic records of a node without sessions. With other LUNs, it may have left iSCSI behind."""
+    column = examined.columns.get(node)
+    if not pathless.unopened or (column and column.maps) or _has_loss(node, examined):
+        return ()
+    return _unexplained(node, pathless.unopened, examined)
+
+
+def without_any_session(examined: Examined) -> Iterator[Match]:
+    """Yield a match for the nodes that have no LUN, and no session for any of the same automatic records."""
+    from pathfleet.core.doctor import logged_reasons  # noqa: PLC0415 - `status` loads the rules only to print
+
+    for records, match in _alike(examined, partial(_all_failed, examined)):
+        failed = replace(
+            match,
+            title=f"No iSCSI login has succeeded on {listed(match.nodes)}",
+            meaning="The node has automatic iSCSI node records, but no session and so no LUN.",
+            seen=f"no session to {match.seen}",
+            action="log in, and read the error",
+            steps=(step("On NODE,"), verbatim(f"run {_logins(records)}."), step(_IF_ALL_FAIL)),
+        )
+        yield logged_reasons.with_login_faults(failed, records, examined)
+
+
+def _unexplained(node: str, records: _Sessions, examined: Examined) -> _Sessions:
+    """Return the records that still lack a session, and whose portal no cause names. Other faults hide none."""
+    column = examined.columns.get(node)
+    if not (records and column):
+        return records
+    report, result = column.published.fabric, column.published.examination
+    logged_in, lost = set[str](), set[str]()
+    if result and result.not_logged_in:
+        lost.update(portal for luns in result.not_logged_in.lacking for portal, _ in luns.portals)
+    if report:
+        for place, (_, target, state) in enumerate(report.nexuses):
+            name = report.targets[target].name
+            if state == UP:  # after a login, the report is newer than the examination
+                logged_in.add(name)
+            if state == GONE or any(profile[place] in ("g", RETURNING) for profile in report.profiles):
+                lost.add(portal_of(name))
+    unopened = (record for record in records if f"{record.target}@{record.portal}" not in logged_in)
+    return [record for record in unopened if record.portal not in lost]
+
+
+def _is_known(node: str, records: _Sessions, examined: Examined) -> bool:
+    """Return whether these portals were decommissioned, or a comparison with other nodes already warns."""
+    report = examined.columns[node].published.fabric if node in examined.columns else None
+    if report and all(record.portal in report.decommissioned for record in records):
+        return True
+    return any(weakness.part or not weakness.is_usual for weakness in examined.weaknesses if weakness.node == node)
+
+
+def if_not_logged_in(examined: Examined, match: Match) -> Match:
+    """Return a lack of paths with a login as its first step, if each of its nodes lacks a session for its LUNs."""
+    found = (examined.results[node].pathless if node in examined.results else None for node in match.nodes)
+    lacking = [pathless.lacking[:MOST] if pathless else () for pathless in found]
+    if not lacking or not all(lacking):
+        return match
+    others = " Log in to the missing portals of the other nodes too." if lacking[1:] else ""
+    login = verbatim(f"On {listed(match.nodes[:1])}, run {_logins(lacking[0])}.{others}")
+    rest = step("If that does not help, check the array and the network.")
+    return if_login_refused(examined, replace(match, action="log in to the missing portals", steps=(login, rest)))
+
+
+def if_login_refused(examined: Examined, match: Match) -> Match:
+    """Return a lack of paths with its reason, if the logs say why the logins for them have failed."""
+    from pathfleet.core.doctor import logged_reasons  # noqa: PLC0415 - `status` loads the rules only to print
+
+    return logged_reasons.if_refused(match, examined) if examined.logs else match
+
+
+@rule(
+    "iscsid-not-running",
+    "warning",
+    "Only iscsid logs in again after an iSCSI connection breaks. Without it, each short interruption costs paths "
+    "until it is started. Its socket unit does not start it for that.",
+    "On NODE, run `systemctl start iscsid`. If that fails, see `journalctl -u iscsid`.",
+    title="iscsid is not running on {nodes}",
+    action="start iscsid",
+    is_local=True,
+    needs=("disks",),
+    groups=(REBOOT, TOGETHER),
+    delay=30,
+)
+def iscsid_not_running(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        if facts.lacks_iscsid:
+            yield on_node(node, "its iSCSI sessions cannot recover from a failure")
+
+
+def if_without_iscsid(examined: Examined, match: Match) -> Match:
+    """Return the match of a cause with the start of iscsid as its first step, if its failed sessions wait for that."""
+    stopped = {node for node, _ in examined.published.get(iscsid_not_running.code, ())}
+    stopped.update(node for node, facts in examined.facts.items() if facts.lacks_iscsid)
+    if stopped.isdisjoint(match.nodes):
+        return match
+    ports = {port for cause in examined.causes if subject_of(cause) == match.subject for port in cause.ports}
+    nodes = [node for node in match.nodes if node in stopped and _has_failed_session(examined, node, ports)]
+    if not nodes:
+        return match
+    start = verbatim(f"On {listed(nodes)}, run `systemctl start iscsid`, because no session recovers without it.")
+    steps = (start, step("If paths stay down:"), *match.steps)
+    return replace(match, action=iscsid_not_running.action, steps=steps)
+
+
+def _has_failed_session(examined: Examined, node: str, ports: set[str]) -> bool:
+    """Return whether an iSCSI session of a node is down at one of these ports, or at any if there are none."""
+    report = examined.columns[node].published.fabric if node in examined.columns else None
+    for connection in connections_of(report) if report else ():
+        ends = (connection.initiator.name, connection.target.name, portal_of(connection.target.name))
+        is_meant = not ports or not ports.isdisjoint(ends)
+        if is_meant and is_iscsi_connection(connection.initiator, connection.target) and connection.session == DOWN:
+            return True
+    return False
+
+
+def _diskless(examined: Examined, *, is_iscsi: bool) -> Iterator[Match]:
+    def chosen(node: str, found: Pathless) -> _Sessions:
+        if _has_loss(node, examined):
+            return ()
+        return [session for session in found.diskless if (session.transport == ISCSI) == is_iscsi]
+
+    return (match for _, match in _alike(examined, chosen))
+
+
+@rule(
+    "session-without-disks",
+    "info",
+    "An iSCSI session is logged in, but gives no disk. That is normal for a tape, and at ports that present no LUN to "
+    "the node. With `node.session.scan = manual`, a login does not look for LUNs.",
+    "If it should give disks, and no program attaches the LUNs, run "
+    "`echo '- - -' | tee /sys/class/iscsi_host/*/device/scsi_host/*/scan` on NODE. "
+    "Then check that the array maps LUNs at this portal to the name in /etc/iscsi/initiatorname.iscsi.",
+    title="iSCSI sessions of {nodes} give no disk",
+    action=rescan.ACTION,
+    is_advice=True,
+)
+def session_without_disks(examined: Examined) -> Iterator[Match]:
+    return _diskless(examined, is_iscsi=True)
+
+
+@rule(
+    "nvme-without-namespace",
+    "info",
+    "An NVMe controller is live, but gives no disk. The array maps no namespace to the node there, or presents none: "
+    "the kernel adds a disk only after a path is optimized or non-optimized.",
+    "If it should give disks, check on the array that namespaces are mapped to the host NQN of NODE, and their ANA "
+    f"states at these ports. Then run {rescan.NAMESPACES}.",
+    title="NVMe controllers of {nodes} give no namespace",
+    action="check mapping and ANA states",
+    is_advice=True,
+)
+def nvme_without_namespace(examined: Examined) -> Iterator[Match]:
+    return _diskless(examined, is_iscsi=False)
+
+
+@rule(
+    "luns-not-scanned",
+    "info",
+    "The LUN has no path over a connection that works for other LUNs of its array. The node has not scanned for it "
+    "since a change, or the array maps it to fewer ports.",
+    f"{rescan.WITH_AGENT} {rescan.MAPPING}",
+    title="{luns} {have} fewer paths than other LUNs on {nodes}",
+    action=rescan.ACTION,
+    is_advice=True,
+)
+def luns_not_scanned(examined: Examined) -> Iterator[Match]:
+    named, alike = defaultdict[str, set[str]](set), defaultdict[frozenset[str], list[str]](list)
+    for weakness in examined.weaknesses if examined.unscanned else ():
+        named[weakness.node] |= weakness.luns
+    for node in (node for node in in_order(examined.unscanned) if not _has_loss(node, examined)):
+        cells = examined.troubled_cells(node).items()
+        named[node] |= {wwid for wwid, cell in cells if cell.paths_total == 1 or _NAMED_ELSEWHERE & {*cell.flags}}
+        if rest := examined.unscanned[node].luns - named[node]:
+            alike[rest].append(node)
+    if alike:
+        nodes = tuple(in_order(node for of in alike.values() for node in of))
+        luns = tuple(sorted(frozenset[str]().union(*alike)))
+        groups = tuple(Concerned(tuple(of), tuple(sorted(wwids)), "luns-not-scanned") for wwids, of in alike.items())
+        seen = f"fewer paths to {listed(map(examined.label, luns))} on {listed(nodes)}"
+        steps = *rescan.steps(nodes, examined), step(rescan.MAPPING)
+        match = Match("cluster", "cluster", seen, nodes, luns=luns, cells=groups, steps=steps, key="cluster")
+        yield match if nodes[1:] else replace(match, kind="node", subject=nodes[0])

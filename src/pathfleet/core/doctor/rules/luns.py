@@ -1,0 +1,91 @@
+"""Rules about which LUNs the allowlist and multipathd know."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pathfleet.core.config.proxmox import is_strict
+from pathfleet.core.doctor.findings import Examined, Match, listed, per_lun, rule
+from pathfleet.core.doctor.rules import files
+from pathfleet.core.doctor.rules.disks import if_retiring
+from pathfleet.core.fabric.state.boot_forecast import Maps
+from pathfleet.core.maps.health import Flag
+from pathfleet.core.matrix.reason import shortened
+
+_ADD_WWID = "To keep the map, run `multipath -a WWID` on NODE."
+
+
+@rule(
+    "map-not-allowed",
+    "warning",
+    "The LUN is neither on the allowlist nor in /etc/multipath/wwids. After the next restart, its map is gone.",
+    "To keep the map, run `pathfleet config lun add WWID`. Otherwise stop its guests and mounts, and run "
+    "`multipath -f MAP` there.",
+    title="{luns} on {nodes} will have no map after a restart",
+    action="add it to the allowlist, or to `wwids`",
+    is_advice=True,
+    is_local=True,
+    needs=("wwids",),
+    without_agent=_ADD_WWID,
+    without_allowlist=_ADD_WWID,
+    adjust=if_retiring,
+)
+def map_not_allowed(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        maps = Maps(facts, examined.configuration.wwids)
+        if examined.configuration.wwids:  # the node is about to have the cluster's policy
+            maps.policy = "strict" if is_strict(examined.configuration, examined.overrides) else None
+        for map_ in (map_ for map_ in facts.maps or () if maps.is_unlisted(map_.wwid)):
+            if maps.allowed(map_.wwid).returns is False and not examined.is_on_demand(node, map_.wwid):
+                mounts = (each for each in (facts.boot.mounts if facts.boot else ()) if map_.wwid in each.luns)
+                effects = "".join(
+                    f"; {shortened(each.place)} is then {'not mounted' if each.needs_map else 'mounted from one path'}"
+                    for each in mounts
+                )
+                seen = f"map {shortened(map_.name)!r} on {shortened(node, 100)}{effects}"
+                yield Match("lun", map_.wwid, seen, (node,))
+
+
+@rule(
+    "lun-not-configured",
+    "info",
+    "Nodes have maps of a LUN that is not on the allowlist. It may be the boot disk of a node.",
+    "If the cluster shares the LUN, run `pathfleet config lun add WWID`, or `pathfleet config import` for all LUNs "
+    "of a node. If it was retired without these nodes, run `pathfleet storage retire WWID` again.",
+    title="{luns} {are} not on the allowlist",
+    action="add to the allowlist, or retire",
+    is_advice=True,
+)
+def lun_not_configured(examined: Examined) -> Iterator[Match]:
+    allowed = examined.configuration.wwids if is_strict(examined.configuration, examined.overrides) else {}
+    known = {*allowed, *examined.provided, *(each.subject for each in files.storage_lun_not_configured.find(examined))}
+    return per_lun(examined.maps({*examined.luns} - known if allowed else ()), "has a map")
+
+
+@rule(
+    "lun-names-unknown-node",
+    "warning",
+    "The node list of a LUN has an unknown name. The node was removed, or the name is misspelled. "
+    "This is only advice.",
+    "Correct the list with `pathfleet config lun set WWID nodes=NAMES`.",
+    title="{luns} {are} expected on an unknown node",
+    action="correct the node list",
+    needs=("cluster",),
+)
+def lun_names_unknown_node(examined: Examined) -> Iterator[Match]:
+    for wwid, expected in examined.expectations.items() if examined.columns and not examined.is_store_unread else ():
+        if strangers := sorted(expected.named.difference(examined.columns)):
+            yield Match("lun", wwid, f"unknown nodes: {listed(strangers)}", is_advice=not examined.keeps_former_alerts)
+
+
+@rule(
+    "unmanaged-map",
+    "warning",
+    "The kernel uses a map that multipathd does not manage. Its paths are not checked, and failed paths stay failed.",
+    "If a blacklist on NODE hides the LUN, remove that line; `multipathd show blacklist` lists them. Check that "
+    "/etc/multipath/wwids has the LUN. Then run `multipathd reconfigure` and `multipathd add map WWID`.",
+    title="{luns} {are} not managed by multipathd on {nodes}",
+    action="add the map to multipathd",
+)
+def unmanaged_map(examined: Examined) -> Iterator[Match]:
+    return per_lun(examined.flagged(Flag.UNMANAGED), "only the kernel has the map")

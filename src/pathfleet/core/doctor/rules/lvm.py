@@ -1,0 +1,348 @@
+"""Rules about LVM and other programs that use a single path instead of the map."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.config import path_choice, retired
+from pathfleet.core.config.path_choice import Candidate, Choice
+from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.problems.distribution import rebuild_initramfs
+from pathfleet.core.facts.node_facts import ZFS, Disk, LvmDevice, NodeFacts
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.storage.volumes import volume_of_dm
+from pathfleet.core.text import typed_names
+from pathfleet.core.text.remedy import step
+from pathfleet.core.text.words import count
+
+#: A node names no more groups of guests, so that its other results keep their room.
+_GUEST_GROUPS_LIMIT: Final = 20
+_HIDE_FROM_LVM: Final = (
+    "Check that NODE itself does not use the group, and run `vgchange -an GROUP` there. In /etc/lvm/lvm.conf of every "
+    "node, put {} first in `global_filter`, and keep the other entries. An entry that accepts another name of the "
+    'disk, such as `"a|.*|"`, outranks it. If LVM has a devices file, remove the disk with `lvm lvmdevices --deldev '
+    "/dev/mapper/{}` instead. Check that `vgs` still lists the groups of the host, and rebuild the initramfs."
+)
+_FILTER_PATHS: Final = (
+    "set `multipath_component_detection = 1` and a `global_filter` that rejects path devices in /etc/lvm/lvm.conf, "
+    "and rebuild the initramfs. In a devices file of LVM, replace each path by its map (see `lvm-filter-missing`)"
+)
+_ADD_WWID: Final = "Run `multipath -a WWID` and `multipathd reconfigure`"
+_ALLOW: Final = "If the allowlist lacks the LUN, run `pathfleet config lun add WWID`. Run `multipathd reconfigure`"
+
+
+def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Disk]]:
+    """Return the WWID and disk of each device that is or should be a path of a map. Includes partitions."""
+    disks = facts.disks or ()
+    how_often = Counter(disk.wwid for disk in disks)
+    luns = {*examined.configuration.wwids, *(map_.wwid for map_ in facts.maps or ())}
+    # a LUN that was used through one of its disks does not get better when the others disappear
+    column = examined.columns.get(facts.node)
+    last = examined.earlier or (column.published.examination if column else None)
+    luns.update(last.bypassed if last else ())
+    luns -= {wwid for each in facts.subsystems for wwid in each.namespaces}  # their disk has all paths
+    found: dict[str, tuple[str, Disk]] = {}
+    for disk in disks:
+        wwid = disk.map or disk.wwid
+        if wwid and (disk.map or how_often[disk.wwid] > 1 or wwid in luns):
+            found |= dict.fromkeys((disk.device, *disk.partitions), (wwid, disk))
+    return found
+
+
+@rule(
+    "lvm-on-component-device",
+    "warning",
+    "LVM uses a single path of a LUN instead of its map. If this path fails, all I/O fails. If the LUN also has a "
+    "map, this is an error, because writes through both can destroy data.",
+    "On NODE, stop everything that uses the volume group, and run `vgchange -an GROUP`. If LVM does not find the "
+    "group, remove each active volume, as with `dmsetup remove VOLUME`. "
+    f"Next, {_FILTER_PATHS}. Then run `multipathd add map WWID` and `vgchange -ay GROUP`.",
+    title="LVM uses a single path of {luns} on {nodes}",
+    action="move the volume group to the map",
+    is_local=True,
+    needs=("disks", "lvm"),
+    harm="one-path",
+    error_if="data-at-risk",
+    delay=60,
+)
+def lvm_on_component_device(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        of_lvm = {device.device: device for device in facts.lvm.devices if device.pv} if facts.lvm else {}
+        for device, (wwid, disk) in _components(examined, facts).items():
+            found = of_lvm.get(device)
+            volumes = [
+                holder.name or holder.device
+                for holder in (disk.holders if device == disk.device else ())
+                if (holder.uuid or "").startswith("LVM-")
+            ]
+            if volumes or (found and not found.duplicate):
+                # LVM ignores a path whose WWID multipath knows, even if volumes are active on it
+                volume = volumes[0] if volumes else ""
+                group = (found.group if found else None) or volume_of_dm(volume).rpartition("/")[0]
+                seen = f"LVM uses the path {shortened(device, 40)} on {shortened(node, 100)}"
+                seen += f" for group {shortened(group, 128)!r}" if group else ""
+                seen += f"; active volumes: {listed(volumes)}" if volumes else ""
+                if any(
+                    wwid in retired.wwids_in(file.text) for file in facts.files if file.name.endswith(retired.FILE)
+                ):
+                    seen += "; the LUN is retired there, so unmap it on the array instead of adding its map"
+                match = Match("lun", wwid, seen, (node,), {"GROUP": group, "DEV": device, "VOLUME": volume})
+                yield _error_beside_map(match, facts)
+
+
+def _error_beside_map(match: Match, facts: NodeFacts) -> Match:
+    """Return the use of a path as an error if programs may also write to its LUN through a map."""
+    may_have_map = facts.maps is None or any(map_.wwid == match.subject for map_ in facts.maps)
+    return replace(match, severity="error") if may_have_map else match
+
+
+def _for_pool(examined: Examined, match: Match) -> Match:
+    if "POOL" not in match.names:
+        return match
+    remedy = step(
+        "If a blacklist on NODE hides the LUN, remove that line, and turn `skip_kpartx` off. Stop the guests and "
+        "mounts that use the pool, and run `zpool export POOL`. Start multipathd if it does not run. "
+        f"{_ALLOW if examined.is_managed else _ADD_WWID}. When each LUN of the pool has its map, run "
+        "`zpool import -d /dev/mapper -d /dev/disk/by-id POOL`. Rebuild the initramfs with multipath in it, so "
+        "that the maps exist before the next import."
+    )
+    return replace(match, action="import the pool from the map", steps=(remedy,))
+
+
+def _move_to_map(create_map: str) -> str:
+    return (
+        "If a blacklist on NODE hides the LUN, remove that line. Stop what `lsblk /dev/DEV` shows, or export the ZFS "
+        f"pool. Start multipathd if it does not run. {create_map}, so that the LUN has a map with all its paths. "
+        "Then use /dev/disk/by-id/dm-uuid-mpath-{WWID} instead."
+    )
+
+
+@rule(
+    "component-device-in-use",
+    "warning",
+    "A file system, ZFS pool or device uses a single path of a LUN instead of its map. If this path fails, its I/O "
+    "fails. If the LUN also has a map, this is an error, because writes through both can destroy data.",
+    _move_to_map(_ADD_WWID),
+    if_managed=_move_to_map(_ALLOW),
+    title="{luns} {are} in use through a single path on {nodes}",
+    action="use the map instead of the path",
+    is_local=True,
+    needs=("disks",),
+    harm="one-path",
+    adjust=_for_pool,
+    in_log=("path-not-added",),
+    error_if="data-at-risk",
+    delay=60,
+)
+def component_device_in_use(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        for device, (wwid, disk) in _components(examined, facts).items():
+            others = [
+                holder.name or holder.device
+                for holder in disk.holders
+                if not (holder.uuid or "").startswith(("mpath-", "LVM-"))
+            ]
+            uses = [*(f"mounted at {mount}" for mount in disk.mounts), *(f"used by {other}" for other in others)]
+            if uses and device == disk.device:
+                seen = f"{shortened(device, 40)} on {shortened(node, 100)}: {listed(uses)}{_without_map(facts, wwid)}"
+                pool = next(({"POOL": holder.device} for holder in disk.holders if holder.uuid == ZFS), {})
+                yield _error_beside_map(Match("lun", wwid, seen, (node,), {"DEV": device, **pool}), facts)
+
+
+def _without_map(facts: NodeFacts, wwid: str) -> str:
+    """Return the end of a sentence with the line that keeps a LUN from having a map. Empty if it has one."""
+    if facts.maps is None or any(map_.wwid == wwid for map_ in facts.maps):
+        return ""
+    # an acceptance ends with other words, so this names only what it did in release 0.4
+    places = path_choice.places_in((file.name, file.text) for file in facts.files)
+    by_wwid = Choice({entry: place for entry, place in places.items() if entry.keyword == "wwid"})
+    lines = [one.entry for one in by_wwid.obstacles([Candidate(wwid=wwid)])[0] if one.is_sure and one.entry]
+    disks = count(sum(disk.wwid == wwid for disk in facts.disks or ()), "disk")
+    return f"; the LUN has {disks} and no map" + (f" because of {lines[0]}" if lines else "")
+
+
+def _reject_paths(family: str = "") -> str:
+    return (
+        "In /etc/lvm/lvm.conf on NODE, section devices, set `multipath_component_detection = 1` and a `global_filter` "
+        "that accepts maps and rejects path devices. If LVM has a devices file, it ignores filters: replace each path "
+        "by its map, as with `lvm lvmdevices --deldev /dev/DEV` and `lvm lvmdevices --adddev "
+        f"/dev/disk/by-id/dm-uuid-mpath-WWID`. Then {rebuild_initramfs(family)}."
+    )
+
+
+def _for_distribution(examined: Examined, match: Match) -> Match:
+    return replace(match, steps=(step(_reject_paths(examined.distribution(match.nodes))),))
+
+
+@rule(
+    "lvm-filter-missing",
+    "warning",
+    "LVM scans single paths of LUNs. After the next restart, it may use a path before the map exists.",
+    _reject_paths(),
+    adjust=_for_distribution,
+    title="LVM scans single paths on {nodes}",
+    action="reject paths in lvm.conf",
+    is_advice=True,
+    is_local=True,
+    needs=("disks", "lvm"),
+)
+def lvm_filter_missing(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        if facts.lvm is None:
+            continue
+        components = _components(examined, facts)
+        rejects = facts.lvm.devices_file or any(pattern.startswith("r") for pattern in facts.lvm.filters)
+        # a LUN that is not meant to have a map matters only with a physical volume
+        meant = {*examined.configuration.wwids, *(facts.wwids or ()), *(map_.wwid for map_ in facts.maps or ())}
+        paths = [device for device in facts.lvm.devices if device.device in components]
+        scanned = sorted(path.device for path in paths if path.pv or components[path.device][0] in meant)
+        if scanned:
+            luns = sorted({components[device][0] for device in scanned})
+            why = "; it has a devices file" if facts.lvm.devices_file else ""
+            match = on_node(node, f"LVM scans {listed(scanned)}, paths of {listed(luns)}{why}")
+            example = min((path.device for path in paths if path.pv), default=scanned[0])
+            wwid, disk = components[example]
+            is_partition = example != disk.device
+            yield match if is_partition else replace(match, names={"DEV": disk.device, "WWID": wwid})
+        elif facts.maps and facts.lvm.component_detection is False and not rejects:
+            yield on_node(node, "multipath_component_detection is off and no filter is set")
+
+
+@rule(
+    "lvm-device-unlisted",
+    "warning",
+    "LVM's devices file lacks the LUN of a storage. `vgs` and other programs on the node do not see its volume group.",
+    "On NODE, run `lvm lvmdevices --adddev /dev/disk/by-id/dm-uuid-mpath-WWID`.",
+    title="LVM does not see {luns} on {nodes}",
+    action="add the map to LVM's devices file",
+    is_advice=True,
+    is_local=True,
+    needs=("lvm",),
+)
+def lvm_device_unlisted(examined: Examined) -> Iterator[Match]:
+    storages = examined.storages.storages
+    for storage in storages.values():
+        wwid = storagecfg.lun_below(storages, storage.base)
+        if storage.kind != "lvm" or storage.disabled or wwid is None:
+            continue
+        nodes = [
+            node
+            for node, facts in examined.facts.items()
+            if node in (storage.nodes or [node]) and _is_unlisted(facts, wwid, storage.vgname)
+        ]
+        if nodes:
+            yield Match("lun", wwid, f"LVM does not see the group of {storage.id} on {listed(nodes)}", tuple(nodes))
+
+
+def _is_unlisted(facts: NodeFacts, wwid: str, group: str | None) -> bool:
+    if facts.lvm is None or not facts.lvm.devices_file:
+        return False
+    return any(map_.wwid == wwid for map_ in facts.maps or ()) and all(
+        each.group != group for each in facts.lvm.devices
+    )
+
+
+@rule(
+    "duplicate-pv",
+    "warning",
+    "LVM finds one physical volume on a path and its map, or on a LUN and its snapshot. It uses only one of "
+    "them, and refuses to activate or change volumes of the group.",
+    "On NODE, run `pvs -a -o pv_name,pv_uuid,pv_duplicate`. Give a snapshot its own identity with `vgimportclone`. "
+    f"If the devices are paths of one LUN, {_FILTER_PATHS}.",
+    title="LVM finds a physical volume twice on {nodes}",
+    action="reject paths, or import the clone",
+    is_local=True,
+    needs=("lvm",),
+)
+def duplicate_pv(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        devices: dict[str, list[LvmDevice]] = {}
+        for device in facts.lvm.devices if facts.lvm else ():
+            if device.pv:
+                devices.setdefault(device.pv, []).append(device)
+        for copies in devices.values():
+            if len(copies) > 1 or copies[0].duplicate:
+                group = copies[0].group
+                of = f" of group {shortened(group, 128)!r}" if group else ""
+                names = sorted(copy.device for copy in copies)
+                match = on_node(node, f"a physical volume{of} is on {listed(names)}")
+                wwid = _only_lun(names, examined, facts)
+                yield replace(match, names={"WWID": wwid}) if wwid else match
+
+
+def _only_lun(devices: list[str], examined: Examined, facts: NodeFacts) -> str | None:
+    """Return the WWID if all these devices are paths or the map of one LUN."""
+    wwids = {device: wwid for device, (wwid, _) in _components(examined, facts).items()}
+    wwids |= {name: map_.wwid for map_ in facts.maps or () for name in (map_.name, map_.device) if name}
+    luns = {wwids.get(device.rpartition("/")[2]) for device in devices}
+    return luns.pop() if len(luns) == 1 else None
+
+
+@rule(
+    "lvm-autoactivation",
+    "warning",
+    "Every node automatically activates the volumes of a shared volume group. Two nodes may write to one volume, and "
+    "an active volume cannot be resized or deleted safely.",
+    "With lvm2 2.03.12 or newer, run `vgchange --setautoactivation n GROUP` on one node. With older releases, leave "
+    "the group out of `auto_activation_volume_list` in lvm.conf on every node. Either way, first add `noauto` to "
+    "each line of /etc/fstab that mounts one of its volumes.",
+    title="The volumes of storage {subject} are activated at boot",
+    action="turn autoactivation off",
+    is_advice=True,
+    is_local=True,
+    needs=("lvm",),
+)
+def lvm_autoactivation(examined: Examined) -> Iterator[Match]:
+    shared = {
+        storage.vgname: storage.id
+        for storage in examined.storages.storages.values()
+        if storage.kind == "lvm" and storage.vgname and (storage.base or storage.properties.get("shared") == "1")
+    }
+    found: dict[str, dict[str, tuple[str, ...]]] = {}
+    for node, facts in examined.facts.items():
+        for group in facts.lvm.groups if facts.lvm else ():
+            if group.name in shared and group.autoactivation is not False and group.volumes:
+                found.setdefault(group.name, {})[node] = group.volumes
+    for name, volumes in found.items():
+        each = next(iter(volumes.values()))
+        seen = f"group {shortened(name, 128)!r}: {listed(each)} on {listed(typed_names.in_order(volumes))}"
+        yield Match("storage", shared[name], seen, tuple(typed_names.in_order(volumes)), {"GROUP": name})
+
+
+def _for_volume(_: Examined, match: Match) -> Match:
+    if match.kind == "lun":
+        return match
+    remedy = _HIDE_FROM_LVM.format('`"r|^/dev/mapper/VOLUME(p[0-9]+)?$|"`', "VOLUME")
+    return replace(match, steps=(step(remedy), step("Do not reject the LUN, which has a group of the host.")))
+
+
+@rule(
+    "guest-group-active",
+    "warning",
+    "The host has activated a volume group inside the disk of a guest. That keeps the disk from being detached, and "
+    "LVM on the host can overwrite the guest's metadata.",
+    _HIDE_FROM_LVM.format('`"r|/by-id/.*-WWID(-part[0-9]+)?$|"`', "MAP"),
+    title="Volume groups of guests are active on {nodes}",
+    action="reject the guests' disks in LVM's global_filter",
+    is_advice=True,
+    is_local=True,
+    needs=("disks",),
+    adjust=_for_volume,
+)
+def guest_group_active(examined: Examined) -> Iterator[Match]:
+    storage_groups = {storage.vgname for storage in examined.storages.storages.values()}
+    for node, facts in examined.facts.items():
+        host_disks = {(active.wwid, active.volume) for active in facts.guest_groups if active.group in storage_groups}
+        groups = [active for active in facts.guest_groups if (active.wwid, active.volume) not in host_disks]
+        for active in groups[:_GUEST_GROUPS_LIMIT]:
+            seen = f"group {shortened(active.group, 128)!r} is inside a guest's disk"
+            if active.volume:  # the match is not about the LUN, so that no remedy can name that
+                names = {"GROUP": active.group, "VOLUME": active.volume}
+                yield Match("node", node, f"{seen}, the volume {shortened(active.volume, 128)}", (node,), names)
+            else:
+                yield Match("lun", active.wwid, seen, (node,), {"GROUP": active.group})

@@ -1,0 +1,500 @@
+"""Rules about nodes: releases, reports, clocks and the applied configuration."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from pathfleet.core.config import render
+from pathfleet.core.config.releases import release, releases
+from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.io_errors.unchecked_users import has_older_member
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.matrix.matrix import proxmox_warnings
+from pathfleet.core.matrix.published import CUT
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.text import typed_names
+from pathfleet.core.text.remedy import step, verbatim
+from pathfleet.core.wire.cluster_size import MOST_VOTERS
+from pathfleet.core.wire.etcd.expiry import RENEW, expiry
+from pathfleet.core.wire.wire import STALE
+
+#: The age of a report and the duration of a request explain smaller differences.
+_SKEW_SECONDS = 30
+#: ACME clients renew with a third of the lifetime left, which is 15 days for a certificate of 45.
+_RENEWAL_SECONDS = 10 * 86_400
+#: First release with a defect, first release without it, and the defect (from the history of multipath-tools).
+_DEFECTS = (
+    ("0.0", "0.7.2", "`show maps json` stops multipathd if there are no maps"),
+    ("0.8.5", "0.8.6", "a `multipath` section without `wwid` stops multipathd"),
+    ("0.8.8", "0.9.2", "long or slow replies of multipathd are cut or mixed up"),
+)
+_BEFORE_UPGRADE = "If I/O is queued or stalled, first restore it, because an upgrade can restart multipathd."
+
+
+@rule(
+    "version-spread",
+    "warning",
+    "Nodes run different releases of multipath-tools, which may handle an array differently.",
+    f"{_BEFORE_UPGRADE} Upgrade multipath-tools on the nodes with the older release, one node at a time.",
+    title="Nodes run different releases of multipath-tools",
+    action="upgrade the older ones",
+    in_audit="info",
+    is_advice=True,
+)
+def version_spread(examined: Examined) -> Iterator[Match]:
+    minors: dict[tuple[int, ...], dict[str, str]] = {}
+    versions = dict(_versions(examined))
+    for version in set(versions.values()):
+        _, newest = releases([version])
+        if newest is not None:
+            nodes = [node for node in versions if versions[node] == version]
+            minors.setdefault(newest[:2], {}).update(dict.fromkeys(nodes, version))
+    if len(minors) > 1:
+        seen = "; ".join(
+            f"{listed(sorted(set(of.values())))} on {listed(sorted(of))}" for _, of in sorted(minors.items())
+        )
+        yield Match(
+            "cluster", "cluster", seen, tuple(typed_names.in_order(node for of in minors.values() for node in of))
+        )
+
+
+def _versions(examined: Examined) -> Iterator[tuple[str, str]]:
+    for node in examined.nodes:
+        facts, column = examined.facts.get(node), examined.columns.get(node)
+        info = column.published.info if column else None
+        version = (facts.version if facts else None) or (info.versions.multipath_tools if info else None)
+        if version:
+            yield node, shortened(version, 60)
+
+
+@rule(
+    "version-defects",
+    "warning",
+    "This release of multipath-tools has a known defect. Your distribution may have fixed it under the same number.",
+    f"{_BEFORE_UPGRADE} "
+    "Upgrade multipath-tools on NODE. If your distribution has the fix, run "
+    "`pathfleet accept version-defects:NODE --days 365 --reason fixed`.",
+    title="multipath-tools on {nodes} has a known defect",
+    action="upgrade multipath-tools",
+    is_advice=True,
+    without_agent=f"{_BEFORE_UPGRADE} Upgrade multipath-tools on NODE, unless your distribution has the fix.",
+)
+def version_defects(examined: Examined) -> Iterator[Match]:
+    versions = dict(_versions(examined))
+    defects = {version: _known_defects(version) for version in set(versions.values())}
+    for node, version in versions.items():
+        if defects[version]:
+            yield on_node(node, f"multipath-tools {version}: {'; '.join(defects[version])}")
+
+
+def _known_defects(version: str) -> list[str]:
+    _, newest = releases([version])
+    if not newest:
+        return []
+    return [defect for since, fixed_in, defect in _DEFECTS if release(since) <= newest < release(fixed_in)]
+
+
+@rule(
+    "report-unreadable",
+    "warning",
+    "Values that the node published are invalid. Another release or program may have written them.",
+    "Install the same release of pathfleet on NODE as on the others. Then run `systemctl restart pathfleet-agent`.",
+    title="The report of {nodes} is invalid",
+    action="install the same release there",
+    plugin="UNKNOWN",
+    without_agent="Capture the node again.",
+    groups=(AGENT,),
+)
+def report_unreadable(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        wrong = [text for text in (column.published.trouble, *column.published.invalid_values) if text]
+        if wrong and not column.published.torn and not column.is_unheard:
+            yield on_node(node, "; ".join(shortened(text) for text in wrong))
+
+
+@rule(
+    "state-unreadable",
+    "warning",
+    "The node cannot read which LUNs and paths it had, so it does not notice those that are gone.",
+    "On NODE, restore the file and restart pathfleet-agent. Or check that it has all its LUNs and paths, and run "
+    "`pathfleet baseline accept --all` there.",
+    title="{nodes} cannot read its state files",
+    action="restore the file",
+)
+def state_unreadable(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        if column.unread_state:
+            yield on_node(node, "; ".join(column.unread_state))
+
+
+@rule(
+    "node-warning",
+    "warning",
+    "The node has a problem of its own, so what it reports may be incomplete.",
+    "Repair what the problem names. On NODE, `journalctl -u pathfleet-agent` has the details.",
+    title="{nodes} needs attention",
+    action="run `pathfleet status NODE`",
+    without_agent="Repair what the problem names.",
+)
+def node_warning(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        # its other warnings have rules of their own
+        warnings = [*proxmox_warnings(column)]
+        lacks_details = column.published.cut and not column.published.is_cut_lossless
+        if found := [CUT, *warnings] if lacks_details else warnings:
+            yield replace(on_node(node, "; ".join(found)), severity=None if warnings else "info")
+
+
+@rule(
+    "cluster-warning",
+    "warning",
+    "Data of the cluster is invalid or contradicts itself, so what is shown may be incomplete.",
+    "Repair what the problem names. `pathfleet store check` examines the files of the cluster store.",
+    title="The cluster needs attention",
+    action="run `pathfleet store check`",
+    without_agent="Repair what the problem names.",
+)
+def cluster_warning(examined: Examined) -> Iterator[Match]:
+    if examined.warnings:
+        yield Match("cluster", "cluster", "; ".join(examined.warnings))
+
+
+@rule(
+    "node-without-agent",
+    "info",
+    "No agent of pathfleet reports the node, and Proxmox VE leaves out the LUNs that it does not manage.",
+    "Install pathfleet on NODE. If it has pathfleet, run `systemctl start pathfleet-agent` there.",
+    title="Only Proxmox VE reports {nodes}",
+    action="install pathfleet there",
+)
+def node_without_agent(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        if column.gap and column.by_proxmox and column.doubt is None and node not in examined.forgotten:
+            yield on_node(node, column.gap)
+
+
+@rule(
+    "node-forgotten",
+    "info",
+    "The node is in the cluster, but an admin had its agent forgotten. Its paths and guests are not seen.",
+    "If NODE uses the SAN, install pathfleet there. If it is gone for good, keep it powered off, and run "
+    "`pvecm delnode NODE`.",
+    title="pathfleet does not see {nodes}",
+    action="install pathfleet there",
+)
+def node_forgotten(examined: Examined) -> Iterator[Match]:
+    for node in examined.forgotten:
+        yield on_node(node, "the node is forgotten until an agent reports it again")
+
+
+@rule(
+    "clock-skew",
+    "warning",
+    "The clock of the node differs from the others, so the ages of reports are wrong.",
+    "On NODE, run `timedatectl` and `chronyc tracking`, and repair the time synchronization.",
+    title="The clock of {nodes} differs",
+    action="repair the time synchronization",
+    is_advice=True,
+    accepted="unwatched",
+)
+def clock_skew(examined: Examined) -> Iterator[Match]:
+    for node in (node for node in examined.nodes if node not in examined.captured):
+        facts, column = examined.facts.get(node), examined.columns.get(node)
+        if column and column.is_misjudged:
+            continue
+        spoke = column.spoke_at if column else None
+        ahead = facts.time - examined.now if facts else spoke - examined.now if spoke is not None else 0
+        if ahead > _SKEW_SECONDS or (facts and -ahead > _SKEW_SECONDS):
+            yield on_node(node, f"its clock is {abs(ahead)} s {'ahead' if ahead > 0 else 'behind'}")
+
+
+@rule(
+    "certificate-expires",
+    "warning",
+    "A certificate is about to expire. After that, clients reject the API, or etcd rejects the node's reports.",
+    "On NODE, replace the file in the setting `api-certificate`, or remove `/var/lib/pathfleet/api.crt` if there is "
+    "none. Then run `systemctl restart pathfleet-agent`.",
+    title="A certificate of {nodes} is about to expire",
+    action="replace it",
+)
+def certificate_expires(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        if (info := column.published.info) is None:
+            continue
+        of_api, of_store = (
+            expiry(end, examined.now) for end in (info.api_certificate_end, info.store_certificate_end)
+        )
+        if of_store:  # the more urgent one
+            match = on_node(node, f"its certificate for etcd {of_store}")
+            yield replace(match, steps=(step(f"On NODE, {RENEW}."),))
+        elif of_api:
+            may_renew_itself = (info.api_certificate_end or 0) - examined.now >= _RENEWAL_SECONDS
+            is_advice = may_renew_itself and not examined.keeps_former_alerts
+            yield replace(on_node(node, f"it {of_api}"), is_advice=is_advice)
+
+
+@rule(
+    "config-not-applied",
+    "warning",
+    "The node has not applied the cluster configuration.",
+    "After a change, nodes need some minutes to apply it one after the other. If this stays, run `pathfleet config "
+    "status` and repair what it names. Then run `pathfleet config apply --retry`. On NODE, check `systemctl status "
+    "pathfleet-executor`.",
+    title="{nodes} has not applied the cluster configuration",
+    action="run `pathfleet config status`",
+    groups=(TOGETHER,),
+)
+def config_not_applied(examined: Examined) -> Iterator[Match]:
+    return (on_node(node, why) for node, why in _behind(examined).items() if not _awaits_turn(node, examined))
+
+
+@rule(
+    "change-incomplete",
+    "warning",
+    "The kernel or multipathd keeps a value that the configuration no longer has.",
+    "Run `pathfleet config status`, which shows the remaining step for each node.",
+    title="A configuration change is incomplete on {nodes}",
+    action="run `pathfleet config status`",
+)
+def change_incomplete(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        applied = column.published.applied
+        if applied is None or not applied.leftovers or not _reports_config(column):
+            continue
+        from pathfleet.core.config.rollout.leftover_texts import advice, fact  # noqa: PLC0415 - `status` only prints problems
+
+        match = on_node(node, shortened("; ".join(map(fact, applied.leftovers)), 500))
+        if not executor_has_stopped(column):  # or a map may have lost its paths since
+            clauses = dict.fromkeys(map(advice, applied.leftovers))
+            match = replace(match, steps=tuple(verbatim(f"On {node}, {clause}.") for clause in clauses))
+        yield match
+
+
+@rule(
+    "rollout",
+    "info",
+    "Nodes are applying a new configuration, one after the other.",
+    "Wait. `pathfleet config status` shows each node.",
+    title="Rollout: {seen}",
+    action="wait",
+)
+def rollout(examined: Examined) -> Iterator[Match]:
+    from pathfleet.core.config.rollout.stages import proves  # noqa: PLC0415 - `status` only prints
+
+    behind = _behind(examined)
+    if waiting := tuple(typed_names.in_order(node for node in behind if _awaits_turn(node, examined))):
+        reports = [column.published.applied for column in examined.columns.values()]
+        done = sum(proves(each, examined.digest) for each in reports if each)
+        yield Match("cluster", "cluster", f"{done} of {done + len(behind)} nodes", waiting, detail=rollout.meaning)
+
+
+@rule(
+    "executor-not-running",
+    "warning",
+    "The executor of the node has stopped or hangs. The node does not notice requests that the array refuses. It "
+    "applies no configuration and runs no storage task.",
+    "On NODE, check `journalctl -u pathfleet-executor`, and run `systemctl restart pathfleet-executor`.",
+    title="The executor of {nodes} has stopped",
+    action="restart pathfleet-executor",
+    groups=(REBOOT,),
+)
+def executor_not_running(examined: Examined) -> Iterator[Match]:
+    behind = _behind(examined)
+    for node, column in examined.columns.items():
+        if node not in behind and _reports_config(column) and executor_has_stopped(column):
+            found = on_node(node, f"its agent reports, but its executor has not for more than {STALE} s")
+            is_needed = examined.digest or _lacks_its_journal(column, examined)
+            yield replace(found, severity=None if is_needed else "info")
+
+
+def _lacks_its_journal(column: Column, examined: Examined) -> bool:
+    """Return whether an agent misses its executor's events. An older release would end the alert about that."""
+    log = column.published.log
+    return log is not None and log.lacks_executor and not has_older_member(examined.columns.values())
+
+
+@rule(
+    "journal-unread",
+    "warning",
+    "The node cannot read the kernel's messages. It does not notice requests that the array refuses, and can miss "
+    "a file system that stops.",
+    "On NODE, check `journalctl -u pathfleet-executor`, and that `journalctl -b -k` shows current messages. If "
+    "journald.conf drops them, correct it and restart systemd-journald. Until then, look for I/O errors in `dmesg`.",
+    title="I/O errors on {nodes} can go unnoticed: the journal is not read",
+    action="check journald and the executor",
+    delay=STALE,
+    groups=(REBOOT, TOGETHER),
+)
+def journal_unread(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        log, info = column.published.log, column.published.info
+        if not (log and log.unread and log.fault_since and info and column.online):
+            continue
+        match = on_node(node, f"the kernel's messages are not read: {shortened(log.unread, 200)}")
+        if not log.lacks_executor:
+            yield match
+        elif abs(info.time - log.fault_since) > STALE and not _has_executor_problem(column, examined):
+            yield replace(match, steps=(step(executor_not_running.remedy),), action=executor_not_running.action)
+
+
+@rule(
+    "no-executor",
+    "info",
+    "No executor responds on the node, so it cannot read the kernel's messages. I/O can fail there while all paths "
+    "look healthy.",
+    "On NODE, run `systemctl enable --now pathfleet-executor`. If you run no executor on purpose, acknowledge this.",
+    title="I/O errors on {nodes} can go unnoticed: no executor responds",
+    action="start pathfleet-executor",
+    plugin="UNKNOWN",
+    accepted="unwatched",
+)
+def no_executor(examined: Examined) -> Iterator[Match]:
+    """Yield one match for all nodes, so that a site without executors acknowledges it once."""
+    lacking = [node for node, column in examined.columns.items() if _lacks_executor(column, examined)]
+    if not lacking:
+        return
+    warned = (match.subject for match in journal_unread.find(examined))
+    explained = examined.rebooting.union(examined.planned.nodes, warned)
+    nodes = [node for node in lacking if not _has_executor_problem(examined.columns[node], examined)]
+    if nodes := typed_names.in_order(set(nodes) - explained):
+        yield Match("cluster", "cluster", f"no executor responds on {listed(nodes)}", tuple(nodes))
+
+
+def _lacks_executor(column: Column, examined: Examined) -> bool:
+    """Return whether an agent has no executor. Its report has that after a delay, and a doctor's facts at once."""
+    log, facts = column.published.log, examined.facts.get(column.node)
+    return bool(column.online and ((log and log.lacks_executor) or (facts and facts.lacks_executor)))
+
+
+def _has_executor_problem(column: Column, examined: Examined) -> bool:
+    """Return whether another rule reports that no executor runs."""
+    if column.published.applied:
+        return executor_has_stopped(column)
+    return bool(examined.digest and _not_applied(column, examined.digest))
+
+
+def _behind(examined: Examined) -> dict[str, str]:
+    """Return the nodes that have not applied the configuration, with the reason."""
+    columns = examined.columns if examined.quorate and examined.digest != "" else {}
+    return {node: why for node, column in columns.items() if (why := _not_applied(column, examined.digest))}
+
+
+def _awaits_turn(node: str, examined: Examined) -> bool:
+    column = examined.columns[node]
+    applied = column.published.applied
+    return examined.is_rolling and applied is not None and not applied.error and not executor_has_stopped(column)
+
+
+def executor_has_stopped(column: Column) -> bool:
+    """Return whether the executor is silent, by the clock of its own node."""
+    applied, info = column.published.applied, column.published.info
+    if applied is None or info is None or info.clock_stepped:
+        return False
+    boot, known_until = column.published.boot, column.published.stored_at or info.time
+    if boot and boot.new and 0 <= known_until - boot.start <= STALE:  # it starts after the agent
+        return False
+    return known_until - applied.time > STALE
+
+
+def _reports_config(column: Column) -> bool:
+    """Return whether the report about the configuration is current. It is so even if multipathd is stopped."""
+    return column.doubt is None or (column.online is True and column.daemon == Daemon.NOT_RUNNING)
+
+
+def _not_applied(column: Column, digest: str | None) -> str | None:
+    applied, info = column.published.applied, column.published.info
+    if not _reports_config(column) or column.is_nvme_only:
+        return None
+    if applied is None:
+        if digest is None or info is None or info.multipathd == Daemon.NOT_INSTALLED:
+            return None
+        return "it has never applied a configuration, because no executor runs there"
+    stopped = "; its executor has stopped" if executor_has_stopped(column) else ""
+    if applied.error:
+        return shortened(applied.error, 500) + stopped
+    if applied.digest == digest:
+        return None
+    return f"it has applied {_short(applied.digest)}, and {_short(digest)} is pending{stopped}"
+
+
+def _short(digest: str | None) -> str:
+    return f"configuration {shortened(digest, 8)}" if digest else "no cluster configuration"
+
+
+@rule(
+    "name-kept",
+    "warning",
+    "Maps on the node keep names that differ from the configuration until you confirm the rename.",
+    "Run `pathfleet config alias WWID NAME`. It lists each rename and what uses the map, and asks for confirmation.",
+    title="Maps on {nodes} keep their old names",
+    action="confirm the rename",
+    is_advice=True,
+)
+def name_kept(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items() if not examined.by_proxmox else ():
+        kept = column.published.applied.kept if _reports_config(column) and column.published.applied else ()
+        if kept:
+            seen = listed(f"{each.name} instead of {each.wanted} (LUN {each.wwid})" for each in kept)
+            yield replace(on_node(node, seen), names={"WWID": kept[0].wwid, "NAME": kept[0].wanted})
+
+
+@rule(
+    "config-drifted",
+    "warning",
+    "The node has applied the cluster configuration, but effective values of its multipathd differ.",
+    "Repair the local file that `local-config-conflict` names. Otherwise run `multipathd reconfigure` on NODE.",
+    title="The effective configuration of {nodes} differs",
+    action="repair its local file",
+    is_advice=True,
+    is_local=True,
+    needs=("files", "effective"),
+)
+def config_drifted(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items() if examined.digest else ():
+        column = examined.columns.get(node)
+        applied = column.published.applied if column else None
+        if not facts.effective or applied is None or applied.digest != examined.digest:
+            continue
+        drop_ins = render.render(
+            examined.configuration, examined.overrides, examined.digest or "", version=facts.version
+        )
+        names = next((file.text for file in facts.files if file.name.endswith(render.NAMES_FILE)), None)
+        from pathfleet.core.config import drift  # noqa: PLC0415 - `status` only prints problems
+
+        differences = drift.differences(replace(drop_ins, names=names), facts.effective)
+        differences = [value for value in differences if not (value.needs_restart and applied.leftovers)]
+        other = [str(each) for each in differences if each.proven and each.keyword != "reservation_key"]
+        if other:
+            yield on_node(node, listed(other))
+
+
+@rule(
+    "too-many-voters",
+    "warning",
+    "Each write waits for most members of etcd, which is made for at most seven. More make it slow and less stable.",
+    "Keep five members. Run `pathfleet cluster demote` on the others, one at a time, then `pathfleet cluster settings`"
+    " on all nodes.",
+    title="etcd has too many voting members",
+    action="keep five members",
+    is_advice=True,
+)
+def too_many_voters(examined: Examined) -> Iterator[Match]:
+    if examined.voters and examined.voters > MOST_VOTERS:
+        yield Match("cluster", "cluster", f"etcd has {examined.voters} voting members")
+
+
+@rule(
+    "two-voters",
+    "warning",
+    "With two members, the loss of one stops the cluster store. Nothing can be changed then, and no node can report.",
+    "Run `pathfleet cluster promote` on a client, or add a member, then `pathfleet cluster settings` on all nodes.",
+    title="etcd has only two voting members",
+    action="add a third",
+    is_advice=True,
+)
+def two_voters(examined: Examined) -> Iterator[Match]:
+    if examined.voters == 2 and len(examined.columns) > 2:
+        yield Match("cluster", "cluster", f"2 of {len(examined.columns)} nodes are voting members")

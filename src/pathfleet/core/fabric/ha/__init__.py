@@ -1,0 +1,1 @@
+"""Where the HA manager of Proxmox VE may move guests."""

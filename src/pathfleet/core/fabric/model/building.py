@@ -1,0 +1,151 @@
+"""Build the graph of the SAN from the reports of all nodes, and reuse what has not changed since the last graph.
+
+A node's *testimony* is its report of connections, with its LUNs. Its *share* is what that adds to the graph.
+Connections are numbered node by node. For example, if the first node has four, the second has the `start` 4.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from itertools import chain
+from typing import TypeVar
+
+from msgspec import Struct
+
+from pathfleet.core.fabric.model.cabling import Cabling, target_names
+from pathfleet.core.fabric.model.connections import connected_initiators, node_connections, with_parents
+from pathfleet.core.fabric.model.graph import Gap, Graph, LunGroup, Outage, Reusable, Testimony, union
+from pathfleet.core.fabric.model.lun_groups import gaps, lun_groups
+from pathfleet.core.fabric.model.measurements import Measurements, measurements
+from pathfleet.core.fabric.model.parts import Connection, ConnectionSet
+from pathfleet.core.fabric.model.timeline import Timeline, node_outages, watched_spans
+from pathfleet.core.report.cause_users import UsedDisk
+from pathfleet.core.report.notes import NO_NOTES, Notes
+
+_Item = TypeVar("_Item")
+
+
+class _NodeShare(Struct, frozen=True):
+    """The share of one node in the graph. `start` is the number of its first connection."""
+
+    testimony: Testimony
+    start: int
+    connections: tuple[Connection, ...]
+    groups: tuple[LunGroup, ...]
+    disks: tuple[tuple[UsedDisk, ConnectionSet], ...]
+    gaps: tuple[Gap, ...]
+    outages: tuple[Outage, ...]
+    measurements: Measurements
+
+
+class _Pieces(Reusable):
+    """The pieces of one graph. They never change and refer to no graph, so old graphs are freed."""
+
+    def __init__(self, cabling: Cabling, shares: Mapping[str, _NodeShare], timeline: Timeline) -> None:
+        self.cabling = cabling
+        self.shares = shares
+        self.timeline = timeline
+
+
+def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES, *, previous: Graph | None = None) -> Graph:
+    """Return the graph of all published connections.
+
+    `previous` only saves time, and can be any graph. If no part has changed, both graphs share one `parts` object.
+    """
+    if previous and isinstance(previous.reusable, _Pieces):
+        before = previous.reusable
+    else:
+        before = _Pieces(Cabling(), {}, Timeline())
+    cabling = before.cabling.updated(sorted(testimonies, key=lambda testimony: testimony.node), notes)
+    shares = _node_shares(cabling, before)
+    timeline = before.timeline.updated({node: share.outages for node, share in shares.items()})
+    return _assemble(_Pieces(cabling, shares, timeline))
+
+
+def _node_shares(cabling: Cabling, before: _Pieces) -> dict[str, _NodeShare]:
+    """Return the share of each node. Unchanged shares are reused, but a renamed target port rebuilds all."""
+    names = target_names(cabling.ports)
+    old_names = target_names(before.cabling.ports)
+    has_renamed_port = any(names[portal] != old_names[portal] for portal in names.keys() & old_names.keys())
+    reusable = {} if has_renamed_port else before.shares
+    shares = {}
+    start = 0
+    for testimony in cabling.testimonies:
+        share = reusable.get(testimony.node)
+        if share is None or share.testimony is not testimony or share.start != start:
+            share = _node_share(testimony, start, names, share)
+        shares[testimony.node] = share
+        start += len(share.connections)
+    return shares
+
+
+def _node_share(testimony: Testimony, start: int, names: Mapping[str, str], old: _NodeShare | None) -> _NodeShare:
+    """Return the share of a node whose first connection has the number `start`. `names`: those of target ports."""
+    groups = tuple(lun_groups(testimony, start))
+    disks = []
+    for disk in testimony.report.bare:
+        connection = 1 << (start + disk.over)
+        disks.append((UsedDisk(testimony.node, disk.device, disk.users, disk.wwid), connection))
+    outages = tuple(node_outages(testimony, start))
+    if old and old.outages == outages:  # the timeline keeps the old objects, so a copy would only take memory
+        outages = old.outages
+    return _NodeShare(
+        testimony=testimony,
+        start=start,
+        connections=tuple(node_connections(testimony, names)),
+        groups=groups,
+        disks=tuple(disks),
+        gaps=tuple(gaps(testimony, start)),
+        outages=outages,
+        measurements=measurements(testimony, groups, start),
+    )
+
+
+def _assemble(pieces: _Pieces) -> Graph:
+    """Return the graph that joins the cabling, the shares of all nodes and their outages."""
+    ports = pieces.cabling.ports
+    testimonies = pieces.cabling.testimonies
+    current_testimonies = [testimony for testimony in testimonies if testimony.current]
+    shares = pieces.shares.values()
+    current_shares = [share for share in shares if share.testimony.current]
+    measured = [share.measurements for share in shares]
+    return Graph(
+        # cabling
+        connections=_concatenate(share.connections for share in shares),
+        parts=pieces.cabling.parts,
+        initiators=with_parents(connected_initiators(testimonies, ports.fabric_of)),
+        targets=ports.targets,
+        fabric_of=ports.fabric_of,
+        array_of=ports.array_of,
+        aliases=ports.aliases,
+        notes=ports.notes,
+        # storage
+        luns=_concatenate(share.groups for share in current_shares),
+        last_luns=_concatenate(share.groups for share in shares if not share.testimony.current),
+        disks=_concatenate(share.disks for share in current_shares),
+        gaps=_concatenate(share.gaps for share in current_shares),
+        left_out={testimony.node: testimony.left_out for testimony in current_testimonies if testimony.left_out},
+        waiting={testimony.node: testimony.stalled for testimony in current_testimonies if testimony.stalled},
+        replaced=union(node.replaced for node in measured),
+        # measurements
+        current=union(node.current for node in measured),
+        impaired=_concatenate(node.impaired for node in measured),
+        last_slow=union(node.last_slow for node in measured),
+        even=union(node.even for node in measured),
+        unsteady=union(node.unsteady for node in measured),
+        stalled=union(node.stalled for node in measured),
+        silent=union(node.silent for node in measured),
+        stuck=_concatenate(node.stuck for node in measured),
+        waiting_disks=frozenset(_concatenate(node.waiting_disks for node in measured)),
+        pauses=dict(_concatenate(node.pauses for node in measured)),
+        resumed=dict(_concatenate(node.resumed for node in measured)),
+        # the past
+        outages=pieces.timeline.outages,
+        watched=watched_spans(testimonies),
+        reusable=pieces,
+    )
+
+
+def _concatenate(lists: Iterable[Iterable[_Item]]) -> tuple[_Item, ...]:
+    """Return the items of all lists in their order."""
+    return tuple(chain.from_iterable(lists))

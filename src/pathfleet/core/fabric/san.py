@@ -1,0 +1,503 @@
+"""The SAN from the reports of all nodes: its parts, causes of failures, and the impact of maintenance.
+
+`Fabric` takes input, follows time and keeps results. Its state is a frozen `Snapshot`, and `_answers` has the logic.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from copy import copy
+from typing import TYPE_CHECKING, Generic, TypeVar
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.fabric import windows
+from pathfleet.core.fabric.answers import cause_list, components, guest_moves, lookup, part_list, verdict, window_list
+from pathfleet.core.fabric.answers.components import FabricDocument
+from pathfleet.core.fabric.answers.lun_paths import LunPath, paths_of
+from pathfleet.core.fabric.causes.successor import successor
+from pathfleet.core.fabric.causes.watch import Seen
+from pathfleet.core.fabric.impact.answer import Answer, Impact
+from pathfleet.core.fabric.impact.residents import runs_guests
+from pathfleet.core.fabric.maintenance.maintenance import Maintenance
+from pathfleet.core.fabric.maintenance.stopwatch import Stopwatch
+from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow, Planned
+from pathfleet.core.fabric.model.building import build
+from pathfleet.core.fabric.model.graph import Connection, Graph, Part, Weakness
+from pathfleet.core.fabric.model.host import Host, silence, without_agent
+from pathfleet.core.fabric.model.ids import CauseId
+from pathfleet.core.fabric.model.last_faults import last_faults
+from pathfleet.core.fabric.model.naming import Names, part_name, ports_of, short_port_name
+from pathfleet.core.fabric.model.redundancy import WeaknessFinder
+from pathfleet.core.fabric.state import following
+from pathfleet.core.fabric.state.nodes import Nodes
+from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.fabric.windows import Window
+from pathfleet.core.matrix.causes import CauseEntry, CausesDocument
+from pathfleet.core.report import notes
+from pathfleet.core.report.cause_users import Blocking, Destinations
+from pathfleet.core.report.notes import NO_NOTES, Notes
+from pathfleet.core.storage.storagecfg import Storages
+from pathfleet.errors import Malformed
+
+if TYPE_CHECKING:
+    from pathfleet.core.matrix.column import Column
+    from pathfleet.core.matrix.expectation import Expectations
+    from pathfleet.core.use.guests.stopped import Stopped
+
+_T = TypeVar("_T")
+
+
+class _Cached(Struct, Generic[_T], frozen=True):
+    """A result with the inputs that it was computed from. It is frozen, so copies of a `Fabric` can share it."""
+
+    result: _T
+    inputs: object = None
+
+    def renewed(self, inputs: object, compute: Callable[[], _T]) -> _Cached[_T]:
+        """Return the result for these inputs. It is computed only if they differ from the last ones."""
+        result = self.result if inputs == self.inputs else compute()
+        return _Cached(result, inputs)
+
+
+class Fabric:
+    """The parts of the SAN and their causes of trouble, as of the last `follow`.
+
+    Without `has_agents`, remedies name no command that needs an agent. `further_causes` are listed with those that
+    the reports show. A `copy` can follow in another thread while the original is read.
+    """
+
+    #: The command that lists all parts.
+    parts_command = "pathfleet impact"
+
+    def __init__(self, *, has_agents: bool = True, further_causes: Iterable[CauseEntry] = ()) -> None:
+        #: The time of the causes until the next `follow`, if newer reports may be waiting for it.
+        self.pinned_at: float | None = None
+        self._notes = NO_NOTES
+        #: Why the stored notes are not used, None if they are.
+        self.trouble: str | None = None
+        #: The stored maintenance windows, and why they are unknown.
+        self.windows: tuple[Window, ...] = ()
+        self.windows_trouble: str | None = None
+        #: Members without a column because their agent was removed, each with whether it is online.
+        self.forgotten: Mapping[str, bool | None] = {}
+        #: The names of the users that forgotten nodes reported last.
+        self.last_users: Mapping[str, tuple[str, ...]] = {}
+        #: The guests of Proxmox VE by their configurations, None unless these were read.
+        self.stopped: Stopped | None = None
+        #: Whether it follows only one node of a cluster, and whether the platform has guests that can be `stopped`.
+        self.is_alone = self.expects_guests = False
+        #: The node that it follows, if not even the last reports of the others are known.
+        self.only_node: str | None = None
+        #: Where files expect LUNs.
+        self.expectations: Expectations = {}
+        self.storages = Storages({})
+        #: What texts call the LUNs, by WWID.
+        self.labels: Mapping[str, str] = {}
+
+        empty = build(())
+        self._followed = Snapshot(
+            nodes=Nodes(),
+            graph=empty,
+            maintenance=Maintenance((), empty, 0),
+            has_agents=has_agents,
+            further_causes=tuple(further_causes),
+        )
+        #: What the graph was built from, None before the first `follow`.
+        self._graph_inputs: object = None
+        #: The titles of the causes at the last `follow`, by id.
+        self._titles: Mapping[str, str] = {}
+        #: Copies share it, so that a measurement goes on when a copy replaces the original.
+        self._stopwatch = Stopwatch()
+        self._causes = _Cached(CausesDocument((), ()))
+        self._planned = _Cached(Planned())
+        self._unsafe_windows: _Cached[tuple[tuple[int, str], ...]] = _Cached(())
+        self._weakness_finder = WeaknessFinder()
+        self._last_faults: _Cached[Mapping[str, tuple[str, ...]]] = _Cached({})
+        self._weaknesses: _Cached[tuple[Weakness, ...]] = _Cached(())
+
+    @property
+    def _snapshot(self) -> Snapshot:
+        """The result of the last `follow`, with the attributes that callers can set as they are now."""
+        return replace(
+            self._followed,
+            notes=self._notes,
+            notes_trouble=self.trouble,
+            windows_trouble=self.windows_trouble,
+            forgotten=self.forgotten,
+            last_users=self.last_users,
+            stopped=self.stopped,
+            expectations=self.expectations,
+            storages=self.storages,
+            labels=self.labels,
+            is_partial=self.is_partial,
+            only_node=self.only_node,
+        )
+
+    @property
+    def _graph(self) -> Graph:
+        return self._followed.graph
+
+    @property
+    def _seen(self) -> Seen:
+        return self._followed.seen
+
+    # Input and time
+
+    def note(self, content: bytes | None) -> None:
+        """Read names and letters of parts from the content of `notes.FILE`. If it is damaged, the old ones stay."""
+        try:
+            self._notes = notes.decode(content)
+            self.trouble = None
+        except Malformed as error:
+            self.trouble = str(error)
+
+    def plan(self, content: bytes | None) -> None:
+        """Read the maintenance windows from the content of `windows.FILE`. If it is damaged, none count."""
+        try:
+            self.windows = windows.decode(content)
+            self.windows_trouble = None
+        except Malformed as error:
+            self.windows = ()
+            self.windows_trouble = str(error)
+
+    def follow(
+        self, columns: Mapping[str, Column], now: float, *, is_first: bool = False, is_store_lost: bool = False
+    ) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        """Update the causes from the current columns. Return the titles of causes that began and that ended.
+
+        `is_first`: not all nodes have been read yet, so it is unknown when a cause began. `is_store_lost`: the columns
+        are out of date.
+        """
+        self.pinned_at = None
+        nodes_before = self._followed.nodes
+        san = following.with_columns(self._followed, columns, now, is_store_lost=is_store_lost)
+        self._followed = san
+
+        graph_inputs = (san.nodes.testimonies, san.troubles, self._notes, self.windows)
+        are_causes_unchanged = graph_inputs == self._graph_inputs and not following.is_outdated(san)
+        if are_causes_unchanged:
+            if san.nodes is not nodes_before:  # a node can report the name of an array later than its paths
+                self._followed = following.with_array_names(san)
+            return (), ()
+
+        is_first = is_first or self._graph_inputs is None
+        san = following.with_graph(san, self.graph(self._notes), self.windows, is_first=is_first)
+        self._followed = following.with_array_names(san)
+        self._graph_inputs = graph_inputs
+        return self._update_titles(now)
+
+    def _update_titles(self, now: float) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        """Keep the titles of the current causes. Return those that began and that ended since the last call."""
+        before = self._titles
+        self._titles = {cause.id: cause.title for cause in self.causes(now).causes}
+        began = tuple(title for cause_id, title in self._titles.items() if cause_id not in before)
+        ended = tuple(title for cause_id, title in before.items() if cause_id not in self._titles)
+        return began, ended
+
+    def graph(self, stored: Notes) -> Graph:
+        """Return the SAN as it is with these notes."""
+        san = self._followed
+        graph = build(san.nodes.testimonies.values(), stored, previous=san.graph)
+        return replace(graph, clock_offsets=san.nodes.clock_offsets)
+
+    def under(self, stored: tuple[Window, ...], now: float) -> Fabric:
+        """Return a copy of this SAN that has the `stored` maintenance windows instead of its own."""
+        other = copy(self)
+        other.windows = stored
+        other.windows_trouble = None
+        other.follow(self._followed.nodes.columns, now, is_store_lost=self.is_store_lost)
+        return other
+
+    def with_columns(self, columns: Mapping[str, Column], now: int) -> Fabric:
+        """Return a copy of this SAN in which some nodes have other columns."""
+        other = copy(self)
+        other.follow({**self._followed.nodes.columns, **columns}, now, is_store_lost=self.is_store_lost)
+        return other
+
+    # The store and the nodes
+
+    @property
+    def columns(self) -> Mapping[str, Column]:
+        """The reports of the nodes, with their doubts."""
+        return self._followed.nodes.columns
+
+    @property
+    def is_store_lost(self) -> bool:
+        """Whether the reports may be out of date because the store fails."""
+        return self._followed.store_lost_at is not None
+
+    @property
+    def stored_notes(self) -> Notes:
+        """The notes as the store has them."""
+        return self._notes
+
+    @property
+    def has_new_ids(self) -> bool:
+        """Whether fabrics, arrays or ports have ids that the stored notes do not keep yet."""
+        return self._graph.notes != self._notes
+
+    @property
+    def unknown(self) -> tuple[str, ...]:
+        """The nodes of whose connections nothing is known now."""
+        return self._followed.nodes.unknown
+
+    def why_unknown(self, nodes: Iterable[str]) -> list[str]:
+        """Return the reasons why nothing is known now of the LUNs of these nodes."""
+        known = self._followed.nodes
+        agentless, silent = [], {}
+        for node in nodes:
+            if node in known.hosts and known.hosts[node].lacks_agent:
+                agentless.append(node)
+            else:
+                silent[node] = known.broken_daemon(node)
+        reasons = silence(silent)
+        return [*reasons, f"{without_agent(agentless)}; install it"] if agentless else reasons
+
+    def host(self, node: str) -> Host:
+        """Return a node as it last reported."""
+        return self._followed.nodes.hosts[node]
+
+    @property
+    def clock_offsets(self) -> Mapping[str, int]:
+        """The seconds by which the clocks of some nodes seem to be ahead."""
+        return self._followed.nodes.clock_offsets
+
+    # Parts and their names
+
+    @property
+    def parts(self) -> Mapping[str, Part]:
+        """All parts by id."""
+        return self._graph.parts
+
+    @property
+    def names(self) -> Names:
+        """The names of LUNs and arrays."""
+        return self._snapshot.names(self.own_names, self.blocking)
+
+    @property
+    def own_names(self) -> Mapping[str, str]:
+        """The names that admins gave to parts, to LUNs and to the cluster, by id."""
+        return self._notes.names
+
+    def named(self, name: str, *, for_change: bool = False) -> list[Part]:
+        """Return the parts with this id or name. Raises NotFound.
+
+        A title from outputs, such as `switch 1 of fabric A`, works too, but not `for_change`.
+        """
+        return part_list.named(self._snapshot, self, name, for_change=for_change)
+
+    def listing(self, *, for_people: bool = False, with_labels: bool = False) -> list[tuple[str, ...]]:
+        """Return the rows of the table of all parts. States `for_people` can differ from the words of the API."""
+        return list(
+            components.listing(
+                self._graph, self._seen.causes, self.names, for_people=for_people, with_labels=with_labels
+            )
+        )
+
+    def paths(self, wwid: str) -> dict[str, tuple[LunPath, ...]]:
+        """Return the paths of a LUN by node."""
+        return paths_of(wwid, self._graph, self._seen.causes)
+
+    def array_name(self, wwid: str) -> str | None:
+        """Return the name of the array or arrays of a LUN, None if its paths are unknown."""
+        return part_list.array_name(self._snapshot, self, wwid)
+
+    def lun_arrays(self) -> dict[str, tuple[str, str]]:
+        """Return the id and the name of the array of each LUN whose paths are known."""
+        return part_list.lun_arrays(self._snapshot, self)
+
+    def is_replaced(self, part: Part) -> bool:
+        """Return whether newer paths have replaced all those that a part has lost."""
+        return self._followed.graph.is_replaced(part.through)
+
+    def connections(self, parts: Iterable[Part]) -> list[Connection]:
+        """Return the connections through any of these parts."""
+        return part_list.connections(self._snapshot, parts)
+
+    def with_device(self, device: str) -> list[Part]:
+        """Return the HBA ports or NICs of all nodes that the kernel calls so, such as `host2` or `ens1`."""
+        return lookup.find_by_device(self._graph, device)
+
+    def state(self, part: Part) -> tuple[components.PartState, str]:
+        """Return the state of a part as people see it, and its text."""
+        return components.part_state(part, self._graph, self._seen.causes)
+
+    def luns_through(self, part: Part) -> dict[str, set[str]]:
+        """Return by node the LUNs that have or had a path through a part."""
+        return part_list.luns_through(self._snapshot, part)
+
+    def short_port_name(self, port_id: str) -> str:
+        """Return the name of a port within its node or array, such as `host2`."""
+        return short_port_name(port_id, self._graph, self.names)
+
+    def port_device(self, part_id: str) -> str | None:
+        """Return the SCSI host or the network interfaces of an initiator port, None for other parts."""
+        return part_list.port_device(self._snapshot, part_id)
+
+    def ports(self, part: Part) -> list[str]:
+        """Return the ports of a controller or at a switch, with their names."""
+        return ports_of(part, self._graph, self.names)
+
+    def title(self, part: Part) -> str:
+        """Return a part for use within a sentence."""
+        return part_name(part, self._graph, self.names)
+
+    def known_as(self, part: Part) -> tuple[str, ...]:
+        """Return the WWNs or IP networks of a fabric, or of a switch's fabric."""
+        return components.known_as(part, self._graph)
+
+    @property
+    def weaknesses(self) -> tuple[Weakness, ...]:
+        """Where nodes have less redundancy than their peers."""
+        san = self._followed
+        graph_version = san.maintenance  # a new object with each graph, and cheaper to compare
+        self._weaknesses = self._weaknesses.renewed(
+            graph_version, lambda: self._weakness_finder.find(san.graph, self.names)
+        )
+        return self._weaknesses.result
+
+    @property
+    def last_faults(self) -> Mapping[str, tuple[str, ...]]:
+        """By silent node, what was down in its last report."""
+        san = self._followed
+        self._last_faults = self._last_faults.renewed(san.maintenance, lambda: last_faults(san.graph, self.names))
+        return self._last_faults.result
+
+    # Causes
+
+    def causes(self, now: float) -> CausesDocument:
+        """Return the current causes, the worst first."""
+        san = self._snapshot
+        # time stands still while newer reports cannot arrive, so that no cause is called final without them
+        now = san.store_lost_at or self.pinned_at or now
+        self._causes = self._causes.renewed(cause_list.cache_key(san, now), lambda: cause_list.causes(san, self, now))
+        return self._causes.result
+
+    def appeared(self, cause: str) -> int | None:
+        """Return since when a failed part has been visible as a cause, None for other problems."""
+        settling = self._seen.settling.get(cause)
+        return int(settling.appeared) if settling else None
+
+    def is_common_loss(self, cause: str) -> bool:
+        """Return whether the part of one node failed together with connections of many other nodes."""
+        settling = self._seen.settling.get(cause)
+        return settling is not None and settling.is_common_loss
+
+    def successor(self, former: str) -> str | None:
+        """Return the id of the cause in which a former one goes on, None if it has ended."""
+        return successor(former, self._seen.causes, self._graph, self._snapshot.failed_connections.get(former, ()))
+
+    def unresolved(self, former: str) -> str | None:
+        """Return `closed` or `no-longer-expected` for the id of a former cause, None if it is known to be repaired."""
+        return cause_list.ending_without_repair(self._snapshot, self, former)
+
+    def is_unmeasured(self, former: str) -> bool:
+        """Return whether a former cause is a slow part that has not been measured to be as fast as its siblings."""
+        return cause_list.is_unmeasured(self._snapshot, CauseId.parse(former))
+
+    # Whether parts may be taken out
+
+    def impact(self, components: Iterable[str], *, partner_online: bool = False) -> Impact:
+        """Return the effect of taking out these parts. Raises NotFound for an unknown part.
+
+        `partner_online`: an admin has checked on the array that the other controllers work.
+        """
+        return self.summed_up(self.effect(components, partner_online=partner_online))
+
+    def effect(self, components: Iterable[str], *, partner_online: bool = False) -> Impact:
+        """Return the `impact` without its summary, for a caller that adds to it. Raises NotFound."""
+        return verdict.effect(self._snapshot, self, components, partner_online=partner_online)
+
+    def summed_up(self, found: Impact) -> Impact:
+        """Return an `effect` with its summary."""
+        return verdict.summed_up(self._snapshot, self, found)
+
+    def document(self, *, with_answers: bool = False) -> FabricDocument:
+        """Return all parts with their states, and on request whether each can be taken out alone."""
+        return verdict.document(self._snapshot, self, with_answers=with_answers)
+
+    # Maintenance windows
+
+    @property
+    def planned(self) -> Planned:
+        """The open maintenance windows with their progress."""
+        san = self._snapshot
+        inputs = (san.maintenance, self.unknown, san.nodes.hosts, san.labels)
+        self._planned = self._planned.renewed(inputs, lambda: window_list.planned(san, self))
+        return self._planned.result
+
+    @property
+    def rechecked(self) -> Planned:
+        """The open maintenance windows, with a warning for each whose work is no longer safe."""
+        san = self._snapshot
+        inputs: list[object] = [san.maintenance]  # a new object whenever the SAN changes
+        if self._unsafe_windows.result:  # the last warnings name users and LUNs, which can change too
+            inputs += [san.nodes.columns, san.labels]
+        self._unsafe_windows = self._unsafe_windows.renewed(inputs, lambda: tuple(self.window_warnings("no")))
+        return replace(self.planned, unsafe=self._unsafe_windows.result)
+
+    def window_warnings(self, *wanted: Answer) -> Iterator[tuple[int, str]]:
+        """Yield the number and a warning for each open window whose `impact` now has one of the `wanted` answers."""
+        return window_list.window_warnings(self, wanted)
+
+    def all_windows(self) -> list[MaintenanceWindow]:
+        """Return the open maintenance windows, then the ended ones from the latest on. Raises Malformed."""
+        return window_list.all_windows(self._snapshot, self)
+
+    def completed(self, window: Window) -> Window:
+        """Fill in a window before it starts: its parts in words, and the paths that must return."""
+        return window_list.completed(self._snapshot, self, window)
+
+    def as_if_open(self, components: Iterable[str], seconds: int, now: int) -> MaintenanceWindow:
+        """Return the progress that a new window for these parts would have. Raises NotFound."""
+        window = Window(id=0, parts=tuple(components), subject="", start=now, until=now + seconds, reason="")
+        with_window = self.under((*self.windows, self.completed(window)), now)
+        return with_window.planned.windows[-1]
+
+    def outlook(self, components: Iterable[str], seconds: int, now: int) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        """Return the ports that a window for these parts covers, and the warnings before its start."""
+        return window_list.ports_and_warnings(self._snapshot, self, self.as_if_open(components, seconds, now))
+
+    def quiet_seconds(self, found: MaintenanceWindow, now: float, ticks: float) -> float:
+        """Return for how many seconds all paths of the open window `found` have been back, -1 while any is missing.
+
+        `ticks` is a monotonic time, which keeps the result right if the clock `now` jumps.
+        """
+        (stored_window,) = (window for window in self._followed.windows if window.id == found.id)
+        return_times = self._followed.maintenance.returns(found.id)
+        return self._stopwatch.quiet(stored_window, found.steady_since, return_times, now, ticks)
+
+    # Guests
+
+    def guests(self, components: Iterable[str]) -> tuple[str, ...]:
+        """Return warnings about the guests that run or may run on the nodes among these parts, which are ids."""
+        return tuple(guest_moves.guest_warnings(self._snapshot, components))
+
+    def has_guests(self, components: Iterable[str]) -> bool:
+        """Return whether guests are known to run on a node among these parts, which are ids."""
+        return any(runs_guests(host) for host in self._followed.nodes.among(components))
+
+    def use_without_maps(self, components: Iterable[str]) -> tuple[str, ...]:
+        """Return warnings about what may use LUNs without a map on the nodes among these parts, which are ids."""
+        return tuple(guest_moves.use_without_maps(self._snapshot, self, components))
+
+    def destinations(
+        self, nodes: Iterable[str], without: Sequence[Part] = (), *, only: Collection[str] = ()
+    ) -> tuple[Destinations, ...]:
+        """Return where the guests of these nodes have paths, once the parts `without` are taken out.
+
+        `only` has the names of the guests, unless all are wanted.
+        """
+        return guest_moves.destinations(self._snapshot, self, nodes, without, only)
+
+    @property
+    def is_partial(self) -> bool:
+        """Whether the other nodes, or the platform's stopped guests, have not been read."""
+        return self.is_alone or (self.expects_guests and self.stopped is None)
+
+    @property
+    def blocking(self) -> Blocking | None:
+        """The function that finds the stopped guests which need LUNs, None unless their configurations were read."""
+        return self._snapshot.blocking()

@@ -1,0 +1,289 @@
+"""Turn the columns of the matrix into what the SAN needs of each node: connections, users, and why it is silent.
+
+A column has all that a node has published. Its testimony is its report of connections, with the WWIDs of their LUNs.
+Its `doubt` says why the state of its LUNs is unknown, for example because its report is stale.
+It `is_unheard` if the store is at fault for that, and `is_misjudged` if our own clock is.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from copy import copy
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.fabric.causes.clocks import offset_after
+from pathfleet.core.fabric.causes.troubles import NodeTrouble, StoreTrouble
+from pathfleet.core.fabric.impact.reboot import RebootingNode
+from pathfleet.core.fabric.model import ids
+from pathfleet.core.fabric.model.graph import Graph, Part, Testimony
+from pathfleet.core.fabric.model.host import Host
+from pathfleet.core.fabric.model.naming import UNPLACED
+from pathfleet.core.fabric.state.next_boot import next_boot
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.report import users
+from pathfleet.core.report.examination import EMPTY, REJECTING, Examination
+from pathfleet.core.report.fabric import NO_PATH, UNNAMED, FabricReport, is_same, profiles_of
+from pathfleet.core.report.users import Users
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.use import reports
+from pathfleet.core.wire.wire import STALE
+
+_BROKEN_DAEMON_STATES: Final = (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
+
+
+class _Node(Struct, frozen=True, eq=False):
+    """All that follows from one column. It stays the same object until the column changes or becomes stale."""
+
+    column: Column
+    testimony: Testimony | None
+    #: Whether its connections are known now.
+    is_known: bool
+    clock_offset: int
+    host: Host
+    current_users: Users | None
+    last_users: Users | None
+    silence: NodeTrouble | None
+
+
+class Nodes:
+    """The nodes of the SAN at one moment."""
+
+    def __init__(self) -> None:
+        self._index({})
+
+    def _index(self, nodes: Mapping[str, _Node]) -> None:
+        """Set the nodes, and collect once what the questions need of all of them."""
+        self._nodes = nodes
+        self.columns: Mapping[str, Column] = {name: node.column for name, node in nodes.items()}
+        #: The connections of each node that has published any.
+        self.testimonies = {name: node.testimony for name, node in nodes.items() if node.testimony}
+        #: The seconds by which the clocks of some nodes seem to be ahead.
+        self.clock_offsets = {name: node.clock_offset for name, node in nodes.items() if node.clock_offset}
+        #: The nodes of whose connections nothing is known now.
+        self.unknown = tuple(in_order(name for name, node in nodes.items() if not node.is_known))
+        self._hosts = {name: node.host for name, node in nodes.items()}
+        self._current_users = {name: node.current_users for name, node in nodes.items() if node.current_users}
+        self._silences = [node.silence for node in nodes.values() if node.silence]
+        self._columns_with_clock_warning = [column for column in self.columns.values() if column.clock]
+
+    def updated(self, columns: Mapping[str, Column], now: float) -> Nodes:
+        """Return the nodes with these columns. What has not changed stays the same object, including the whole."""
+        nodes = {name: _updated_node(self._nodes.get(name), column, now) for name, column in columns.items()}
+        if list(nodes.values()) == list(self._nodes.values()):
+            return self
+        updated = copy(self)
+        updated._index(nodes)  # noqa: SLF001
+        return updated
+
+    @property
+    def hosts(self) -> Mapping[str, Host]:
+        """Each node as it last reported."""
+        return self._hosts
+
+    def among(self, components: Iterable[str]) -> list[Host]:
+        """Return the host for each id of the form `node:NAME`. Other ids and unknown names are skipped."""
+        return [self.hosts[node] for node in ids.nodes_among(components) if node in self.columns]
+
+    def broken_daemon(self, node: str) -> Daemon | None:
+        """Return the state of multipathd, if a node is silent only because that does not work."""
+        return self.columns[node].broken_daemon if node in self.columns else None
+
+    def tells(self, node: str) -> bool:
+        """Return whether the connections of a node are known now."""
+        return node in self._nodes and self._nodes[node].is_known
+
+    def troubles(self, *, is_store_lost: bool) -> Iterator[StoreTrouble | NodeTrouble]:
+        """Yield why nothing is known now of the LUNs of some nodes: the store, a clock, or the node itself."""
+        if is_store_lost:
+            hidden_by_store = [
+                column for column in self.columns.values() if _has_unknown_luns(column) and column.is_unheard
+            ]
+            if hidden_by_store:
+                yield _store_trouble(hidden_by_store)
+        yield from self._own_clock_troubles()
+        yield from self._silences
+
+    def _own_clock_troubles(self) -> Iterator[NodeTrouble]:
+        """Yield a trouble for our own node if its clock differs from that of most nodes."""
+        for column in self._columns_with_clock_warning:
+            if column.doubt:  # `_silence` deals with such a node
+                continue
+            if column.clock and column.is_clock_wrong:
+                yield NodeTrouble(column.node, column.clock.says, is_ahead=True)
+
+    def current_users(self) -> Mapping[str, Users]:
+        """Return the users of LUNs by node, where an agent reports them now."""
+        return self._current_users
+
+    def last_reported_users(self) -> Mapping[str, Users]:
+        """Return the users of LUNs by node, including those of silent nodes."""
+        return {name: node.last_users for name, node in self._nodes.items() if node.last_users}
+
+    def rebooting(self, parts: Iterable[Part], graph: Graph) -> Iterator[RebootingNode]:
+        """Yield the prediction for the next boot of each node among these parts."""
+        for part in parts:
+            if part.kind == "node" and part.name in self.columns:
+                yield next_boot(self.columns[part.name], graph)
+
+
+def _updated_node(before: _Node | None, column: Column, now: float) -> _Node:
+    """Return the node of a column. It is `before` if neither the column nor the freshness of its report changed."""
+    is_current = _has_current_connections(column, now)
+    last_testimony = before.testimony if before else None
+    was_current = last_testimony is not None and last_testimony.current
+    if before and before.column is column and is_current == was_current:
+        return before
+
+    testimony = _testimony(column, last_testimony, is_current=is_current)
+    has_paths = testimony is not None and testimony.wwids is not None
+    last_users = None if column.by_proxmox else reports.of_running_agent(column)
+    active = reports.without_leftovers(last_users) if last_users else None
+    return _Node(
+        column=column,
+        testimony=testimony,
+        is_known=is_current and has_paths and column.doubt is None,
+        clock_offset=_clock_offset(before, column, now) if before else 0,
+        host=_host(column, last_users),
+        current_users=active if reports.is_current(column) else None,
+        last_users=active,
+        silence=_silence(column),
+    )
+
+
+def _has_current_connections(column: Column, now: float) -> bool:
+    """Return whether the agent of a node is running, and the store has a recent report of its connections."""
+    report = column.published.fabric
+    if report is None or not column.online or column.is_unheard or column.has_stopped:
+        return False
+    return abs(now - report.time) <= STALE
+
+
+def _clock_offset(before: _Node, column: Column, now: float) -> int:
+    """Return the clock offset of a node. Only a report that has just arrived can change it."""
+    report = column.published.fabric
+    last_report = before.column.published.fabric
+    if report is None or last_report is None or report.time == last_report.time:
+        return before.clock_offset
+    return offset_after(before.clock_offset, report.time, now)
+
+
+def _testimony(column: Column, before: Testimony | None, *, is_current: bool) -> Testimony | None:
+    """Return the published connections of a node, None if it has none. If they have not changed, it is `before`."""
+    report = column.published.fabric
+    if report is None:
+        return None
+    if before and before.current == is_current and is_same(before.report, report):
+        report = before.report  # a new time alone is no change
+    testimony = replace(_paired_with_luns(report, column, before), current=is_current, stalled=column.stalled)
+    if examination := column.published.examination:
+        testimony = _with_findings(testimony, examination)
+    return before if before == testimony else testimony
+
+
+def _with_findings(testimony: Testimony, examination: Examination) -> Testimony:
+    """Add what a node found by examining itself: missing logins, and paths that reject requests or have size 0."""
+    has_known_luns = testimony.wwids is not None  # missing logins can only be matched to known LUNs
+    return replace(
+        testimony,
+        left_out=examination.not_logged_in if has_known_luns else None,
+        rejecting=examination.traits.get(REJECTING, ""),
+        empty=examination.traits.get(EMPTY, ""),
+    )
+
+
+def _paired_with_luns(report: FabricReport, column: Column, before: Testimony | None) -> Testimony:
+    """Return the connections in `report` with the WWIDs that they belong to.
+
+    Maps and connections are two values, written one after the other. Until they fit, the pair from `before` stands,
+    with the remark UNPLACED: some LUNs may have no known connections.
+    """
+    wwids = column.counted_by(report)  # None if the two do not fit
+    if wwids is not None:  # empty without multipathd, when there are only ports and sessions
+        return Testimony(column.node, report, wwids, lacks=_why_incomplete(column, report, wwids))
+    if before and before.wwids is not None:
+        return Testimony(column.node, before.report, before.wwids, lacks=UNPLACED)
+    return Testimony(column.node, report, wwids=None, lacks=UNPLACED)
+
+
+def _why_incomplete(column: Column, report: FabricReport, wwids: tuple[str, ...]) -> str | None:
+    """Return why a report of connections does not account for all maps of its node, None if it does.
+
+    UNPLACED: it covers only some LUNs, the `wwids`. UNNAMED: a map has working paths, but over no reported connection.
+    """
+    if len(wwids) < len({*column.maps, *column.had}):
+        return UNPLACED
+    for profile, luns in profiles_of(report, wwids):
+        uses_connections = bool(profile.strip(NO_PATH))  # a profile has one letter for each connection
+        if uses_connections:
+            continue
+        if any(column.maps[wwid].paths_active for wwid in luns if wwid in column.maps):
+            return UNNAMED
+    return None
+
+
+def _host(column: Column, last_users: Users | None) -> Host:
+    """Return a node as it last reported."""
+    published = column.published
+    return Host(
+        node=column.node,
+        is_silent=column.doubt is not None,
+        maps=column.maps,
+        details=column.details,
+        start=published.info.start if published.info else None,
+        boot=published.boot,
+        users=_trusted_users(column, last_users),
+        bare=published.fabric.bare if published.fabric else (),
+        ctrl_loss_tmo=published.examination.ctrl_loss_tmo if published.examination else None,
+        broken_daemon=column.broken_daemon,
+        lacks_agent=column.by_proxmox and published.info is None,
+        failed_io=published.failed_io,
+    )
+
+
+def _trusted_users(column: Column, last_users: Users | None) -> Users | None:
+    """Return the users that a node reported last, None if its agent could not determine them."""
+    published = column.published
+    if column.by_proxmox:  # the report comes from Proxmox VE instead of our agent
+        return None
+    if published.info is None or published.trouble:  # the agent's report is missing or unreadable
+        return None
+    if column.misses_users:  # without multipathd, the agent finds no maps, and so no users
+        return None
+    if last_users is None and users.KEY not in published.values:
+        return Users()  # a node that never had users does not write the key
+    return last_users
+
+
+def _has_unknown_luns(column: Column) -> bool:
+    """Return whether a node has or had LUNs, and their state is unknown."""
+    return bool(column.doubt and (column.maps or column.had))
+
+
+def _silence(column: Column) -> NodeTrouble | None:
+    """Return why the LUNs of a node are unknown. None if they are known, or if the store or our clock is at fault."""
+    if not _has_unknown_luns(column):
+        return None
+    if column.is_unheard or column.is_misjudged:
+        return None
+    is_daemon_stopped = column.online and column.daemon in _BROKEN_DAEMON_STATES
+    return NodeTrouble(
+        node=column.node,
+        reason=column.doubt or "",
+        luns=column.unknown_luns,
+        daemon=Daemon(column.daemon) if is_daemon_stopped else None,
+        is_ahead=column.is_ahead,
+        doubt_kind=column.doubt_kind,
+    )
+
+
+def _store_trouble(hidden_by_store: Sequence[Column]) -> StoreTrouble:
+    """Return the failure of the store, with the nodes and LUNs that it hides."""
+    nodes = in_order(column.node for column in hidden_by_store)
+    wwids = set[str]()
+    for column in hidden_by_store:
+        wwids.update(column.maps, column.had)
+    return StoreTrouble(tuple(nodes), tuple(sorted(wwids)))

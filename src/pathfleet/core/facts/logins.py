@@ -1,0 +1,118 @@
+"""The logins of a node that give no path: automatic node records without a session, and sessions without a disk."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from functools import cache
+from ipaddress import ip_address, ip_network
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import astuple
+
+from pathfleet.core.facts.boot import units
+from pathfleet.core.facts.boot.facts import ISCSI, BootFacts, Login, Session, ip_of
+from pathfleet.core.text.remedy import is_plain
+
+#: A node publishes no more sessions of one kind.
+MOST: Final = 8
+
+
+class Pathless(Struct, frozen=True, omit_defaults=True):
+    """Node records without a session that are `lacking` for LUNs or may be `stale`, and `diskless` sessions."""
+
+    lacking: tuple[Session, ...] = ()
+    stale: tuple[Session, ...] = ()
+    diskless: tuple[Session, ...] = ()
+    #: The automatic records of a node that has no iSCSI session at all, also those of routed portals.
+    unopened: tuple[Session, ...] = ()
+
+
+def pathless(boot: BootFacts, diskless: Iterable[Session], networks: Mapping[str, str]) -> Pathless | None:
+    """Return the logins without a path, None if there are none. `networks` has that of each address of the node."""
+    network_of = cache(lambda address: _network_of(address, networks))
+    # programs that attach volumes leave records and idle sessions behind
+    programs = [owner for owner in boot.owners if owner in units.OWNERS.values() and owner != units.PROXMOX]
+    in_use = defaultdict[str, set[str]](set)
+    for session in boot.sessions:
+        in_use[session.target].add(session.address)
+
+    def is_owned(session: Session) -> bool:
+        return any(program.may_open(session) for program in programs)
+
+    def is_lacking(record: Session) -> bool:
+        """Arrays also announce their management ports, and a host name or IPv6 address can stand for any portal."""
+        others = in_use[record.target]
+        is_distinct = all(ip_of(other) not in (None, ip_of(record.address)) for other in others)
+        is_alone = [":" in other for other in others] == [":" in record.address]
+        return is_distinct and (is_alone or network_of(record.address) in map(network_of, others))
+
+    records = {record for record in _unopened(boot, network_of) if in_use[record.target] or not is_owned(record)}
+    lacking = {record for record in records if is_lacking(record) and not is_owned(record)}
+    stale, idle = records - lacking, {session for session in diskless if not is_owned(session)}
+    unopened = set[Session]()
+    if networks and not _iscsi_sessions(boot):
+        unopened = records or {login.to for login in _automatic(boot) if not is_owned(login.to)}
+    kinds = [tuple(sorted(sessions, key=astuple)[:MOST]) for sessions in (lacking, stale, idle, unopened)]
+    return Pathless(*kinds) if any(kinds) else None
+
+
+def _unopened(boot: BootFacts, network_of: Callable[[str], str | None]) -> Iterator[Session]:
+    """Yield the automatic records of portals or ifaces without a session (open-iscsi, `login_by_startup`).
+
+    Discovery makes a record for each portal and iface, even if no route joins them.
+    """
+    sessions = _iscsi_sessions(boot)
+    if not all(session.address for session in sessions):
+        return
+    portals, targets = {*map(_portal, sessions)}, {session.target for session in sessions}
+    reached = defaultdict[str, set[str | None]](set)
+    for session in sessions:
+        reached[session.iface].add(network_of(session.address))
+    records = defaultdict[tuple[str | None, ...], list[Session]](list)
+    for login in _automatic(boot):
+        if network_of(login.to.address) and not (login.leading and login.to.target in targets):
+            records[_portal(login.to)].append(login.to)
+    if records.keys() <= portals and not reached[""]:
+        bound = (record for of_portal in records.values() for record in of_portal if record.iface != "default")
+        yield from (record for record in bound if not reached[record.iface])
+    for of_portal in (records[portal] for portal in records.keys() - portals):
+        near = [record for record in of_portal if network_of(record.address) in reached[record.iface]]
+        yield from near or [record for record in of_portal if not reached[record.iface]] or of_portal
+
+
+def _iscsi_sessions(boot: BootFacts) -> list[Session]:
+    return [session for session in (*boot.sessions, *boot.unused) if session.transport in (ISCSI, "")]
+
+
+def _automatic(boot: BootFacts) -> list[Login]:
+    # /etc and /var/lib can both have a record, and only one of them counts
+    manual = {login.to for login in boot.logins if login.startup != "automatic"}
+    return [login for login in boot.logins if login.to.transport == ISCSI and login.to not in manual]
+
+
+def _portal(session: Session) -> tuple[str | None, ...]:
+    return session.target, ip_of(session.address), session.port
+
+
+def _network_of(portal: str, networks: Mapping[str, str]) -> str | None:
+    """Return the node's network with a portal. A NAS can announce an address of the node, such as that of Docker."""
+    with suppress(ValueError):
+        address = ip_address(ip_of(portal) or "")
+        if not (address.is_link_local or address.is_loopback or str(address) in networks):
+            return next((network for network in networks.values() if address in ip_network(network)), None)
+    return None
+
+
+def record_commands(records: Iterable[Session], operation: str) -> str:
+    """Return a command in backticks for each iSCSI node record. `operation` is its end, such as `--login`."""
+    return " and ".join(dict.fromkeys(f"`iscsiadm -m node {_selector(record)} {operation}`" for record in records))
+
+
+def _selector(record: Session) -> str:
+    if not all(map(is_plain, (record.target, record.address, record.port, record.iface))):
+        return "-T TARGET -p PORTAL -I IFACE"
+    portal = f"'{record.portal}'" if ":" in record.address else record.portal
+    return f"-T {record.target} -p {portal} -I {record.iface}"

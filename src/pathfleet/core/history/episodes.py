@@ -1,0 +1,432 @@
+"""What the history keeps of a problem: all the harm that it did, with the guests of that time."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.conditions import delay_of
+from pathfleet.core.doctor.diagnosis import Problem
+from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity, listed
+from pathfleet.core.doctor.harm import UNUSED, harmed
+from pathfleet.core.doctor.io_errors.incidents import Incident
+from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
+from pathfleet.core.doctor.problems import reboots
+from pathfleet.core.doctor.rules import BY_CODE, OF_STORE
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, array_in_title, at_one_time
+from pathfleet.core.doctor.silent_guests import PROBABLY_HIT, probably_hit
+from pathfleet.core.history.hits import Hit
+from pathfleet.core.history.no_alert import Alerting, Routing
+from pathfleet.core.logs.kinds import STOPPED, as_evidence, kind_of, rank
+from pathfleet.core.report.cause_users import incomplete
+from pathfleet.core.report.failed_io import FailedIo
+from pathfleet.core.report.log_events import Event, LogEvent
+from pathfleet.core.report.users import GUEST, Users
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import count
+from pathfleet.core.use.reports import UNNAMED, current_users, last_reported
+from pathfleet.core.wire.wire import Time
+
+#: The kinds of harm with their words, the worst first.
+HARMS: Final[Mapping[str, tuple[Severity, str]]] = {
+    IO_FAILED: ("error", "failed I/O"),
+    "no-path": ("error", "no path"),
+    "no-map": ("error", "no map"),
+    "no-disk": ("error", "lost disk without a map"),
+    "stalled": ("error", "stalled I/O"),
+    "other-lun": ("error", "paths to another LUN"),
+    "one-path": ("error", "used without multipath"),
+    PROBABLY_HIT: ("error", "probably no I/O (last known guests)"),
+    "suspended": ("warning", "suspended I/O"),
+    "standby": ("warning", "only standby paths"),
+    "last": ("warning", "last path"),
+    "fewer": ("warning", "fewer paths"),
+    "one-part": ("warning", "single point of failure"),
+    "unreliable": ("warning", "flapping or slow paths"),
+    "not-mapped": ("warning", "storage not mapped"),
+    UNUSED: ("warning", "unusable, no known user"),
+    "unknown": ("warning", "unknown state"),
+}
+_USE_KNOWN_SECONDS: Final = 20
+#: The id of the episode, the cause and the alert of any failure of the store.
+STORE: Final = "store"
+#: While paths go or return, their LUNs can have a problem without a cause for this time.
+_PASSING_SECONDS: Final[Mapping[Severity, int]] = {"error": 10, "warning": 25, "info": 25}
+#: A node with a wrong clock can date its failed I/O back by at most this time.
+_BACKDATED_SECONDS: Final = 86_400
+_EVENTS_KEPT: Final = 12
+#: The array's answer can be logged this long before the error that it explains.
+_ANSWER_SECONDS: Final = 5
+
+#: A start and an end.
+Span = tuple[Time, Time]
+
+
+class Episode(Struct, frozen=True, rename="kebab"):
+    """A problem for as long as `status` showed it. `alert`: the id of its alerts, or their code.
+
+    `hits` are by kind of impact. `muted`: all the time. `is_near_cause`: a cause began or ended at its time.
+    Each failure of I/O is an episode that ends when it is found. It was `first_over` on a node, and `over` on all.
+    `alerting` is null from release 0.5. `part_of`: the cause that it ended in. `is_damaged`: its impact is lost.
+    `events`: the messages with its reason.
+    `reasons` and `array` are those of failed I/O. They are empty if unknown, as is the only array of a cluster.
+    """
+
+    id: str
+    is_cause: bool
+    title: str
+    severity: Severity
+    alert: str
+    start: Time
+    end: Time | None = None
+    nodes: frozenset[str] = frozenset()
+    luns: frozenset[str] = frozenset()
+    hits: dict[str, Hit] = {}
+    guests_unknown: frozenset[str] = frozenset()
+    muted: bool = False
+    over: Time | None = None
+    is_end_unseen: bool = False
+    is_near_cause: bool = False
+    first_over: Time | None = None
+    alerting: Alerting | None = None
+    part_of: str | None = None
+    is_damaged: bool = False
+    events: tuple[LogEvent, ...] = ()
+    reasons: frozenset[str] = frozenset()
+    array: str = ""
+
+    @property
+    def is_passing(self) -> bool:
+        """Whether it was too short to be an outage of its own."""
+        if self.end is None or self.is_cause or self.over or self.is_end_unseen:
+            return False
+        return (self.is_near_cause or self.severity != "error") and self.end - self.start < _PASSING_SECONDS[
+            self.severity
+        ]
+
+    def ended(self, time: int) -> Episode:
+        """Return it with an end."""
+        return replace(self, end=max(time, self.start), hits=_ended(self.hits, time))
+
+    def continued(self, later: Episode) -> Episode:
+        """Return it together with a later time of the same problem. It keeps the title of its worst moment."""
+        hits = _ended(self.hits, later.start)
+        for kind, hit in later.hits.items():
+            hits[kind] = hits.get(kind, hit).continued(hit)
+        worst = min(self, later, key=lambda part: (SEVERITIES.index(part.severity), -len(part.luns), -len(part.nodes)))
+        return replace(
+            later,
+            is_cause=self.is_cause or later.is_cause,
+            title=worst.title,
+            severity=worst.severity,
+            alert=self.alert if later.muted else later.alert,
+            start=min(self.start, later.start),
+            nodes=self.nodes | later.nodes,
+            luns=self.luns | later.luns,
+            hits=hits,
+            guests_unknown=self.guests_unknown | later.guests_unknown,
+            muted=self.muted and later.muted,
+            alerting=self.alerting.continued(later.alerting) if self.alerting and later.alerting else None,
+            is_damaged=self.is_damaged or later.is_damaged,
+            events=_joined_events(self.events, later.events),
+        )
+
+    def with_corrected_times(self, correct: Callable[[int], int]) -> Episode:
+        """Return it after a wrong clock was corrected."""
+
+        def optional(time: int | None) -> int | None:
+            return None if time is None else correct(time)
+
+        return replace(
+            self,
+            start=correct(self.start),
+            end=optional(self.end),
+            over=optional(self.over),
+            first_over=optional(self.first_over),
+            hits={
+                kind: replace(hit, start=correct(hit.start), end=optional(hit.end)) for kind, hit in self.hits.items()
+            },
+            alerting=self.alerting and replace(self.alerting, muted_since=optional(self.alerting.muted_since)),
+            events=tuple(
+                replace(event, first=optional(event.first), last=optional(event.last)) for event in self.events
+            ),
+        )
+
+    def is_like(self, other: Episode) -> bool:
+        """Return whether two episodes of one time can be one. Failed I/O of another reason or array is not."""
+        has_other_reason = self.reasons and other.reasons and self.reasons.isdisjoint(other.reasons)
+        has_other_array = self.array and other.array and self.array != other.array and self.luns.isdisjoint(other.luns)
+        return not (has_other_reason or has_other_array)
+
+    def with_failure(self, other: Episode) -> Episode:
+        """Return failed I/O together with more of the same time."""
+        first, last = sorted((self, other), key=lambda part: part.over or 0)
+        both, first_over = first.continued(last), min(self.first_over or 0, other.first_over or 0)
+        both = replace(both, reasons=self.reasons | other.reasons, array=last.array or first.array)
+        return _titled(replace(both, end=max(self.end or 0, other.end or 0), first_over=first_over))
+
+
+def _joined_events(earlier: Iterable[LogEvent], later: Iterable[LogEvent]) -> tuple[LogEvent, ...]:
+    """Return the later events, and the earlier ones that they lack. Both can count the same messages."""
+    joined: dict[tuple[str, str], LogEvent] = {}
+    for event in (*later, *earlier):
+        same = joined.get((event.node, event.text), event)
+        times = [time for time in (event.first, event.last, same.first, same.last) if time is not None]
+        first, last = min(times, default=None), max(times, default=None)
+        joined[event.node, event.text] = replace(event, count=max(event.count, same.count), first=first, last=last)
+    return _one_of_each_kind_first([*joined.values()])
+
+
+def _one_of_each_kind_first(events: Sequence[LogEvent]) -> tuple[LogEvent, ...]:
+    """Return the events to keep, so that the same message on many nodes hides no other."""
+    by_kind: dict[str, LogEvent] = {}
+    for event in events:
+        by_kind.setdefault(event.kind, event)
+    return tuple(dict.fromkeys((*by_kind.values(), *events)))[:_EVENTS_KEPT]
+
+
+def _titled(failure: Episode) -> Episode:
+    luns, nodes = count(len(failure.luns), "LUN"), listed(in_order(failure.nodes))
+    title = BY_CODE[IO_FAILED].title.format(luns=luns, nodes=nodes)
+    if failure.array:
+        title = f"Array {failure.array}: {title}"
+    kinds = (kind_of(Event(event.kind)) for event in failure.events)
+    reasons = "; ".join(sorted({kind.meaning for kind in kinds if kind.role == "answer"}))
+    return replace(failure, title=f"{title}: {reasons}" if reasons else title)
+
+
+def _ended(hits: Mapping[str, Hit], time: int) -> dict[str, Hit]:
+    return {kind: replace(hit, end=hit.end or max(time, hit.start)) for kind, hit in hits.items()}
+
+
+class Episodes:
+    """Follows problems. `current` has those that last by id, and `ended` the others until the caller clears it.
+
+    `routing` returns the alerts that routes take now, and `successor` the cause that includes a former one.
+    """
+
+    def __init__(
+        self,
+        routing: Callable[[], Routing | None] = lambda: None,
+        successor: Callable[[str], str | None] = lambda _: None,
+    ) -> None:
+        self._routing = routing
+        self._successor = successor
+        self.current: dict[str, Episode] = {}
+        self.ended: list[Episode] = []
+        self._causes: set[str] = set()
+        self._causes_changed = 0
+        #: The last failure of each track, by its node and start.
+        self._failed: dict[tuple[str, int], FailedIo] = {}
+        self._has_looked = False
+
+    def look(self, problems: Iterable[Problem], examined: Examined, now: int) -> None:
+        """Take all problems of a moment."""
+        before, users, current = {**self.current}, _Guests(examined), dict[str, Episode]()
+        for problem in sorted(problems, key=lambda problem: not problem.cause):
+            if problem.code == IO_FAILED:
+                self.ended += self._new_failures(problem, examined, now)
+            elif problem.cause or (problem.severity != "info" and problem.is_monitored):
+                new = self._with_alerting(_of_problem(problem, examined, users, now), problem, examined)
+                if new.id in before and _only_seemed_in_use(before[new.id], new):
+                    new = replace(new, start=before.pop(new.id).start)
+                goes_on = new.id in before and not _is_another_fault(before[new.id], new)
+                current.setdefault(new.id, before.pop(new.id).continued(new) if goes_on else new)
+        self._has_looked = True
+        self._failed = {key: io for key, io in self._failed.items() if io.until > now - _BACKDATED_SECONDS}
+        self.current = current  # at once, because a late write reads it from another thread
+        if (causes := {cause.id for cause in examined.causes}) != self._causes:
+            self._causes, self._causes_changed = causes, now
+        for gone in before.values():
+            # a node that stops reporting takes its problems with it
+            is_unseen = not gone.is_cause and any(
+                examined.columns[node].doubt for node in gone.nodes if node in examined.columns
+            )
+            ended = replace(
+                gone.ended(now), is_near_cause=gone.start - self._causes_changed <= _PASSING_SECONDS["error"]
+            )
+            self.ended.append(self._with_outcome(replace(ended, is_end_unseen=is_unseen and not ended.is_passing)))
+
+    def correct_times(self, correct: Callable[[int], int]) -> None:
+        """Follow the correction of a wrong clock."""
+        self.current = {name: episode.with_corrected_times(correct) for name, episode in self.current.items()}
+        self.ended = [episode.with_corrected_times(correct) for episode in self.ended]
+        self._causes_changed = correct(self._causes_changed)
+
+    def _with_alerting(self, episode: Episode, problem: Problem, examined: Examined) -> Episode:
+        has_alert = problem.severity != "info" and not problem.advice
+        has_window = any(cause.id == problem.cause and cause.maintenance is not None for cause in examined.causes)
+        alerting = Alerting(
+            delay=delay_of(problem) if has_alert else None,
+            routing=self._routing(),
+            muted_since=episode.start if problem.mute else None,
+            is_acknowledged=bool(problem.mute and problem.mute.accepted),
+            is_planned=has_window or (not has_alert and reboots.is_explained(problem, examined)),
+        )
+        return replace(episode, alerting=alerting)
+
+    def _with_outcome(self, ended: Episode) -> Episode:
+        """Return an episode with the cause that it ended in, and the routes that were added since the last look."""
+        successor = self._successor(ended.id) if ended.is_cause else None
+        alerting = ended.alerting and ended.alerting.continued(replace(ended.alerting, routing=self._routing()))
+        return replace(ended, alerting=alerting, part_of=successor if successor in self.current else None)
+
+    def _new_failures(self, problem: Problem, examined: Examined, now: int) -> Iterator[Episode]:
+        for incident in examined.incidents_of(problem):
+            groups = [group for new in _one_per_node(self._new(incident, examined)) for group in at_one_time(new)]
+            for group in groups:
+                failure = _of_failure(problem, group, now)
+                failure = replace(failure, reasons=incident.reasons, array=array_in_title(incident, examined))
+                yield self._with_alerting(_with_silent_guests(_titled(failure), problem, examined), problem, examined)
+
+    def _new(self, incident: Incident, examined: Examined) -> Iterator[tuple[str, FailedIo]]:
+        """Yield what has failed on each node since the last look. Failures that cannot be told apart are one."""
+        for node, io in incident.recent:
+            old, self._failed[node, io.began] = self._failed.get((node, io.began)), io
+            renewed = old and replace(
+                old, until=io.until, events=io.events, stopped=io.stopped, has_cluster_stop=io.has_cluster_stop
+            )
+            if old and renewed == io:
+                grown = [event for event in io.events if event not in old.events]
+                stops = [event for event in io.events if event.kind == STOPPED]
+                if stops and old.stopped and old != io:
+                    yield node, replace(_going_on(io, [*grown, *stops]), end=examined.now, stopped=old.stopped)
+                elif grown:
+                    yield node, _going_on(io, grown)
+                continue
+            old = old if old and io.times > 1 and old.end >= io.start else None
+            if io.last and (not self._has_looked or (old and io.times <= old.times + 1)):
+                yield node, replace(io.last, events=io.events, stopped=io.stopped)
+            else:
+                yield node, replace(io, start=min(old.end + (io.times > old.times), io.end)) if old else io
+
+
+def _one_per_node(failed: Iterable[tuple[str, FailedIo]]) -> list[dict[str, FailedIo]]:
+    """Return failures by node, in as many mappings as a node has failures."""
+    mappings: list[dict[str, FailedIo]] = []
+    for node, io in failed:
+        if all(node in mapping for mapping in mappings):
+            mappings.append({})
+        next(mapping for mapping in mappings if node not in mapping)[node] = io
+    return mappings
+
+
+def _only_seemed_in_use(old: Episode, new: Episode) -> bool:
+    """Return whether a problem was an error only until the users and stopped guests of its LUNs were read."""
+    unused = new.hits.get(UNUSED)
+    if unused is None or old.severity != "error" or new.start - old.start > _USE_KNOWN_SECONDS:
+        return False
+    outages = (hit for kind, hit in old.hits.items() if HARMS[kind][0] == "error")
+    return all(hit.nodes <= unused.nodes and {*hit.luns} <= {*unused.luns} for hit in outages)
+
+
+def _is_another_fault(old: Episode, new: Episode) -> bool:
+    """Return whether a lasting problem has moved to other LUNs, which its old title does not describe."""
+    if old.is_cause or not (old.luns and new.luns):
+        return False
+    has_lasted = new.start - old.start >= _PASSING_SECONDS[old.severity]
+    return has_lasted and old.title != new.title and old.luns.isdisjoint(new.luns)
+
+
+def _going_on(io: FailedIo, grown: Sequence[Event]) -> FailedIo:
+    """Return the part of a failure that has further messages. Its times overlap those of its episode."""
+    luns = {wwid for event in grown for wwid in event.luns}
+    users = tuple(replace(user, luns=user.luns & luns) for user in io.users if user.luns & luns)
+    start = max(min(event.first or io.end for event in grown), io.start)
+    return replace(io, start=min(start, io.end), users=users, events=tuple(grown))
+
+
+def _own_events(io: FailedIo) -> list[Event]:
+    """Return the events of a failure without those of earlier ones."""
+    luns, start = io.luns, io.start - _ANSWER_SECONDS
+    return [event for event in io.events if luns.intersection(event.luns) and (event.last or start) >= start]
+
+
+class _Guests(dict[str, Users]):
+    """The users by node. Those of a node that does not report are its last ones."""
+
+    def __init__(self, examined: Examined) -> None:
+        super().__init__(current_users(examined.columns.values()))
+        self._columns = examined.columns
+
+    def __missing__(self, node: str) -> Users:
+        last = last_reported(self._columns.get(node)).users
+        self[node] = Users(users=last, cut=sum(user.kind == UNNAMED for user in last))
+        return self[node]
+
+
+def _of_failure(problem: Problem, failed: Mapping[str, FailedIo], now: int) -> Episode:
+    users = {node: Users(users=io.users, cut=io.cut) for node, io in failed.items()}
+    luns = {node: frozenset[str]().union(*(user.luns for user in io.users)) for node, io in failed.items()}
+    start = max(min(now, *(io.start for io in failed.values())), now - _BACKDATED_SECONDS)
+    ends = [min(max(start, io.end), now) for io in failed.values()]
+    logged = [(node, event) for node, io in failed.items() for event in _own_events(io)]
+    logged.sort(key=lambda pair: rank(pair[1]))
+    events = _one_of_each_kind_first([_evidence(node, event, failed[node]) for node, event in logged])
+    over = max([*ends, *(min(event.last or 0, now) for _, event in logged)])
+    hit = Hit.of(start, over, luns, _guests(luns, users))
+    found = Episode(ALL_FAILED_IO, False, "", problem.severity, ALL_FAILED_IO, start, now, hit.nodes)
+    unknown = frozenset(incomplete(users, users))
+    found = replace(found, luns=frozenset(hit.luns), hits={IO_FAILED: hit}, guests_unknown=unknown)
+    return replace(found, muted=problem.mute is not None, over=over, first_over=min(ends), events=events)
+
+
+def _evidence(node: str, event: Event, io: FailedIo) -> LogEvent:
+    evidence = as_evidence(node, event)
+    if event.kind != STOPPED or not io.stopped:
+        return evidence
+    return replace(evidence, text=f"{evidence.text} [{listed(io.stopped)}]")
+
+
+def _with_silent_guests(failure: Episode, problem: Problem, examined: Examined) -> Episode:
+    by_node = probably_hit(problem, examined)
+    silent = {node: luns & failure.luns for node, luns in by_node.items() if luns & failure.luns}
+    if not silent:
+        return failure
+    hit = Hit.of(failure.start, failure.over, silent, _guests(silent, examined.last_users))
+    return replace(failure, hits={**failure.hits, PROBABLY_HIT: hit})
+
+
+def _of_problem(problem: Problem, examined: Examined, users: Mapping[str, Users], now: int) -> Episode:
+    luns = harmed(problem, examined)
+    if problem.code == "last-report-failed":
+        columns = filter(None, map(examined.columns.get, problem.nodes))
+        if unread := {column.node: frozenset(column.unknown_luns) for column in columns if column.unknown_luns}:
+            luns["unknown"] = unread
+    down = (cause for cause in examined.causes if cause.id == problem.cause and cause.state != "unsteady")
+    if disks := [disk for cause in down for disk in cause.disks if disk.users]:
+        is_stall = problem.code == "io-stalled"
+        lost = luns.setdefault("stalled" if is_stall else "no-disk", {})
+        for disk in disks:
+            lost[disk.node] = lost.get(disk.node, frozenset()) | {disk.wwid or disk.device}
+    hits = {kind: Hit.of(now, None, by_node, _guests(by_node, users)) for kind, by_node in luns.items()}
+    if silent := luns.get(PROBABLY_HIT):  # without the guests that have moved
+        hits[PROBABLY_HIT] = Hit.of(now, None, silent, _guests(silent, examined.last_users))
+    unknown = incomplete((node for hit in hits.values() for node in hit.nodes), users)
+    alert = problem.code if problem.is_by_lun and not problem.mute else problem.id
+    return Episode(
+        STORE if problem.code in OF_STORE else problem.id,
+        bool(problem.cause),
+        problem.title,
+        problem.severity,
+        STORE if problem.code in OF_STORE else alert,
+        now,
+        nodes=frozenset(problem.nodes),
+        luns=frozenset(() if problem.cause else problem.luns),
+        hits=hits,
+        guests_unknown=frozenset((*unknown, *(disk.node for disk in disks))),
+        muted=problem.mute is not None,
+        events=problem.events,
+    )
+
+
+def _guests(luns: Mapping[str, frozenset[str]], users: Mapping[str, Users]) -> dict[tuple[str, str], frozenset[str]]:
+    return {
+        (user.name, node): own
+        for node, wwids in luns.items()
+        for user in users[node].users
+        if user.kind == GUEST and (own := user.luns & wwids)
+    }

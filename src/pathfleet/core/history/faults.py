@@ -1,0 +1,450 @@
+"""The faults of the history with their harm and alerts. Their released name is `Outage`, whatever their harm."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final, Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.deliveries import Deliveries, Delivery
+from pathfleet.core.alerts.node_impact import failed_io_id
+from pathfleet.core.doctor.findings import Severity
+from pathfleet.core.doctor.harm import AS_THEIR_PROBLEM
+from pathfleet.core.fabric.answers.messages import LastOutage
+from pathfleet.core.history.changes import SIMULATED, Entry
+from pathfleet.core.history.episodes import HARMS, STORE, Episode, Span
+from pathfleet.core.history.hits import Hit
+from pathfleet.core.history.incidents.document import Incident
+from pathfleet.core.history.no_alert import NoAlertReason, is_before_alert
+from pathfleet.core.report.failed_io import SHOWN_SECONDS
+from pathfleet.core.report.log_events import LogEvent
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.use.guests.located import Located
+
+#: The node that sends alerts sees a problem within this time of the node that records it.
+_APART_SECONDS: Final = 10
+#: An alert stays open for at most this time after its problem, in case that returns.
+_OPEN_SECONDS: Final = 3600
+#: A part that was down before can be blamed for a new failure for this time.
+_DIAGNOSIS_SECONDS: Final = 30
+#: The clock of a node can be wrong by a time zone.
+_CLOCK_AHEAD_SECONDS: Final = 14 * 3600
+
+_Told = Literal["sent", "partly", "unconfirmed", "waiting", "given-up", "none", "not-recorded"]
+_BEST_FIRST: Final[tuple[_Told, ...]] = ("sent", "partly", "unconfirmed", "waiting", "given-up")
+
+
+class PastHarm(Struct, frozen=True, rename="kebab"):
+    """One `kind` of impact, from when it was first seen until it was last over. `text` is the kind in words.
+
+    `luns` and `guests` are the first of those counted. A guest has the node of that time, and only its worst impact.
+    """
+
+    kind: str
+    text: str
+    severity: Severity
+    start: int
+    end: int | None
+    nodes: tuple[str, ...]
+    luns: tuple[str, ...]
+    lun_count: int
+    guests: tuple[tuple[str, str], ...]
+    guest_count: int
+
+
+class Outage(Struct, frozen=True, rename="kebab"):
+    """A fault: a cause or another problem from `start` to `end`, which is null while it lasts, in epoch seconds.
+
+    `severity` is its worst, `info` if it was planned. `harm` has the worst first. Both are null if not recorded.
+    `guests-unknown`: nodes that did not report all guests. `unresolved`: as in the history, or `unseen` if it ended
+    while nothing was recorded. `alert`: the id of its alerts, or their code. `deliveries`: places in that list.
+    `told`: the best outcome of those that announced it. `shown-until`: when it left `status`, or when failed I/O
+    was found. `first-over`: when failed I/O ended on the first of its nodes.
+
+    `no-alert-reason`: why `told` is `none`, null without evidence. `alert-delay`: the seconds that it had to last for
+    an alert. `part-of`: the id of the cause that it became a part of. `events`: the messages with its reason.
+    `simulated`: it is part of the past with which a demo starts.
+    """
+
+    id: str
+    kind: Literal["cause", "problem"]
+    title: str
+    start: int
+    end: int | None
+    nodes: tuple[str, ...]
+    alert: str
+    shown_until: int | None
+    severity: Severity | None = None
+    harm: tuple[PastHarm, ...] | None = None
+    guests_unknown: tuple[str, ...] = ()
+    muted: bool = False
+    unresolved: str | None = None
+    told: _Told = "not-recorded"
+    deliveries: tuple[int, ...] = ()
+    first_over: int | None = None
+    no_alert_reason: NoAlertReason | None = None
+    alert_delay: int | None = None
+    part_of: str | None = None
+    events: tuple[LogEvent, ...] = ()
+    simulated: bool = False
+
+    @property
+    def is_logged_failure(self) -> bool:
+        """Whether it is failed I/O from a log. Its end is then the last known error, which need not be a repair."""
+        return bool(self.first_over and self.events)
+
+
+class Outages(Struct, frozen=True, rename="kebab"):
+    """The faults (`outages`) that reach into a range, and the `incidents` that they form. Both have the newest first.
+
+    `events`: windows, reboots and configuration changes. Releases before 0.7 return no `incidents`.
+    Nothing was recorded in the `gaps`. In `only-causes`, an older release recorded no impact and no other problems.
+    Deliveries may be missing in `delivery-gaps`. `cut`: faults that had ended by this time are left out because of
+    the limit. `names`: labels of LUNs by WWID. `trouble`, `unknown` and `unseen` are as in the history.
+    """
+
+    since: int
+    until: int
+    outages: tuple[Outage, ...] = ()
+    events: tuple[Entry, ...] = ()
+    deliveries: tuple[Delivery, ...] = ()
+    gaps: tuple[Span, ...] = ()
+    only_causes: tuple[Span, ...] = ()
+    delivery_gaps: tuple[Span, ...] = ()
+    cut: int | None = None
+    names: dict[str, str] = {}
+    trouble: str | None = None
+    unknown: dict[str, str] = {}
+    unseen: tuple[str, ...] = ()
+    incidents: tuple[Incident, ...] = ()
+
+
+class Wanted(Struct, frozen=True):
+    """The outages to find. `any_of`: ids of problems, parts or ports. `named`: how many LUNs and guests to list.
+
+    `during`: if given, an outage must reach into one of these times. `errors_since`: by node, the start of the
+    logged errors that `status` still marks.
+    """
+
+    since: int
+    until: int
+    node: str | None = None
+    lun: str | None = None
+    guest: str | None = None
+    any_of: tuple[str, ...] = ()
+    limit: int = 1000
+    named: int = 3
+    during: tuple[Span, ...] = ()
+    errors_since: dict[str, int] = {}
+
+    @property
+    def earliest_end(self) -> int:
+        """The earliest recorded end of an outage that can reach into the range."""
+        return min([self.since, *(start - _CLOCK_AHEAD_SECONDS for start in self.errors_since.values())])
+
+
+def of_episode(episode: Episode, named: int = 3) -> Outage:
+    """Return an episode with counts in the place of long lists."""
+    return Outage(
+        episode.id,
+        "cause" if episode.is_cause else "problem",
+        episode.title,
+        episode.start,
+        episode.over or episode.end,
+        tuple(in_order(episode.nodes)),
+        episode.alert,
+        episode.end,
+        episode.severity,
+        None if episode.is_damaged else tuple(_harm(episode, named)),
+        tuple(in_order(episode.guests_unknown)),
+        episode.muted,
+        "unseen" if episode.is_end_unseen else None,
+        first_over=episode.first_over,
+        no_alert_reason=_no_alert_reason(episode),
+        alert_delay=episode.alerting.delay if episode.alerting else None,
+        part_of=episode.part_of,
+        events=episode.events,
+    )
+
+
+def _no_alert_reason(episode: Episode) -> NoAlertReason | None:
+    """Return the reason that applies if the deliveries have no alert about an episode."""
+    if episode.alerting is None:
+        return None
+    if obstacle := episode.alerting.obstacle(episode.severity, episode.start):
+        return obstacle
+    if episode.end is None or episode.is_end_unseen or episode.over:
+        return None
+    if not is_before_alert(episode.end - episode.start, episode.alerting.delay or 0):
+        return None
+    return "part-of-another" if episode.part_of else "short"
+
+
+def _harm(episode: Episode, named: int) -> Iterator[PastHarm]:
+    worse: list[Hit] = []
+    for kind, (usual_severity, text) in HARMS.items():
+        if (hit := episode.hits.get(kind)) is None:
+            continue
+        guests = sorted(hit.guests.difference(*(other.guests for other in worse)))
+        if guests or not any(hit.nodes <= other.nodes and {*hit.luns} <= {*other.luns} for other in worse):
+            luns = hit.luns[:named], len(hit.luns)
+            of_guests = tuple(guests[:named]), len({name for name, _ in guests})
+            severity = episode.severity if kind in AS_THEIR_PROBLEM else usual_severity
+            yield PastHarm(kind, text, severity, hit.start, hit.end, tuple(in_order(hit.nodes)), *luns, *of_guests)
+        worse.append(hit)
+
+
+def of_cause(cause: Entry, recorded: Outage | None) -> Outage:
+    """Return a cause with what was `recorded` of its harm."""
+    name, is_planned = cause.cause or "", cause.tag == "planned"
+    end = None if cause.seconds is None else cause.time + cause.seconds
+    known = recorded or Outage(name, "cause", cause.text, 0, 0, cause.nodes, name, 0, "info" if is_planned else None)
+    title = cause.text if is_planned == (known.severity == "info") else known.title
+    unresolved = cause.unresolved or (known.unresolved if end else None)
+    return replace(
+        known,
+        title=title,
+        start=cause.time,
+        end=end,
+        shown_until=end,
+        unresolved=unresolved,
+        simulated=cause.tag == SIMULATED,
+    )
+
+
+class Narrowing(dict[str, bool]):
+    """Reduces episodes to the wanted node, LUN and guest. It keeps whether each guest's name fits."""
+
+    def __init__(self, wanted: Wanted) -> None:
+        super().__init__()
+        self._wanted = wanted
+
+    def __missing__(self, name: str) -> bool:
+        self[name] = Located(name, "", "unknown", frozenset()).is_called(self._wanted.guest or name)
+        return self[name]
+
+    def of(self, episode: Episode) -> Episode:
+        """Return an episode with only the harm that these had, or may have had."""
+        node, lun, guest = self._wanted.node, self._wanted.lun, self._wanted.guest
+        if not (node or lun or guest):
+            return episode
+        hits = {}
+        for kind, hit in episode.hits.items():
+            guests = hit.luns_of(hit.guest_groups, lambda pair: node in (None, pair[1]) and self[pair[0]], lun)
+            unsure = (frozenset() if guests else episode.guests_unknown) if guest else hit.nodes
+            nodes = hit.luns_of(hit.node_groups, (unsure & {node} if node else unsure).__contains__, lun)
+            for (_, place), luns in guests.items() if guest else ():
+                nodes[place] = nodes.get(place, luns) | luns
+            if nodes:
+                hits[kind] = Hit.of(hit.start, hit.end, nodes, guests)
+        if guest and any(hit.guests for hit in hits.values()):
+            hits = {kind: hit for kind, hit in hits.items() if hit.guests}
+        unknown = episode.guests_unknown & {place for hit in hits.values() for place in hit.nodes}
+        return replace(episode, hits=hits, guests_unknown=unknown)
+
+
+def as_of_now(outage: Outage, wanted: Wanted) -> Outage:
+    """Return an outage, without its end if `status` still marks its logged errors.
+
+    Nodes report further errors late, and a paused guest causes none.
+    """
+    return _without_end(outage) if _goes_on(outage, wanted.errors_since) else outage
+
+
+def _goes_on(outage: Outage, starts: dict[str, int]) -> bool:
+    if not outage.is_logged_failure:
+        return False
+    # events have the clock of their node, which can be ahead
+    last_error = max(outage.end or 0, *(event.last or 0 for event in outage.events))
+    return any(starts[node] <= last_error for node in outage.nodes if node in starts)
+
+
+def _without_end(outage: Outage) -> Outage:
+    return replace(outage, end=None, harm=outage.harm and tuple(replace(harm, end=None) for harm in outage.harm))
+
+
+def last_ended(outages: Iterable[Outage], since: int, *, needs_guest: bool) -> LastOutage | None:
+    """Return the latest interruption of I/O whose record ends after `since`. Its cause may last."""
+    ended = []
+    for outage in outages:
+        if outage.severity != "error" or outage.simulated:
+            continue
+        for harm in outage.harm or ():
+            interrupts_io = harm.severity == "error" and harm.kind != "one-path"
+            ended_recently = harm.end is not None and harm.end >= since
+            if interrupts_io and ended_recently and (harm.guests or not needs_guest):
+                ended.append(LastOutage(harm.text, harm.nodes, harm.start))
+    return max(ended, key=lambda outage: outage.start, default=None)
+
+
+def within(spans: Iterable[Span], since: int, until: int) -> tuple[Span, ...]:
+    """Return the parts of spans in a range."""
+    return tuple((max(start, since), min(end, until)) for start, end in spans if max(start, since) < min(end, until))
+
+
+def uncovered(spans: Iterable[Span], since: int, until: int) -> Iterator[Span]:
+    """Yield the parts of a range that no span covers."""
+    for start, end in (*sorted(within(spans, since, until)), (until, until)):
+        if start > since:
+            yield since, start
+        since = max(since, end)
+
+
+def with_deliveries(
+    found: Outages, record: Deliveries, now: int, *, only_theirs: bool, context: Sequence[Outage] | None = None
+) -> Outages:
+    """Return outages with the messages about them. Unless `only_theirs`, add the other messages of the range.
+
+    `context` has the unfiltered outages at the times of `unannounced`, so that no filter changes who was told.
+    """
+    outages = _with_messages(found.outages, record, now)
+    heirs = _heirs(outages if context is None else _with_messages(context, record, now))
+    others = () if only_theirs else (sent for sent in record.entries if found.since <= sent.time <= found.until)
+    places = {sent: place for place, sent in enumerate(dict.fromkeys(others))}
+    results = []
+    for own in outages:
+        source = heirs.get((own.outage.id, own.outage.start), own)
+        numbers = tuple(places.setdefault(sent, len(places)) for sent in source.messages)
+        reason = _reason_now(own.outage, now) if source.told == "none" else None
+        results.append(replace(own.outage, told=source.told, deliveries=numbers, no_alert_reason=reason))
+    gaps = within(record.gaps, found.since, found.until)
+    return replace(found, outages=tuple(results), deliveries=tuple(places), delivery_gaps=gaps)
+
+
+def unannounced(found: Outages, record: Deliveries, now: int) -> tuple[Span, ...]:
+    """Return the times of the errors that may have been announced under another cause."""
+    errors = [outage for outage in found.outages if outage.kind == "cause" and outage.severity == "error"]
+    silent = [error.outage for error in _with_messages(errors, record, now) if not error.messages]
+    spans = [(outage.start, (outage.end or now) + _DIAGNOSIS_SECONDS) for outage in silent]
+    return tuple(spans) if record.entries else ()
+
+
+def _reason_now(outage: Outage, now: int) -> NoAlertReason | None:
+    if outage.no_alert_reason:
+        return outage.no_alert_reason
+    if outage.muted:  # release 0.5 recorded only this
+        return "muted"
+    if (
+        outage.end is None
+        and outage.alert_delay is not None
+        and is_before_alert(now - outage.start, outage.alert_delay)
+    ):
+        return "not-due"
+    return None
+
+
+class _Announcement(Struct, frozen=True):
+    """An outage with the messages about it, and their best outcome."""
+
+    outage: Outage
+    messages: Sequence[Delivery]
+    told: _Told
+
+
+def _with_messages(outages: Iterable[Outage], record: Deliveries, now: int) -> list[_Announcement]:
+    by_alert = defaultdict[str, list[Delivery]](list)
+    for sent in sorted(record.entries, key=_due):
+        problems = (*sent.problems, *sent.aliases)
+        for name in {*sent.causes, *problems, *(name.partition(":")[0] for name in problems)}:
+            by_alert[name].append(sent)
+    doubts = Deliveries(tuple(sent for sent in record.entries if sent.more), record.gaps)
+    announcements = []
+    for outage in outages:
+        end = outage.shown_until or now
+        if outage.first_over:
+            end = min(end + SHOWN_SECONDS, now)
+            names = (outage.alert, *map(failed_io_id, outage.nodes))
+            messages = dict.fromkeys(sent for name in names for sent in by_alert[name])
+            own = [*_about_failure(sorted(messages, key=_due), outage, end)]
+        else:
+            own = _about(by_alert[outage.alert], outage.start, end)
+        outcomes = {sent.outcome for sent in own if sent.event != "end"}
+        best = next((outcome for outcome in _BEST_FIRST if outcome in outcomes), None)
+        # a message about the store is listed only if its sender still runs when the store is back
+        is_sure = outage.alert != STORE and doubts.is_complete(outage.start, end)
+        # the clock of its sender was wrong, so the message can be about any outage
+        is_sure = is_sure and not any(sent.due > now + _OPEN_SECONDS for sent in by_alert[outage.alert][-1:])
+        is_sure = is_sure and not _has_end_without_beginning(by_alert[outage.alert], end)
+        announcements.append(_Announcement(outage, own, best or ("none" if is_sure else "not-recorded")))
+    return announcements
+
+
+def _has_end_without_beginning(messages: Sequence[Delivery], end: int) -> bool:
+    """Return whether the next message after an outage ends its alert. A step of the clock has then hidden the page."""
+    place = bisect_left(messages, end, key=_due)
+    if place == len(messages) or (place and messages[place - 1].event != "end"):
+        return False
+    return messages[place].event == "end" and messages[place].due <= end + _OPEN_SECONDS
+
+
+def _heirs(announcements: Sequence[_Announcement]) -> dict[tuple[str, int], _Announcement]:
+    """Return by id and start of each outage without messages the cause under which its loss was announced."""
+    announced = [
+        (loss, other) for other in announcements if other.told in _BEST_FIRST and (loss := _loss(other.outage))
+    ]
+    heirs = {}
+    for silent in (own.outage for own in announcements if not own.messages and not own.outage.muted):
+        own_loss = _loss(silent)
+        if own_loss and (heir := next((other for loss, other in announced if _takes_over(loss, own_loss)), None)):
+            heirs[silent.id, silent.start] = heir
+    return heirs
+
+
+def _loss(outage: Outage) -> PastHarm | None:
+    return next((harm for harm in outage.harm or () if harm.kind == "no-path" and outage.kind == "cause"), None)
+
+
+def _takes_over(later: PastHarm, first: PastHarm) -> bool:
+    is_next = first.start <= later.start <= min(first.end or later.start, first.start + _DIAGNOSIS_SECONDS)
+    has_luns = first.lun_count <= later.lun_count and {*first.luns} <= {*later.luns}
+    return is_next and has_luns and {*first.nodes} <= {*later.nodes}
+
+
+def _due(delivery: Delivery) -> int:
+    return delivery.due
+
+
+def _about_failure(messages: Sequence[Delivery], failure: Outage, until: int) -> Iterator[Delivery]:
+    """Yield the messages to each route up to the first after a failure of I/O, and the end if that is the next."""
+    times = (failure.first_over or 0) + 1, until + _OPEN_SECONDS
+    low, high = (bisect_left(messages, time, key=_due) for time in times)
+    told, done = set[str](), set[str]()
+    for sent in messages[low:high]:
+        if sent.route in told:
+            yield from [sent] if sent.event == "end" and sent.route not in done else ()
+            done.add(sent.route)
+        elif sent.event != "end" and sent.due <= until and _may_cover(sent, failure):
+            yield sent
+            told.update([sent.route] if sent.due > (failure.end or 0) else ())
+
+
+def _may_cover(sent: Delivery, failure: Outage) -> bool:
+    """Return whether a message can be about the nodes and LUNs of failed I/O."""
+    if not sent.may_name(failure.nodes):
+        return False
+    if not (sent.failed and failure.harm):
+        return True
+    return any(harm.lun_count > len(harm.luns) or set(harm.luns).intersection(sent.failed) for harm in failure.harm)
+
+
+def _about(messages: Sequence[Delivery], start: int, end: int) -> list[Delivery]:
+    """Return those messages of an alert that belong to one of its outages."""
+
+    def between(first: int, last: int) -> Sequence[Delivery]:
+        return messages[bisect_left(messages, first, key=_due) : bisect_left(messages, last + 1, key=_due)]
+
+    closings = (sent.due + 1 for sent in between(start, start + _APART_SECONDS) if sent.event == "end")
+    start = max(closings, default=start)
+    own = [*between(start, end + _APART_SECONDS)]
+    place = bisect_left(messages, start, key=_due)
+    # a problem that returns while its alert is open gets no message of its own
+    if place and (last := messages[place - 1]).event != "end" and not any(sent.event == "begin" for sent in own):
+        is_closed_later = place < len(messages) and messages[place].event != "begin"
+        if is_closed_later or start - last.due <= _OPEN_SECONDS:
+            own[:0] = between(last.due, last.due)
+    later = between(end + _APART_SECONDS + 1, end + _OPEN_SECONDS)
+    return own + [sent for sent in later if own and sent.event == "end" and sent.due == later[0].due]

@@ -1,0 +1,168 @@
+"""Sum up the faults of an incident: which one is the main fault, and what they did together."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from operator import attrgetter
+from typing import Final
+
+from pathfleet.core.doctor.diagnosis import short_id_of
+from pathfleet.core.doctor.last_path import last_path_first
+from pathfleet.core.history.episodes import HARMS
+from pathfleet.core.history.faults import Outage, PastHarm
+from pathfleet.core.history.incidents.document import Incident, IncidentHarm
+from pathfleet.core.history.incidents.grouping import (
+    SKEW_SECONDS,
+    Group,
+    Key,
+    end_of,
+    grouped,
+    interruptions,
+    is_failed_io,
+    key_of,
+)
+from pathfleet.core.text.typed_names import in_order
+
+_SEVERITIES: Final = ("error", "warning", None, "info")
+_START: Final = attrgetter("start")
+_RANKS: Final = {kind: rank for rank, kind in enumerate(HARMS)}
+
+
+def incidents_of(listed: Sequence[Outage], context: Iterable[Outage], named: int, now: int) -> tuple[Incident, ...]:
+    """Return the incidents of the `listed` faults, the newest first, each with up to `named` guests for a harm.
+
+    `context` has further faults of their times, and can have listed ones with more of their guests.
+    """
+    places = {key_of(fault): place for place, fault in enumerate(listed)}
+    known = {key_of(fault): fault for fault in (*listed, *context)}
+    groups = [group for group in grouped(known.values()) if any(key_of(fault) in places for fault in group.members)]
+    return tuple(_incident(group, places, named, now) for group in groups)
+
+
+def lacks_guests(group: Group) -> bool:
+    """Return whether the guests of an incident cannot be counted, because its faults name only some of theirs."""
+    return len(group.members) > 1 and any(_unnamed(harm) for harm in _harms(group))
+
+
+def _incident(group: Group, places: Mapping[Key, int], named: int, now: int) -> Incident:
+    def listed(faults: Iterable[Outage]) -> tuple[int, ...]:
+        return tuple(places[key] for key in map(key_of, faults) if key in places)
+
+    main, *others = sorted(group.faults, key=_main_first)
+    remaining = next((fault for fault in others if fault.end is None and main.end is not None), None)
+    further = [fault for fault in others if fault is not remaining and _adds_a_fact(fault, main)]
+    shown, lesser = _shown_and_lesser(_harms(group), main)
+    named_guests = _guests(harm for same_kind in shown for harm in same_kind)
+    return Incident(
+        id=main.id,
+        short_id=short_id_of(main.id),
+        at=main.start,
+        title=main.title,
+        other_titles=tuple(dict.fromkeys(fault.title for fault in further)),
+        start=group.start,
+        end=group.end,
+        severity=main.severity,
+        harm=tuple(_joined(same_kind, named, now) for same_kind in shown),
+        other_guests=len(_guests(lesser) - named_guests) + sum(map(_unnamed, lesser)),
+        is_incomplete=any(member.harm is None or member.guests_unknown for member in group.members),
+        remaining_title=remaining.title if remaining else None,
+        faults=listed((main, *others)),
+        drops=listed(group.drops),
+    )
+
+
+def _main_first(fault: Outage) -> tuple[float, ...]:
+    """Order faults: those that interrupted I/O, then failed I/O, and then the others with the longest first."""
+    severity = _SEVERITIES.index(fault.severity)
+    if is_failed_io(fault):
+        return severity, 1, fault.start
+    if harms := interruptions(fault):
+        return severity, 0, _rank(harms[0]), *last_path_first(is_cause=fault.kind == "cause", start=fault.start)
+    return severity, 2, fault.start - _end_of_harm(fault), fault.start
+
+
+def _end_of_harm(fault: Outage) -> float:
+    """Return when the harm of a fault ended. That is before its own end if a wider cause took its place."""
+    return max(map(end_of, fault.harm or ()), default=end_of(fault))
+
+
+def _rank(harm: PastHarm) -> int:
+    return _RANKS.get(harm.kind, len(_RANKS))
+
+
+def _adds_a_fact(fault: Outage, main: Outage) -> bool:
+    """Return whether the title of a fault has more than the main fault and the harm. A log can give a reason."""
+    if is_failed_io(fault) and not fault.events:
+        return False
+    return main.id not in (fault.id, fault.part_of)
+
+
+def _harms(group: Group) -> list[PastHarm]:
+    return [harm for member in group.members for harm in member.harm or ()]
+
+
+def _shown_and_lesser(harms: Iterable[PastHarm], main: Outage) -> tuple[list[list[PastHarm]], list[PastHarm]]:
+    """Return by kind the harm that a summary shows, the worst first, and then the rest."""
+    by_kind = defaultdict[str, list[PastHarm]](list)
+    for harm in sorted(harms, key=lambda harm: (_rank(harm), _SEVERITIES.index(harm.severity))):
+        by_kind[harm.kind].append(harm)
+    always_shown = {"unknown", main.harm[0].kind} if main.harm else {"unknown"}
+    shown, lesser = list[list[PastHarm]](), list[PastHarm]()
+    for kind, same_kind in by_kind.items():
+        is_ongoing = any(harm.end is None for harm in same_kind)
+        if not shown or same_kind[0].severity == "error" or kind in always_shown or is_ongoing:
+            shown.append(same_kind)
+        else:
+            lesser += same_kind
+    return shown, lesser
+
+
+def _joined(harms: Sequence[PastHarm], named: int, now: int) -> IncidentHarm:
+    """Return one kind of harm of several faults."""
+    guests = in_order(_guests(harms))
+    by_start = sorted(harms, key=_START)
+    exact = [harm for harm in by_start if not _has_pause(harm, by_start)]
+    return IncidentHarm(
+        kind=harms[0].kind,
+        text=harms[0].text,
+        severity=harms[0].severity,
+        start=min(harm.start for harm in harms),
+        seconds=_seconds(exact, now),
+        is_ongoing=any(harm.end is None for harm in harms),
+        nodes=tuple(in_order({node for harm in harms for node in harm.nodes})),
+        guests=tuple(guests[:named]),
+        guest_count=len(guests) + sum(map(_unnamed, harms)),
+    )
+
+
+def _guests(harms: Iterable[PastHarm]) -> set[str]:
+    return {name for harm in harms for name, _ in harm.guests}
+
+
+def _unnamed(harm: PastHarm) -> int:
+    return harm.guest_count - len(_guests([harm]))
+
+
+def _has_pause(harm: PastHarm, by_start: Sequence[PastHarm]) -> bool:
+    """Return whether other faults show that a harm came and went.
+
+    A long fault has one record from its first interruption to its last. The faults that caused them have one each.
+    """
+    first = bisect_left(by_start, harm.start - SKEW_SECONDS, key=_START)
+    last = bisect_right(by_start, max(end_of(harm), harm.start), key=_START)
+    alike = [other for other in by_start[first:last] if (other.nodes, other.luns) == (harm.nodes, harm.luns)]
+    first_end = min(end_of(other) for other in alike if abs(other.start - harm.start) <= SKEW_SECONDS)
+    last_start = max(other.start for other in alike if end_of(other) >= end_of(harm) - SKEW_SECONDS)
+    return first_end < last_start < end_of(harm)
+
+
+def _seconds(by_start: Iterable[PastHarm], now: int) -> int:
+    """Return for how long at least one of these harms lasted."""
+    seconds = counted_until = 0
+    for harm in by_start:
+        end = now if harm.end is None else harm.end
+        seconds += max(end - max(harm.start, counted_until), 0)
+        counted_until = max(counted_until, end)
+    return seconds

@@ -1,0 +1,484 @@
+"""One node in the matrix: its published values, and whether they are up to date."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from functools import cached_property
+from typing import TypeVar
+
+from msgspec import Struct
+from msgspec.structs import force_setattr, replace
+
+from pathfleet.core.doctor.problems import older
+from pathfleet.core.maps import arrays
+from pathfleet.core.maps.health import Flag
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.matrix.published import Published, read
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report import proxmox
+from pathfleet.core.report.boot import AWAY_SECONDS
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.examination import mark, split
+from pathfleet.core.report.fabric import FabricReport, connections_of, digest, profiles_of, protocol_of, targets_of
+from pathfleet.core.report.report import NO_MAP, MapReport, Report
+from pathfleet.core.wire.reasons import DoubtKind, NodeDoubt
+from pathfleet.core.wire.wire import STALE
+
+__all__ = ["NO_MAPS", "UNKNOWN", "Column", "Published", "Source", "again", "judge", "read", "reported_luns"]
+
+#: Further values of a column's `daemon`: multipathd runs without maps, and the node does not report its state.
+NO_MAPS = "no-maps"
+UNKNOWN = "unknown"
+
+#: The doubt about this node while the store rejects its reports.
+UNACCEPTED = NodeDoubt("unaccepted").says
+
+#: The start of the warning about a state file that cannot be read.
+UNREAD_STATE = "lost LUNs and paths may not be shown"
+
+#: The time that an agent has to restart before its last values stop counting.
+_RESTART_SECONDS = 15
+
+T = TypeVar("T")
+#: Vendor and product by WWID prefix.
+Arrays = Mapping[str, str]
+
+_WORDS = frozenset(word.value for word in Daemon)
+
+
+class Source(Struct, frozen=True):
+    """The LUNs of a node from multipathd, or its NVMe namespaces, as pathfleet or Proxmox VE reports them.
+
+    `doubt` says why they are unknown now, and `gap` why the node may have further ones.
+    """
+
+    maps: Mapping[str, MapReport]
+    had: Mapping[str, MapReport]
+    details: Mapping[str, MapDetail]
+    doubt: str | None
+    gap: str | None = None
+    by_proxmox: bool = False
+
+
+class WrongClock(Struct, frozen=True):
+    """The clock of this `node`, which differs from that of most nodes."""
+
+    node: str
+    is_ahead: bool
+
+    @property
+    def says(self) -> str:
+        """The problem in words. Old reports look the same if their agents stopped together."""
+        if self.is_ahead:
+            return f"the clock of {self.node} is ahead of the other nodes, unless their agents stopped together"
+        return f"the clock of {self.node} is behind the other nodes"
+
+
+class Column(Struct, frozen=True, dict=True):
+    """A node at a point in time. `online` is None if the store cannot determine it.
+
+    `daemon` is a word of Daemon, NO_MAPS or UNKNOWN. `doubt` says why some current LUNs of the node are unknown, None
+    if they are known. It contains no changing numbers, because each change is an event. `by_proxmox`: the maps are
+    those that Proxmox VE reports, because no agent does. `namespaces_doubt` is the doubt about NVMe namespaces.
+    `clock` is that of the node that judges, if it is wrong. `maps_are_known`: `doubt` is only about namespaces.
+    `proxmox_is_current`: Proxmox VE's report of the node, if any, is up to date. `has_stopped`: the agent announced
+    its stop, and has not returned. The doubts are sentences, so code tests only their kinds.
+    `is_away`: the node has shut down cleanly, and is not overdue. `is_booting`: its storage may still be coming up.
+    """
+
+    node: str
+    online: bool | None
+    published: Published = Published()
+    daemon: str = UNKNOWN
+    doubt: str | None = None
+    by_proxmox: bool = False
+    namespaces_doubt: str | None = None
+    clock: WrongClock | None = None
+    maps_are_known: bool = False
+    proxmox_is_current: bool = True
+    has_stopped: bool = False
+    doubt_kind: DoubtKind | None = None
+    namespaces_doubt_kind: DoubtKind | None = None
+    is_away: bool = False
+    is_booting: bool = False
+
+    def __post_init__(self) -> None:
+        if self.doubt and not self.doubt_kind:
+            force_setattr(self, "doubt_kind", older.doubt_kind(self.doubt))
+        if self.namespaces_doubt and not self.namespaces_doubt_kind:
+            force_setattr(self, "namespaces_doubt_kind", older.doubt_kind(self.namespaces_doubt))
+
+    @property
+    def is_clock_wrong(self) -> bool:
+        """Whether this is the node that judges, and its clock differs from most others."""
+        return self.clock is not None and self.clock.node == self.node
+
+    @property
+    def is_misjudged(self) -> bool:
+        """Whether the maps of the node are unknown only because the node that judges has a wrong clock."""
+        return self.clock is not None and self.doubt_kind == "misjudged"
+
+    @property
+    def unread_state(self) -> tuple[str, ...]:
+        """Why the LUNs and paths that the node had are unknown."""
+        errors = self.published.info.unread_state[:4] if self.published.info else ()
+        return tuple(f"{UNREAD_STATE}: {shortened(error, 400)}" for error in errors)
+
+    @property
+    def is_unheard(self) -> bool:
+        """Whether the maps of the node are unknown because of the store, and not because of the node."""
+        return self.online is None or self.published.is_unaccepted
+
+    @property
+    def is_ahead(self) -> bool:
+        """Whether the maps of the node are unknown because the clocks of the nodes differ."""
+        return self.doubt_kind == "ahead"
+
+    @cached_property
+    def report(self) -> Report | None:
+        """The last report, which is Proxmox VE's if `by_proxmox`."""
+        return self.published.proxmox.report if self.by_proxmox and self.published.proxmox else self.published.report
+
+    @cached_property
+    def dm(self) -> Source:
+        """The maps of multipathd."""
+        own = _source(self.published, None if self.maps_are_known else self.doubt)
+        theirs = self.published.proxmox
+        if not (self.by_proxmox and theirs):
+            return own
+        had, gap = (_joined(own.maps, own.had), _PARTIAL) if theirs.leaves_out else (own.had, None)
+        return Source(theirs.report.maps, had, theirs.details, own.doubt, gap, by_proxmox=True)
+
+    @cached_property
+    def nvme(self) -> Source:
+        """The NVMe namespaces whose paths the kernel handles itself."""
+        own = _source(self.published.nvme or _NOTHING, self.namespaces_doubt)
+        theirs = self.published.proxmox
+        if theirs is None or (self.published.nvme and not self.by_proxmox):
+            return own
+        is_partial = bool(own.maps.keys() - theirs.namespaces.keys())
+        gap = _NO_NAMESPACES if not theirs.knows_namespaces else _PARTIAL if is_partial else None
+        return Source(theirs.namespaces, _joined(own.maps, own.had), theirs.details, own.doubt, gap, by_proxmox=True)
+
+    @property
+    def sources(self) -> tuple[Source, Source]:
+        """Both sources. If they have the same LUN, the last one counts."""
+        return self.dm, self.nvme
+
+    @cached_property
+    def maps(self) -> Mapping[str, MapReport]:
+        """The last reported maps and namespaces by WWID."""
+        return _joined(self.dm.maps, self.nvme.maps)
+
+    @cached_property
+    def details(self) -> Mapping[str, MapDetail]:
+        """The details of the maps and namespaces by WWID."""
+        native = self.nvme.details
+        return _joined(self.dm.details, {wwid: native[wwid] for wwid in self.nvme.maps if wwid in native})
+
+    @cached_property
+    def had(self) -> Mapping[str, MapReport]:
+        """The maps and namespaces that the node had, by WWID. Those that are not in `maps` are lost."""
+        return _joined(self.dm.had, self.nvme.had)
+
+    @property
+    def misled(self) -> frozenset[str]:
+        """The marks of the LUNs that have a path to another LUN."""
+        return self.published.examination.misled if self.published.examination else frozenset()
+
+    @cached_property
+    def sizeless(self) -> frozenset[str]:
+        """The marks of the LUNs that have a path of size 0."""
+        return self.published.examination.sizeless if self.published.examination else frozenset()
+
+    @cached_property
+    def stalled(self) -> frozenset[str]:
+        """The WWIDs of the LUNs whose I/O stands still by the agent's last report."""
+        marks = {*split(self.published.fabric.waiting)} if self.published.fabric and not self.by_proxmox else ()
+        return frozenset(wwid for wwid in (*self.maps, *self.had) if mark(wwid) in marks) if marks else frozenset()
+
+    @cached_property
+    def suspended(self) -> frozenset[str]:
+        """The WWIDs of the maps that had been suspended for long by the last report."""
+        report = self.published.fabric
+        if report and self.misses_users:  # the details are missing or older
+            marks = set(split(report.suspended))
+            return frozenset(wwid for wwid in self.dm.had if marks and mark(wwid) in marks)
+        details = self.details.items()
+        return frozenset(wwid for wwid, detail in details if Flag.SUSPENDED in detail.flags and not detail.brief)
+
+    def hangs(self, wwid: str) -> bool:
+        """Return whether requests to a LUN get no answer, so that the array cannot have unmapped it."""
+        return bool(self._hanging_marks) and mark(wwid) in self._hanging_marks
+
+    @cached_property
+    def _hanging_marks(self) -> frozenset[str]:
+        report = self.published.fabric
+        return frozenset(split(report.waiting + report.unanswered) if report else ())
+
+    @property
+    def is_nvme_only(self) -> bool:
+        """Whether the node has only namespaces, and so does not need the multipathd that it lacks."""
+        is_absent = self.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_INSTALLED)
+        return is_absent and self.dm.doubt is None and _uses_nvme(self.published)
+
+    @property
+    def misses_users(self) -> bool:
+        """Whether its agent finds no users of LUNs, because it finds no maps without multipathd."""
+        return self.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING) and not self.is_nvme_only
+
+    @property
+    def broken_daemon(self) -> Daemon | None:
+        """The state of multipathd if the node reports now that it does not work."""
+        is_heard = self.online and not (self.is_unheard or self.is_misjudged or self.has_stopped)
+        is_broken = self.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
+        return Daemon(self.daemon) if is_heard and is_broken and self.doubt_kind not in ("stale", "ahead") else None
+
+    @property
+    def unknown_luns(self) -> tuple[str, ...]:
+        """The WWIDs of the LUNs whose source is in doubt."""
+        return _wwids(*(source for source in self.sources if source.doubt))
+
+    def counted_by(self, connections: FabricReport) -> tuple[str, ...] | None:
+        """Return the WWIDs that the node's connections count: those of the sources that work. None if none fit."""
+        choices = (_wwids(*sources) for sources in (self.sources, [self.dm], [self.nvme], []))
+        return next((wwids for wwids in choices if digest(wwids) == connections.of), None)
+
+    def targets(self, wwid: str) -> Iterator[str]:
+        """Yield the target ports at which the node has or had a LUN."""
+        if (report := self.published.fabric) and (wwids := self.counted_by(report)):
+            for profile in (profile for profile, luns in profiles_of(report, wwids) if wwid in luns):
+                yield from (port.name for port in targets_of(report, profile))
+
+    @cached_property
+    def gap(self) -> str | None:
+        """Why LUNs that are not in the report are unknown, None if the report is complete."""
+        connections = self.published.fabric
+        if self.namespaces_doubt_kind != "no-namespaces" or connections is None:
+            return self.dm.gap
+        unused = (connection for connection in connections_of(connections) if not connection.luns)
+        hides = any(protocol_of(connection.initiator, connection.target) == "nvme" for connection in unused)
+        return self.namespaces_doubt if hides else None
+
+    @property
+    def namespaces(self) -> Mapping[str, MapReport]:
+        """The name that `nvme.maps` has in release 0.2."""
+        return self.nvme.maps
+
+    def absence_doubt(self, *, native: bool) -> str | None:
+        """Return why a map, or a namespace if `native`, may exist although it is not reported; None if it does not."""
+        source = self.sources[native]
+        return source.doubt or source.gap
+
+    def map_of(self, wwid: str) -> MapReport | None:
+        """Return the report of a LUN, None without one."""
+        return self.maps.get(wwid)
+
+    @cached_property
+    def tables(self) -> tuple[Mapping[str, MapReport], Mapping[str, MapReport], Mapping[str, MapDetail], Arrays]:
+        """`maps`, `had`, `details` and the published arrays at once, for a loop over all cells."""
+        return self.maps, self.had, self.details, self.published.info.arrays if self.published.info else {}
+
+    def array_of(self, wwid: str) -> str | None:
+        """Return vendor and product of a LUN as the node reports them, None if it does not."""
+        told = arrays.array_of(wwid, self.published.info.arrays) if self.published.info else None
+        return told or (self.had[wwid].array if wwid in self.had else None)
+
+    def name_of(self, wwid: str) -> str | None:
+        """Return the current or last name of a LUN on the node, None if it is the WWID or unknown."""
+        if wwid not in self.maps and wwid in self.had:
+            return self.had[wwid].name
+        found = self.details.get(wwid)
+        return found.name if found else None
+
+    @property
+    def spoke_at(self) -> int | None:
+        """The time of the last report, or else of the node information (epoch seconds of the node's clock)."""
+        word = self.report or self.published.info
+        return word.time if word else None
+
+
+def judge(name: str, online: bool | None, published: Published, now: int, clock: WrongClock | None = None) -> Column:
+    """Return the column of a node at `now` (epoch seconds)."""
+    if theirs := _speaks_for(published, now):
+        doubt = _unreachable(online) or published.doubt or _age(theirs.report.time, now)
+        doubt = doubt or _error(theirs.published.error)
+    else:
+        doubt = _doubt(online, published, now)
+    is_own = published.nvme is not None and not theirs
+    of_proxmox = _age(published.proxmox.report.time, now) if published.proxmox else _UNREPORTED
+    of_nvme = _unreachable(online) or (_nvme_doubt(published, now) if is_own else of_proxmox)
+    if clock and clock.node != name:
+        seeming, misjudged = _STALE if clock.is_ahead else _AHEAD, NodeDoubt("misjudged", clock.says)
+        doubt, of_nvme = (misjudged if found == seeming else found for found in (doubt, of_nvme))
+    whole = doubt or (of_nvme if is_own and _uses_nvme(published) else None)
+    return Column(
+        name,
+        online,
+        published,
+        _daemon_by(theirs) if theirs else _daemon(published),
+        shortened(whole.says) if whole else None,
+        theirs is not None,
+        shortened(of_nvme.says) if of_nvme else None,
+        clock,
+        maps_are_known=doubt != whole,
+        proxmox_is_current=bool(online) and of_proxmox is None,
+        has_stopped=_stopped(published, now) is not None,
+        doubt_kind=whole.kind if whole else None,
+        namespaces_doubt_kind=of_nvme.kind if of_nvme else None,
+        is_away=doubt is not None and _is_away(published, now),
+        is_booting=_is_booting(online, published, now),
+    )
+
+
+def again(column: Column, now: int, clock: WrongClock | None = None) -> Column:
+    """Return the column at a later time. It is the same object if nothing changed.
+
+    A clock that is ahead stays a doubt until the next report, else it would change with each report.
+    """
+    later = judge(column.node, column.online, column.published, now, clock)
+    same = later
+    if column.is_ahead and later.doubt is None:
+        same = replace(
+            later,
+            doubt=column.doubt,
+            doubt_kind=column.doubt_kind,
+            namespaces_doubt=column.namespaces_doubt,
+            namespaces_doubt_kind=column.namespaces_doubt_kind,
+        )
+    return column if same == column else later
+
+
+def _source(published: Published, doubt: str | None) -> Source:
+    maps, had = (each.maps if each else _NO_MAPS for each in (published.report, published.had))
+    return Source(maps, had, published.details, doubt)
+
+
+def _joined(first: Mapping[str, T], second: Mapping[str, T]) -> Mapping[str, T]:
+    return {**first, **second} if first and second else second or first
+
+
+def _wwids(*sources: Source) -> tuple[str, ...]:
+    return tuple(sorted({wwid for source in sources for wwid in (*source.maps, *source.had)}))
+
+
+def reported_luns(columns: Iterable[Column]) -> tuple[tuple[proxmox.Lun, ...], ...]:
+    """Return the LUNs in each current report of Proxmox VE."""
+    known = (column.published.proxmox for column in columns if column.proxmox_is_current)
+    return tuple(status.luns for status in known if status)
+
+
+def _speaks_for(published: Published, now: int) -> proxmox.Status | None:
+    """Return Proxmox VE's report if the node has no current one of pathfleet, else None."""
+    theirs = published.proxmox
+    own = max((word.time for word in (published.report, published.info) if word), default=None)
+    is_overwritten = (
+        published.report is None and published.info is not None and published.info.multipathd == Daemon.RUNNING
+    )
+    if theirs is None or own is None or is_overwritten:
+        return theirs
+    return theirs if (_stopped(published, now) or _age(own, now)) and not _age(theirs.report.time, now) else None
+
+
+def _daemon_by(theirs: proxmox.Status) -> str:
+    """Return the state of multipathd by a report of Proxmox VE, which does not distinguish all of them."""
+    if theirs.published.error is None:
+        return Daemon.RUNNING if theirs.report.maps or theirs.leaves_out else NO_MAPS
+    return Daemon.NOT_INSTALLED if "not installed" in theirs.published.error else UNKNOWN
+
+
+def _daemon(published: Published) -> str:
+    if published.info is None:
+        return UNKNOWN
+    word = published.info.multipathd
+    if word == Daemon.RUNNING and not published.trouble and not (published.report and published.report.maps):
+        return NO_MAPS
+    return word if word in _WORDS else UNKNOWN
+
+
+def _unreachable(online: bool | None) -> NodeDoubt | None:
+    if online is None:
+        return NodeDoubt("no-quorum")
+    return None if online else NodeDoubt("offline")
+
+
+def _error(text: str | None) -> NodeDoubt | None:
+    return NodeDoubt("error", text) if text else None
+
+
+def _doubt(online: bool | None, published: Published, now: int) -> NodeDoubt | None:
+    last = published.report or published.info
+    # a node without maps has no report, so the time of its information counts
+    too_old = _age(last.time, now) if last else None
+    unusable = _unreachable(online) or published.doubt or _stopped(published, now)
+    return unusable or _unreported(published, now) or too_old
+
+
+def _stopped(published: Published, now: int) -> NodeDoubt | None:
+    info = published.info
+    if info is None or not info.stopped:
+        return None
+    return NodeDoubt("stopped") if info.shut_down or now - info.time > _RESTART_SECONDS else None
+
+
+def _is_away(published: Published, now: int) -> bool:
+    info = published.info
+    return info is not None and info.shut_down and -STALE <= now - info.time < AWAY_SECONDS
+
+
+def _is_booting(online: bool | None, published: Published, now: int) -> bool:
+    info = published.info
+    if info is None or not info.booting or info.stopped or _age(info.time, now):
+        return False
+    # the first values of a node can arrive before the news that it is online
+    return bool(online) or abs(now - info.time) <= _RESTART_SECONDS
+
+
+def _nvme_doubt(published: Published, now: int) -> NodeDoubt | None:
+    """Return why the namespaces that the agent reports are unknown."""
+    info, nvme = published.info, published.nvme
+    if not (info and info.nvme and nvme):
+        return _UNREPORTED
+    unaccepted = published.doubt if published.is_unaccepted else None
+    unusable = unaccepted or nvme.doubt or _stopped(published, now) or _age(info.time, now)
+    return unusable or _error(info.nvme.error) or _age((nvme.report or info).time, now)
+
+
+def _uses_nvme(published: Published) -> bool:
+    info, nvme = published.info, published.nvme
+    return bool(info and info.nvme and nvme and (nvme.report or nvme.had or nvme.trouble or info.nvme.error))
+
+
+def _unreported(published: Published, now: int) -> NodeDoubt | None:
+    """Return why the node does not report its maps."""
+    info, told = published.info, published.report
+    if info is None:
+        return None if told else NodeDoubt("no-report")
+    if abs(now - info.time) > STALE:
+        return None
+    if info.multipathd == Daemon.NOT_RESPONDING:
+        return NodeDoubt("not-responding", info.reason or "no reason reported")
+    if _uses_nvme(published) and not (told or published.had or info.unchecked_maps):
+        return None  # a node with only namespaces needs no multipathd
+    if not told and published.had and any(each.state == NO_MAP for each in published.had.maps.values()):
+        return None  # the kernel has no maps, so these are missing
+    is_newer = told is None or told.time <= info.time
+    if info.multipathd == Daemon.NOT_RUNNING and is_newer:
+        return NodeDoubt("not-running", info.reason or "multipathd is not running")
+    if info.multipathd == Daemon.NOT_INSTALLED and is_newer and (told or published.had):
+        return NodeDoubt("not-installed")
+    return None
+
+
+def _age(time: int, now: int) -> NodeDoubt | None:
+    """Return why a report of this time is out of date."""
+    if abs(now - time) <= STALE:
+        return None
+    return _AHEAD if time > now else _STALE
+
+
+_NO_MAPS: Mapping[str, MapReport] = {}
+_NOTHING = Published()
+_UNREPORTED, _AHEAD, _STALE = NodeDoubt("no-namespaces"), NodeDoubt("ahead"), NodeDoubt("stale")
+_PARTIAL = "Proxmox VE reports only the LUNs that it manages; install pathfleet on the node to see all"
+_NO_NAMESPACES = "Proxmox VE could not read the NVMe namespaces of the node"

@@ -1,0 +1,1 @@
+"""Names, sizes and times as people type them, and the words, commands and plans that they read."""

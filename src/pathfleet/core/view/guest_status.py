@@ -1,0 +1,184 @@
+"""Guests by their name or ID, each with its LUNs, paths and problems."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.doctor.broken_luns import READ_ONLY_IN_USE
+from pathfleet.core.doctor.diagnosis import Problem
+from pathfleet.core.doctor.io_errors.unchecked_users import identity
+from pathfleet.core.doctor.problems.examined import Examined
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, NodeFailure, failures_of, open_failures, period
+from pathfleet.core.doctor.silent_guests import probably_hit
+from pathfleet.core.fabric.answers import destinations
+from pathfleet.core.matrix.matrix import WORST_FIRST, State
+from pathfleet.core.report.cause_users import Destinations, GuestState
+from pathfleet.core.report.users import GUEST, User
+from pathfleet.core.text.words import count, listed
+from pathfleet.core.use.guests.located import Located, Whereabouts
+from pathfleet.core.view.lun_status import LunStatus, lun_status
+from pathfleet.core.view.view import View
+
+_LISTED: Final = 10
+_NO_LUN: Final = "needs no known LUN to run"
+#: A process does not show whether its guest runs: QEMU pauses one whose storage is full.
+_WHERE: Final = {"running": " is started on", "stopped": " is stopped on", "unknown": " on"}
+
+
+class GuestStatus(Struct, frozen=True, rename="kebab"):
+    """A guest with its `luns`, each as its node has it.
+
+    `health`: the worst state of its LUNs there, null if it has none or all are detached. It is `missing` for a
+    stopped guest whose storage is not enabled there. `elsewhere`: its `destinations` in sentences.
+    `title`: its node and health in words. `unknown`: sentences about what is left out.
+    `io-failed`: its I/O has failed, and it is not checked yet, or it cannot write. `health` is only about its paths.
+    """
+
+    name: str
+    node: str
+    state: GuestState
+    health: State | None
+    title: str
+    luns: tuple[LunStatus, ...]
+    problems: tuple[Problem, ...]
+    advice: tuple[Problem, ...]
+    destinations: Destinations | None
+    elsewhere: tuple[str, ...]
+    unknown: tuple[str, ...]
+    io_failed: bool = False
+
+
+class FoundGuests(Struct, frozen=True):
+    """Up to 10 guests, because several can have one name. `more` counts the rest."""
+
+    guests: tuple[GuestStatus, ...]
+    more: int = 0
+
+
+def find_guests(view: View, name: str, now: float, *, partly: bool = False) -> FoundGuests:
+    """Return the guests with a typed name or ID. `partly`: without any, those that have all its words in theirs."""
+    everyone = [*Whereabouts(view.matrix.columns, view.fabric.stopped).everywhere()]
+    found, words = [guest for guest in everyone if guest.is_called(name)], name.casefold().split()
+    if partly and words and not found:
+        found = [guest for guest in everyone if all(word in guest.name.casefold() for word in words)]
+    return FoundGuests(tuple(_status(guest, view, now) for guest in found[:_LISTED]), len(found[_LISTED:]))
+
+
+def _status(guest: Located, view: View, now: float) -> GuestStatus:
+    known = [wwid for wwid in sorted(guest.luns) if view.matrix.lun(wwid, int(now))]
+    luns = tuple(lun_status(view, wwid, now, only=guest.node) for wwid in known)
+    column = view.matrix.columns.get(guest.node)
+    is_heard = bool(column and not column.doubt)
+    is_partial = guest.is_partial or bool(guest.untraced) or len(known) < len(guest.luns)
+    health = guest_health(guest, view)
+    moves = view.fabric.destinations([guest.node], only=[guest.name])
+    problems = [problem for lun in luns for problem in lun.problems if problem.code != IO_FAILED]
+    examined = view.examined(now)
+    own_failures = [failure for failure in open_failures(examined) if is_named(guest, failure)]
+    problems += [problem for problem in view.problems(now) if _may_have_failed_in(problem, guest, examined)]
+    if not is_heard:
+        hit_luns = ((problem, probably_hit(problem, examined).get(guest.node, ())) for problem in view.problems(now))
+        problems += [problem for problem, hit in hit_luns if not guest.luns.isdisjoint(hit)]
+    unchecked = [failure for failure in own_failures if not failure.is_accepted]
+    read_only = [lun.label for lun in luns if _cannot_write(guest, lun, view, now)]
+    state = "; ".join((_in_words(guest, health, unchecked, read_only, int(now)), *_remarks(guest)))
+    return GuestStatus(
+        guest.name,
+        guest.node,
+        guest.state,
+        health,
+        f"{guest.name}{_WHERE[guest.state]} {guest.node}: {state}",
+        luns,
+        _once(problems),
+        _once(problem for lun in luns for problem in lun.advice),
+        moves[0] if moves else None,
+        tuple(destinations.sentences(moves)),
+        tuple(_unknown(guest, is_heard=is_heard, is_partial=is_partial)),
+        io_failed=bool(unchecked or read_only),
+    )
+
+
+def _may_have_failed_in(problem: Problem, guest: Located, examined: Examined) -> bool:
+    """Return whether a problem is failed I/O that has a guest, or may have it without its name."""
+    if problem.code != IO_FAILED:
+        return False
+    failures = failures_of(examined.incidents_of(problem), examined)
+    return any(is_named(guest, failure) or may_be_unnamed(guest, failure) for failure in failures)
+
+
+def guest_health(guest: Located, view: View) -> State | None:
+    """Return the worst state of a guest's LUNs on its node, None if it needs none."""
+    column = view.matrix.columns.get(guest.node)
+    states = set()
+    for wwid in guest.luns:
+        if cell := view.matrix.cell(wwid, guest.node):
+            states.add(cell.state)
+        elif column and not column.doubt and view.matrix.has_lun(wwid):
+            states.add(State.MISSING)
+        else:
+            states.add(State.UNKNOWN)
+    if guest.state == "stopped" and guest.lacks_storage_on(guest.node):
+        states.add(State.MISSING)
+    may_hide_luns = column is None or column.doubt or column.by_proxmox
+    if guest.is_partial or guest.untraced or (may_hide_luns and not guest.luns):
+        states.add(State.UNKNOWN)
+    return next((state for state in WORST_FIRST if state in states), None)
+
+
+def _cannot_write(guest: Located, lun: LunStatus, view: View, now: float) -> bool:
+    if all(problem.code != READ_ONLY_IN_USE for problem in lun.problems):
+        return False
+    return any(user.name == guest.name for user in view.examined(now).writers(guest.node, lun.wwid))
+
+
+def _remarks(guest: Located) -> Iterator[str]:
+    if guest.lacks_storage_on(guest.node):
+        yield "its storage is not enabled there, which prevents a start"
+    elif guest.detached:
+        yield f"a plug-in attaches {count(len(guest.detached), 'LUN')} when it starts"
+
+
+def _in_words(
+    guest: Located, health: State | None, unchecked: list[NodeFailure], read_only: list[str], now: int
+) -> str:
+    harms = []
+    if read_only:
+        harms.append(f"cannot write to {listed(read_only)}")
+    if unchecked:
+        harms.append(f"had I/O errors {period(unchecked, now)}")
+    without_luns = "detached, which is normal" if guest.detached else _NO_LUN
+    paths = health.value if health else without_luns
+    harm = " and ".join(harms)
+    if not harm:
+        return paths
+    if health is not State.OPTIMAL:
+        return f"{paths}; it {harm}"
+    if read_only or any(failure.io.events for failure in unchecked):
+        return f"{harm}; it may be paused"
+    return f"{harm}; its paths work again"
+
+
+def is_named(guest: Located, failure: NodeFailure) -> bool:
+    """Return whether a failure has this guest, which may have migrated since."""
+    wanted = identity(User(GUEST, guest.name, guest.luns))
+    namesakes = (user for user in failure.io.users if identity(user) == wanted)
+    return any(failure.node == guest.node or user.luns & guest.luns for user in namesakes)
+
+
+def may_be_unnamed(guest: Located, failure: NodeFailure) -> bool:
+    """Return whether a failure on the node of a guest may have it without its name."""
+    return failure.node == guest.node and (failure.io.cut > 0 or guest.state == "unknown")
+
+
+def _once(problems: Iterable[Problem]) -> tuple[Problem, ...]:
+    return tuple({problem.id: problem for problem in problems}.values())
+
+
+def _unknown(guest: Located, *, is_heard: bool, is_partial: bool) -> Iterator[str]:
+    if not is_heard:
+        yield f"There is no current report of the LUNs on {guest.node}. The guest may still run there."
+    if is_partial:
+        yield f"Cannot trace {listed(guest.untraced) or 'all its disks'} to a LUN that a node reports."

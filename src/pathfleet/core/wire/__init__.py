@@ -1,0 +1,1 @@
+"""The encodings and limits of the store, which hold for all its values."""

@@ -1,0 +1,375 @@
+"""Apply a configuration on this node, verify it with multipathd, and roll back if it fails.
+
+multipathd can crash or hang on a file, and it replies `ok` before it reads anything. So every change can be undone,
+and counts as applied only after it was verified.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import AsyncIterator, Mapping
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.config.map_names import Kept
+from pathfleet.core.config.render import DropIns, Wanted
+from pathfleet.core.config.rollout import map_changes
+from pathfleet.core.config.rollout.map_changes import some
+from pathfleet.core.maps.health import Verdict
+from pathfleet.errors import CannotTell, NotInstalled, NotRunning, Refused, StoreError
+from pathfleet.executor.config import naming, queued_io, stranded_maps
+from pathfleet.executor.config.leftovers import Leftovers
+from pathfleet.executor.config.naming import Naming
+from pathfleet.executor.config.verify import Failed, Unit, Watch
+from pathfleet.executor.storage.retired import Retirements
+from pathfleet.system.maps.dropins import Attempt, Files, Journal, Locked, State
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.wwids import Wwids
+from pathfleet.system.process.atomic_files import DiskTrouble
+
+log = logging.getLogger(__name__)
+
+NOT_RUNNING = (
+    "written; multipathd is not running and reads the files when it starts: `systemctl start multipathd`"
+    "; if a map queues I/O and has no disk left, first reconnect one"
+)
+#: How long and how often to try the lock of the files. `config apply` and the service can apply at the same time.
+_LOCK_SECONDS = 10.0
+_AGAIN_SECONDS = 0.1
+
+
+class Outcome(Struct, frozen=True):
+    """The result of an apply. `digest`: the node's configuration. `error`: why it differs from the wanted one.
+
+    `stops`: the configuration may be the cause, so no other node may try it. `of_maps`: maps got worse, which a
+    fault of the SAN can also cause. `waits`: the node applies it unasked once a fault of the SAN is repaired.
+    """
+
+    digest: str | None
+    error: str | None = None
+    stops: bool = False
+    of_maps: bool = False
+    waits: bool = False
+
+
+class Before(Struct, frozen=True):
+    """The node before a change. `pid` None: multipathd does not run. `names`: the required map names after it."""
+
+    pid: int | None
+    verdicts: Mapping[str, Verdict] = {}
+    owned: frozenset[str] = frozenset()
+    names: Mapping[str, str] = {}
+    version: str | None = None
+    #: Why the change would fail queued I/O.
+    queueing_risk: str | None = None
+
+
+class Applier:
+    """Applies configurations on one node, within the 60 s of a store lock."""
+
+    def __init__(
+        self,
+        multipathd: Multipathd,
+        unit: Unit,
+        files: Files,
+        wwids: Wwids,
+        sysfs: Sysfs,
+        *,
+        watch: Watch | None = None,
+        queueing_maps: queued_io.QueueingMaps | None = None,
+    ) -> None:
+        self._queueing_maps = queueing_maps
+        self._multipathd = multipathd
+        self._unit = unit
+        self._files = files
+        self._wwids = wwids
+        self._sysfs = sysfs
+        self._naming = Naming(files, sysfs)
+        self._watch = watch or Watch(multipathd)
+        self.retired = Retirements(multipathd, files, wwids, sysfs)
+        self.leftovers = Leftovers(multipathd, files, sysfs)
+
+    async def digest(self) -> str | None:
+        """Return the digest of the node's configuration, None without one. Raises DiskTrouble."""
+        return (await asyncio.to_thread(self._files.journal)).digest
+
+    async def installed(self) -> str | None:
+        """Return the digest in the files, which an admin may have removed. Raises DiskTrouble."""
+        return (await asyncio.to_thread(self._files.on_disk)).digest
+
+    async def current(self) -> Outcome:
+        """Return the node's configuration and its last remark. Raises DiskTrouble."""
+        journal = await asyncio.to_thread(self._files.journal)
+        waits = journal.attempt.waits if journal.attempt else None
+        return Outcome(journal.digest, waits or (journal.applied.remark if journal.applied else None))
+
+    async def kept(self) -> tuple[Kept, ...]:
+        """Return the maps whose names differ from the configuration. Raises DiskTrouble."""
+        return await asyncio.to_thread(self._naming.kept)
+
+    async def still_queueing(self) -> str | None:
+        """Return a remark about the maps that queue I/O without a setting. Raises NotRunning, CannotTell."""
+        try:
+            return map_changes.still_queueing(await self._multipathd.maps())
+        finally:
+            self._multipathd.forget()
+
+    async def version(self) -> str | None:
+        """Return the version of multipath-tools, or the last known one. Raises DiskTrouble."""
+        with contextlib.suppress(NotRunning, CannotTell):
+            if (version := await self._multipathd.version()) is not None:
+                return version
+        return (await asyncio.to_thread(self._files.journal)).version
+
+    async def has(self, wanted: Wanted) -> bool:
+        """Check whether the node has this configuration, completely and verified. Raises DiskTrouble."""
+        return await asyncio.to_thread(self._has, wanted)
+
+    def _has(self, wanted: Wanted) -> bool:
+        return (
+            _verified(self._files.journal(), wanted)
+            and _same(replace(self._files.on_disk(), names=None), wanted.drop_ins)
+            and self._wwids.allow(wanted.wwids)
+            and self._naming.complete(wanted, self._ours())
+        )
+
+    def _ours(self) -> frozenset[str]:
+        """Return the LUNs that pathfleet allows, and those that it removed while their maps were in use."""
+        return self._wwids.owned() | self._wwids.leaving()
+
+    async def accepted(self, wanted: Wanted) -> bool:
+        """Check whether this node verified it before, so that it needs no canary. Raises DiskTrouble."""
+        journal = await asyncio.to_thread(self._files.journal)
+        return journal.applied is not None and _verified(journal, wanted)
+
+    async def why_wait(self, *, is_rollback: bool = False) -> str | None:
+        """Return why multipathd must not reconfigure now, None if it can."""
+        return await queued_io.why_not_reread(self._multipathd, self._files, self._sysfs, is_rollback=is_rollback)
+
+    @contextlib.asynccontextmanager
+    async def _locked(self) -> AsyncIterator[None]:
+        """Lock the files, once another process is done with them. Raises DiskTrouble."""
+        clock = asyncio.get_running_loop().time
+        end = clock() + _LOCK_SECONDS
+        with contextlib.ExitStack() as held:
+            while True:
+                try:
+                    held.enter_context(self._files.locked())
+                    break
+                except Locked:
+                    if clock() >= end:
+                        raise
+                    await asyncio.sleep(_AGAIN_SECONDS)
+            yield
+
+    async def recover(self) -> str | None:
+        """Undo an interrupted apply, and return the result, None if there was none.
+
+        Raises DiskTrouble, and Refused while that would endanger queued I/O.
+        """
+        if not (await asyncio.to_thread(self._files.journal)).interrupted:
+            return None
+        async with self._locked():
+            attempt = (await asyncio.to_thread(self._files.journal)).attempt
+            if attempt is None or attempt.waits:
+                return None
+            if why := await self._postpone_rollback():
+                raise Refused(f"a rollback waits: {why}")
+            failure = Failed("an apply was interrupted", gone=attempt.daemon_ran and not await self._watch.alive())
+            return await self._undo(failure, ran=attempt.daemon_ran)
+
+    async def remove_leftovers(self, wanted: Wanted) -> None:
+        """Remove maps that were in use when their LUNs left the allowlist, unless those are allowed again."""
+        try:
+            if not await asyncio.to_thread(self._wwids.leaving):
+                return
+            async with self._locked():
+                leaving = await asyncio.to_thread(lambda: self._wwids.leaving() - self._wwids.listed())
+                stay = await self._watch.remove_maps(leaving - wanted.wwids)
+                await asyncio.to_thread(self._wwids.leave, stay | (leaving & wanted.wwids))
+                await asyncio.to_thread(self._forget_names, leaving - stay - wanted.wwids)
+        except DiskTrouble as error:
+            log.warning("maps-stay reason=%s next=trying-again", error)
+
+    def _forget_names(self, gone: frozenset[str]) -> None:
+        state = self._files.journal().applied
+        if state is None or not gone:
+            return
+        had = Wanted(state.digest, DropIns(state.baseline, state.overrides, names=state.names))
+        left = naming.without(had, gone)
+        if left != had:
+            self._files.write(state.baseline, state.overrides, left.drop_ins.names)
+            self._commit(left, state.remark)
+
+    async def apply(self, wanted: Wanted) -> Outcome:
+        """Apply a configuration, or leave the node unchanged. Reports every problem of the node in the result."""
+        try:
+            async with self._locked():
+                return await self._apply(wanted)
+        except DiskTrouble as error:
+            return Outcome(await self._digest_if_known(), f"not applied: {error}")
+
+    async def _apply(self, wanted: Wanted) -> Outcome:
+        if await self.has(wanted):
+            return Outcome(wanted.digest)
+        try:
+            before = await self._before(wanted)
+            named = await asyncio.to_thread(lambda: self._naming.named(wanted, self._ours(), before.version))
+        except NotInstalled as error:
+            return Outcome(None, f"not applied: {error}")
+        except CannotTell as error:
+            return Outcome(await self.digest(), f"not applied, nothing was changed: {error}")
+        unfit = await asyncio.to_thread(naming.why_not_reconfigure, self._files, wanted.drop_ins, before.version)
+        maps, leaving = (verdict.map for verdict in before.verdicts.values()), before.owned - wanted.wwids
+        why = unfit or map_changes.why_wait(await asyncio.to_thread(stranded_maps.among, maps, self._sysfs, leaving))
+        if why is None or before.pid is None:
+            why = before.queueing_risk
+        if why:  # the configuration is not the cause, so other nodes go on
+            return Outcome(await self.digest(), f"not applied, nothing was changed: {why}", waits=why != unfit)
+        wanted, before = named.wanted, replace(before, names=named.maps)
+        attempt = Attempt(wanted.digest, daemon_ran=before.pid is not None)
+        try:
+            await asyncio.to_thread(self._write, wanted, before, attempt)
+        except DiskTrouble as error:
+            done = await self._undo(Failed(f"cannot write the files: {error}"), ran=False)
+            return Outcome(await self._digest_if_known(), done)
+        if before.pid is None:
+            return await asyncio.to_thread(self._let_wait, wanted)
+        return await self._verify(wanted, before, before.pid)
+
+    async def _before(self, wanted: Wanted) -> Before:
+        owned = await asyncio.to_thread(self._wwids.owned)
+        new, leaving = wanted.drop_ins, owned - wanted.wwids
+        try:
+            async with self._watch.looking():
+                pid, maps = await self._watch.pid(), await self._multipathd.maps()
+                version = await self._multipathd.version()
+            risk = await queued_io.why_wait(self._multipathd, self._files, self._sysfs, maps, new, leaving=leaving)
+        except NotRunning as error:
+            if isinstance(error, NotInstalled) and not self._files.root.exists():
+                raise
+            risk = await queued_io.why_wait_for_start(self._queueing_maps, self._files, self._sysfs, new, leaving)
+            return Before(None, owned=owned, queueing_risk=risk)
+        return Before(pid, map_changes.verdicts(maps), owned, version=version, queueing_risk=risk)
+
+    def _write(self, wanted: Wanted, before: Before, attempt: Attempt) -> None:
+        waiting = self._files.journal().waiting and before.pid is None
+        if waiting and _same(self._files.on_disk(), wanted.drop_ins) and self._wwids.allow(wanted.wwids):
+            return
+        self._files.begin(attempt, before.owned, version=before.version)
+        self._files.write(wanted.drop_ins.baseline, wanted.drop_ins.overrides, wanted.drop_ins.names)
+        self._wwids.leave(((self._wwids.leaving() - self._wwids.listed()) | before.owned) - wanted.wwids)
+        self._wwids.sync(wanted.wwids)
+
+    def _let_wait(self, wanted: Wanted) -> Outcome:
+        """Leave the files to the next start of multipathd, and keep the previous ones for a rollback."""
+        if wanted.digest is None:
+            self._commit(wanted, None)
+            return Outcome(None)
+        self._files.note_attempt(Attempt(wanted.digest, waits=NOT_RUNNING))
+        return Outcome(wanted.digest, NOT_RUNNING)
+
+    async def _verify(self, wanted: Wanted, before: Before, pid: int) -> Outcome:
+        may_go = await asyncio.to_thread(self._wwids.leaving)
+        try:
+            async with self._watch.trying():
+                stay = await self._watch.take_effect(
+                    pid, before.verdicts, may_go, names=before.names, drop_ins=wanted.drop_ins
+                )
+                remark = await self._remark(wanted)
+        except Failed as failure:
+            error = await self._undo(failure, ran=True, before=before.verdicts)
+            return Outcome(await self._digest_if_known(), error, stops=True, of_maps=failure.of_maps)
+        await asyncio.to_thread(self._wwids.leave, stay)
+        await asyncio.to_thread(self._commit, wanted, remark)
+        await asyncio.to_thread(self._forget_names, may_go - stay)
+        return Outcome(wanted.digest, remark, stops=remark is not None)
+
+    async def _remark(self, wanted: Wanted) -> str | None:
+        """Return the values that another file on this node overrides. Raises Failed if multipathd rejected one."""
+        missing = await self._watch.not_applied(wanted.drop_ins)
+        if not missing:
+            return None
+        _, later = await asyncio.to_thread(self._files.others)
+        # later files can add to a list, but not remove an entry
+        if refused := [str(each) for each in missing if each.listed or not later]:
+            raise Failed(f"multipathd rejected a value: {some(refused)}; see `journalctl -u multipathd`")
+        return (
+            f"applied, but multipathd uses other values: {some([str(each) for each in missing])}; "
+            f"it reads {some([str(path) for path in later])} after pathfleet's files, see `pathfleet config diff`"
+        )
+
+    def _commit(self, wanted: Wanted, remark: str | None) -> None:
+        drop_ins = wanted.drop_ins
+        if wanted.digest is None and drop_ins.names is None:
+            self._wwids.forget()
+            self._files.forget()
+            return
+        owned = tuple(sorted(self._wwids.owned()))
+        self._files.commit(State(wanted.digest, drop_ins.baseline, drop_ins.overrides, owned, remark, drop_ins.names))
+
+    async def _undo(self, failure: Failed, *, ran: bool, before: Mapping[str, Verdict] | None = None) -> str:
+        """Restore the previous files; return the failure and the result of the rollback in one sentence."""
+        try:
+            if ran and not (failure.gone or failure.hung) and (why := await self._postpone_rollback()):
+                return f"{failure}; restored the previous files, which multipathd reads later: {why}"
+            gone = await asyncio.to_thread(self._restore)
+        except DiskTrouble as error:
+            return f"{failure}; cannot restore the previous files, trying again: {error}"
+        log.warning("apply-undone reason=%s", failure)
+        done = f"{failure}; rolled back"
+        if ran:
+            done += await self._come_back(failure, before or {}, gone)
+        await asyncio.to_thread(self._files.give_up)
+        return done
+
+    async def _postpone_rollback(self) -> str | None:
+        """Restore the drop-ins, and return why multipathd must not read them yet. `recover` then does the rest."""
+        with contextlib.suppress(DiskTrouble):  # a full disk must not prevent the rollback
+            await asyncio.to_thread(self._note_undone)
+        await asyncio.to_thread(self._files.restore)
+        if why := await self.why_wait(is_rollback=True):
+            await asyncio.to_thread(self._restore)  # the allowlist too, for a restart of multipathd
+        return why
+
+    def _note_undone(self) -> None:
+        attempt, tried = self._files.journal().attempt, self._files.on_disk()
+        if attempt and attempt.undone is None:
+            self._files.note_attempt(replace(attempt, undone=f"{tried.baseline or ''}\n{tried.overrides or ''}"))
+
+    async def _come_back(self, failure: Failed, before: Mapping[str, Verdict], gone: frozenset[str]) -> str:
+        try:
+            losses = await self._watch.come_back(self._unit, failure, before, gone)
+        except (Failed, StoreError) as error:
+            return f", but multipathd did not recover: {error}; see `systemctl status multipathd`"
+        if losses:
+            return f", but {some(losses)}; the configuration may not be the cause, so check the paths"
+        return ""
+
+    def _restore(self) -> frozenset[str]:
+        """Restore the files; return the LUNs that are no longer allowed."""
+        owned = self._wwids.owned()
+        state = self._files.restore()
+        if state is None:
+            self._wwids.forget()
+        else:
+            self._wwids.sync(state.wwids)
+        return owned - self._wwids.owned()
+
+    async def _digest_if_known(self) -> str | None:
+        with contextlib.suppress(DiskTrouble):
+            return await self.digest()
+        return None
+
+
+def _verified(journal: Journal, wanted: Wanted) -> bool:
+    state = journal.applied or State(None)
+    return journal.attempt is None and (state.digest, state.remark) == (wanted.digest, None)
+
+
+def _same(one: DropIns, other: DropIns) -> bool:
+    return (one.baseline, one.overrides, one.names) == (other.baseline, other.overrides, other.names)

@@ -1,0 +1,429 @@
+"""Keep this node at the cluster configuration: apply changes when it is the node's turn, and restore edited files."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+import time
+from pathlib import Path
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.__about__ import __version__
+from pathfleet.cluster.config import rollout_state
+from pathfleet.cluster.config.rollout_state import Cluster
+from pathfleet.cluster.platform import proxmox
+from pathfleet.cluster.store import losses
+from pathfleet.cluster.store.retry import patiently
+from pathfleet.cluster.view.node_values import NodeValues, is_removed
+from pathfleet.core.config import configuration, renames
+from pathfleet.core.config.map_names import Kept
+from pathfleet.core.config.record import Files
+from pathfleet.core.config.render import Wanted, wanted
+from pathfleet.core.config.retired import is_allowed
+from pathfleet.core.config.rollout import applied, stages
+from pathfleet.core.config.rollout.leftover_texts import remark
+from pathfleet.core.config.rollout.stages import Go, Repair, Stopped, Turn, turn
+from pathfleet.core.wire.losses import REMEDY
+from pathfleet.errors import LockBusy, Refused, StoreError
+from pathfleet.executor.config.apply import Applier, Outcome
+from pathfleet.store import Change, Store
+from pathfleet.store.common.extras import extras
+from pathfleet.system.process.atomic_files import DiskTrouble
+from pathfleet.system.process.deadlines import finished
+from pathfleet.system.process.mode_switch import Mode
+from pathfleet.system.process.supervise import for_ever, until_signalled
+from pathfleet.system.services.sd_notify import Notifier
+
+log = logging.getLogger(__name__)
+
+#: The interval between checks of the drop-ins; the store reports its changes immediately. A canary node that could not
+#: try leaves the turn to other nodes for this time.
+CHECK_SECONDS = 30.0
+#: The interval while the node waits for its turn, or for the store to take a failure.
+AGAIN_SECONDS = 3.0
+#: How long `config apply` waits for its turn.
+_PATIENCE_SECONDS = 180.0
+#: The time to read the maps before and after an apply, while the canary node has the store lock.
+_MAPS_SECONDS = 4.0
+#: The time to read and reload maps without that lock.
+_RELOAD_SECONDS = 20.0
+_BY_PROXMOX = (
+    "not applied: Proxmox VE on this node configures multipath itself, and pathfleet's files would override its own;"
+    ' set `store = "pmxcfs:///etc/pve"`, and change the configuration in the web UI of Proxmox VE'
+)
+_FILES = frozenset((configuration.FILE, configuration.OVERRIDES_FILE, stages.FILE, renames.FILE))
+
+
+class Passed(Struct, frozen=True):
+    """This node was the canary for `digest` and could not try it. Other nodes can `until` then (monotonic)."""
+
+    digest: str | None
+    outcome: Outcome
+    until: float
+
+
+class Follower:
+    """Applies the cluster configuration on one node, from a store that is not open yet.
+
+    `reporter`: a file that exists if Proxmox VE on this node configures multipath itself.
+    """
+
+    def __init__(
+        self, store: Store, applier: Applier, *, notifier: Notifier | None = None, reporter: Path | None = None
+    ) -> None:
+        self._store = store
+        self._node = store.node or ""
+        self._applier = applier
+        self._notifier = notifier or Notifier(None)
+        self._reporter = reporter
+        self._values = NodeValues(store)
+        self._wake = asyncio.Event()
+        #: A failure that the store has not taken yet.
+        self._failure: tuple[str | None, str, Repair | None] | None = None
+        self._logged: tuple[str | None, str | None] | None = None
+        self._logs = True
+        self._waiting = False
+        self._passed: Passed | None = None
+        self._plan = Wanted()
+        #: The pending configuration that is known to have lost no file. Waiting nodes need not check it again.
+        self._complete: Wanted | None = None
+        #: When the node may next try to add pathfleet's default to its files (monotonic).
+        self._next_default_at = 0.0
+        self._yields = False
+        #: The node was removed from the store. Any value would make it a member again, which only its agent may do.
+        self._is_removed = False
+        self._is_large = Mode(False)
+
+    @property
+    def still_queueing(self) -> str | None:
+        """A remark about queueing and other values that outlast a change or a rollback."""
+        return remark(self._applier.leftovers.current) or None
+
+    @property
+    def store(self) -> Store:
+        """The store, which is open while this runs."""
+        return self._store
+
+    async def run(self) -> None:
+        """Run until SIGTERM or SIGINT. A running apply finishes first."""
+        await until_signalled(self.serve, self._notifier)
+
+    async def serve(self) -> None:
+        """Run until cancelled, and wait while the store fails."""
+        log.info("apply-starts node=%s version=%s", self._node, __version__)
+        await for_ever("apply", self._session, self._troubled)
+
+    def _troubled(self, reasons: str) -> None:
+        self._notifier.watchdog()
+        self._notifier.status(f"in trouble, trying again: {reasons}")
+        self._logged = None  # the next outcome replaces this status
+
+    async def _session(self) -> None:
+        async with self._store, asyncio.TaskGroup() as tasks:
+            tasks.create_task(self._is_large.runs(self._listen))
+            tasks.create_task(self._cycles())
+
+    async def _listen(self, is_large: bool) -> None:
+        async for change in extras(self._store).file_changes() if is_large else self._store.changes():
+            if change == Change() or change.files & _FILES or ((self._waiting or self._is_removed) and change.nodes):
+                self._wake.set()
+
+    async def _cycles(self) -> None:
+        while True:
+            self._wake.clear()
+            outcome = await self._cycle()
+            self._notifier.watchdog()
+            self._waiting = outcome is None
+            soon = self._waiting or self._failure is not None
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(AGAIN_SECONDS if soon else CHECK_SECONDS):
+                    await self._wake.wait()
+
+    def wake(self) -> None:
+        """Publish the state of the node now, because its files have changed."""
+        self._wake.set()
+
+    async def once(self, *, retry: bool = False, no_canary: bool = False) -> Outcome:
+        """Apply once, when it is this node's turn, and publish the result. Raises Refused, StoreError.
+
+        `retry` forgets which nodes failed with this configuration. With `no_canary`, no node waits for a canary.
+        """
+        self._logs = False  # the caller tells the outcome
+        async with self._store:
+            await proxmox.refuse(self._store)
+            if retry or no_canary:
+                cluster = await rollout_state.look(self._store)
+                plan = await self._wanted(cluster)
+                await self._refuse_lost(plan, cluster)  # its rollout would turn the loss into a decision
+                start = rollout_state.retry if retry else rollout_state.begin
+                await start(self._store, plan.digest, no_canary=no_canary)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(_PATIENCE_SECONDS):
+                    while (outcome := await patiently(self._cycle)) is None:
+                        log.info("apply-waits reason=another node is the canary")
+                        await asyncio.sleep(AGAIN_SECONDS)
+                    return outcome
+            return await self._unchanged("another node is still the canary; try again later")
+
+    async def _cycle(self) -> Outcome | None:
+        """Do what is due; return the outcome, None while the node waits for its turn."""
+        # before the configuration, which still allows a LUN until just before it is retired
+        was_retired = await self._retired()
+        cluster = await rollout_state.look(self._store, all_nodes=False)
+        if was_retired and cluster.members.quorate:
+            await self._allow_again(was_retired, cluster)
+        self._is_large.set(cluster.is_large)
+        self._values.check(cluster.values.get(self._node, {}))
+        outcome = await self._outcome(cluster)
+        await self._applier.leftovers.check(_RELOAD_SECONDS, by_proxmox=self._yields)
+        # also while waiting, because a node that publishes nothing counts as stopped
+        await self._publish(outcome or await self._current())
+        return outcome
+
+    async def _retired(self) -> frozenset[str]:
+        with contextlib.suppress(DiskTrouble):  # the outcome has this error
+            return await self._applier.retired.luns()
+        return frozenset()
+
+    async def _allow_again(self, wwids: frozenset[str], cluster: Cluster) -> None:
+        configured = configuration.parse(cluster.content.decode(errors="replace"))
+        allowed = [wwid for wwid in wwids if is_allowed(configured, wwid, self._node)]
+        if allowed and (why := await self._applier.why_wait()):
+            log.warning("luns-stay-retired reason=%s next=trying-again", why)
+        elif allowed:
+            try:
+                await self._applier.retired.lift(allowed)
+            except DiskTrouble as error:
+                log.warning("luns-stay-retired reason=%s next=trying-again", error)
+
+    async def _outcome(self, cluster: Cluster) -> Outcome | None:
+        if proxmox.is_active(self._store, cluster.values):
+            return await self._yield()
+        if self._reporter is not None and self._reporter.exists():
+            return await self._unchanged(_BY_PROXMOX)
+        if not cluster.members.quorate:
+            return await self._without_quorum(cluster)
+        try:
+            if (recovered := await self._applier.recover()) is not None:
+                log.warning("apply-recovered what=%s", recovered)
+            plan = await self._wanted(cluster)
+            await self._refuse_lost(plan, cluster)
+            await self._note_failure()
+            await self._applier.remove_leftovers(plan)
+            if await self._applier.has(plan):
+                return Outcome(plan.digest)
+            if await self._applier.accepted(plan) and not self._failed_here(plan, cluster):
+                if await self._applier.has(replace(plan, drop_ins=plan.drop_ins.without_default)):
+                    return await self._add_default(plan)
+                log.warning("files-written reason=they were edited, or a rename was confirmed")
+                return await self._apply(plan)
+        except DiskTrouble as error:
+            return await self._unchanged(f"not applied: {error}")
+        except Refused as error:
+            return await self._unchanged(str(error))
+        return None if await self._resume(plan, cluster) else await self._in_turn(plan, cluster)
+
+    async def _add_default(self, plan: Wanted) -> Outcome:
+        """Add pathfleet's default to files from before an upgrade, once all nodes are upgraded.
+
+        The digest stays, so no report shows a canary. Nodes take the lock in turn, and a failure stops the rest.
+        """
+        from pathfleet.cluster.config import old_releases  # noqa: PLC0415 - it loads the whole view
+
+        unchanged = Outcome(plan.digest)
+        if time.monotonic() < self._next_default_at:
+            return unchanged
+        # a try reads the values of all nodes, so the whole cluster makes one in each interval
+        self._next_default_at = time.monotonic() + CHECK_SECONDS * len((await self._store.members()).nodes)
+        if await old_releases.why_unread(self._store, "0.8"):
+            return unchanged
+        with contextlib.suppress(LockBusy):
+            async with self._store.lock(stages.LOCK, wait_seconds=0):
+                cluster = await rollout_state.look(self._store, all_nodes=False)
+                if await self._wanted(cluster) != plan or isinstance(self._turn(plan, cluster), Stopped):
+                    return unchanged
+                log.info("files-written reason=they lack the default of recheck_wwid")
+                outcome = await self._apply(plan)
+                return outcome if outcome.stops else unchanged
+        return unchanged
+
+    async def _refuse_lost(self, plan: Wanted, cluster: Cluster) -> None:
+        """Raise Refused if the configuration differs from this node's because the store has lost a file."""
+        applied_digest = await self._applier.digest()
+        if plan.digest == applied_digest:
+            self._complete = None
+        if plan.digest == applied_digest or plan == self._complete:
+            return
+        files = Files(cluster.content, cluster.overrides)
+        if name := await losses.of_configuration(self._store, files, is_applied=applied_digest is not None):
+            raise Refused(
+                f"the cluster store has lost {name}, so the node keeps its configuration; {REMEDY}."
+                " Without a copy or a backup, set the configuration again"
+            )
+        self._complete = plan
+
+    async def _without_quorum(self, cluster: Cluster) -> Outcome:
+        """Change nothing. That is no failure if the node has the last configuration that it can read."""
+        with contextlib.suppress(DiskTrouble, Refused):
+            plan = await self._wanted(cluster)
+            if plan.digest == await self._applier.digest() and await self._applier.has(plan):
+                return Outcome(plan.digest)
+        return await self._unchanged("not applied: without quorum, the cluster configuration may be outdated")
+
+    async def _yield(self) -> Outcome:
+        """Apply nothing, because Proxmox VE does; return which of pathfleet's files remain."""
+        try:
+            if not self._yields:
+                log.info("nothing-is-applied reason=Proxmox VE configures multipath in this cluster")
+                if (recovered := await self._applier.recover()) is not None:
+                    log.warning("apply-recovered what=%s", recovered)
+                self._yields = True
+            return Outcome(await self._applier.installed())
+        except (DiskTrouble, Refused) as error:
+            return await self._unchanged(str(error))
+
+    async def _in_turn(self, plan: Wanted, cluster: Cluster) -> Outcome | None:
+        decision = self._turn(plan, cluster)
+        if isinstance(decision, Stopped):
+            return await self._unchanged(decision.reason)
+        if isinstance(decision, Go):
+            return await self._apply(plan)
+        if (passed := self._passed) and passed.digest == plan.digest and time.monotonic() < passed.until:
+            return passed.outcome
+        heard = cluster.applied(time.time())
+        is_online = (member := cluster.members.nodes.get(self._node)) is not None and member.online
+        if not (is_online or self._is_canary(plan, cluster)) and any(each.error is None for each in heard.values()):
+            return None  # the others would ignore the result of a canary without its agent
+        try:
+            # hundreds of nodes that poll the lock would overload the store
+            async with self._store.lock(stages.LOCK, wait_seconds=0 if cluster.is_large else 10):
+                return await self._as_canary(plan)
+        except LockBusy:
+            return None
+
+    async def _as_canary(self, plan: Wanted) -> Outcome | None:
+        """Apply before all other nodes, unless one did meanwhile; publish the outcome while they still wait."""
+        cluster = await rollout_state.look(self._store)
+        if await self._wanted(cluster) != plan:
+            return None
+        decision = self._turn(plan, cluster, first=True)
+        if isinstance(decision, Stopped):
+            return await self._unchanged(decision.reason)
+        if not isinstance(decision, Go):
+            return None
+        # this node was the canary already and did not report: the configuration may have crashed it
+        again = self._is_canary(plan, cluster)
+        known_why = self._passed is not None and self._passed.digest == plan.digest
+        await rollout_state.note_first(self._store, plan.digest, self._node)
+        outcome = await finished(self._apply_first(plan, may_pass=known_why or not again))
+        await self._applier.leftovers.check(_MAPS_SECONDS, by_proxmox=False)
+        await self._publish(outcome)
+        return outcome
+
+    async def _apply_first(self, plan: Wanted, *, may_pass: bool) -> Outcome:
+        """Apply; if this node could not try for a reason of its own, let another node be the canary."""
+        outcome = await self._apply_and_note(plan)
+        if outcome.error is None or outcome.stops or not may_pass:
+            return outcome
+        self._passed = Passed(plan.digest, outcome, time.monotonic() + CHECK_SECONDS)
+        try:
+            await rollout_state.give_back(self._store, plan.digest, self._node)
+        except StoreError as trouble:
+            log.warning("turn-not-given-back error=%s next=trying-again", trouble)
+        return outcome
+
+    def _is_canary(self, plan: Wanted, cluster: Cluster) -> bool:
+        return cluster.roll is not None and (cluster.roll.digest, cluster.roll.first) == (plan.digest, self._node)
+
+    def _turn(self, plan: Wanted, cluster: Cluster, *, first: bool = False) -> Turn:
+        if self._failure is not None and self._failure[0] == plan.digest:
+            return Stopped(self._failure[1])
+        return turn(plan.digest, self._node, cluster.roll, cluster.applied(time.time()), first=first)
+
+    def _failed_here(self, plan: Wanted, cluster: Cluster) -> bool:
+        noted = cluster.roll is not None and cluster.roll.digest == plan.digest and self._node in cluster.roll.failed
+        return noted or (self._failure is not None and self._failure[0] == plan.digest)
+
+    async def _apply(self, plan: Wanted) -> Outcome:
+        return await finished(self._apply_and_note(plan))  # half an apply is worse than a late exit
+
+    async def _apply_and_note(self, plan: Wanted) -> Outcome:
+        await self._applier.leftovers.before_apply(_MAPS_SECONDS)
+        began = time.time()
+        outcome = await self._applier.apply(plan)
+        if not outcome.stops or outcome.error is None:
+            return outcome
+        error, repair = outcome.error, None
+        if outcome.of_maps:
+            from pathfleet.executor.config import retries  # noqa: PLC0415 - an idle executor needs no model of the SAN
+
+            error, repair = await retries.explained(self._store, plan.digest, error, began)
+        self._failure = plan.digest, error, repair
+        await self._note_failure()
+        return replace(outcome, error=error)
+
+    async def _resume(self, plan: Wanted, cluster: Cluster) -> bool:
+        """Clear the failure of this node if the SAN caused it and is repaired. Return whether that happened."""
+        roll = cluster.roll
+        if roll is None or roll.digest != plan.digest or self._node not in roll.awaited:
+            return False
+        from pathfleet.executor.config import retries  # noqa: PLC0415
+
+        if not await retries.is_due(self._store, roll.awaited[self._node]):
+            return False
+        log.info("apply-resumes reason=the SAN is repaired")
+        await rollout_state.resume(self._store, plan.digest, self._node)
+        return True
+
+    async def _note_failure(self) -> None:
+        """Stop the rollout. If the store fails, the next cycle tries again."""
+        if self._failure is None:
+            return
+        digest, error, repair = self._failure
+        try:
+            await rollout_state.note_failure(self._store, digest, self._node, error, repair)
+        except StoreError as trouble:
+            log.warning("failure-not-noted error=%s next=trying-again", trouble)
+        else:
+            self._failure = None
+
+    async def _unchanged(self, error: str) -> Outcome:
+        """Return the node's configuration, and why it does not change."""
+        try:
+            return Outcome(await self._applier.digest(), error)
+        except DiskTrouble as trouble:
+            return Outcome(None, error if str(trouble) in error else f"{error}; {trouble}")
+
+    async def _current(self) -> Outcome:
+        try:
+            return await self._applier.current()
+        except DiskTrouble as trouble:
+            return Outcome(None, f"not applied: {trouble}")
+
+    async def _wanted(self, cluster: Cluster) -> Wanted:
+        version = await self._applier.version()
+        plan = await asyncio.to_thread(wanted, cluster.content, cluster.overrides, version=version)
+        self._plan = replace(plan, renames=cluster.renames.get(self._node, {}))
+        return self._plan
+
+    async def _publish(self, outcome: Outcome) -> None:
+        left_out = self._plan.left_out if self._plan.digest == outcome.digest else ()
+        kept: tuple[Kept, ...] = ()
+        with contextlib.suppress(DiskTrouble):  # the outcome has this error
+            kept = await self._applier.kept()
+        leftovers = self._applier.leftovers.current
+        content = applied.content(outcome.digest, outcome.error, left_out, kept, leftovers, waits=outcome.waits)
+        self._is_removed = await is_removed(self._store, self._node)
+        if not self._is_removed:
+            await self._values.write(applied.KEY, content)
+        if (current := (outcome.digest, outcome.error)) == self._logged or not self._logs:
+            return
+        self._logged = current
+        if outcome.error is None:
+            log.info("applied digest=%s", outcome.digest or "none")
+        else:
+            log.warning("applied digest=%s error=%s", outcome.digest or "none", outcome.error)
+        self._notifier.status(outcome.error or f"applied: {outcome.digest or 'no configuration'}")

@@ -1,0 +1,225 @@
+"""Keep the names of this node's maps while it applies a configuration, and read what a change affects."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import Callable, Collection, Mapping
+from pathlib import Path
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.config import map_names, proxmox
+from pathfleet.core.config.effects import Setup
+from pathfleet.core.config.hiding import Paths
+from pathfleet.core.config.language import fatal
+from pathfleet.core.config.language.effective import merged
+from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.releases import releases
+from pathfleet.core.config.render import DropIns, Wanted
+from pathfleet.core.config.rollout.map_changes import queued, some
+from pathfleet.core.facts.disks import Disks
+from pathfleet.core.facts.node_facts import NodeFacts, without_keys
+from pathfleet.core.maps.maps import Map
+from pathfleet.core.maps.timers import Timers
+from pathfleet.errors import CannotTell, NotRunning
+from pathfleet.executor.config import stranded_maps, waiting_io
+from pathfleet.system.facts import examine_disks
+from pathfleet.system.maps import udev
+from pathfleet.system.maps.dropins import TRIAL, Files
+from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.wwids import Wwids
+from pathfleet.system.process.atomic_files import told
+from pathfleet.system.traffic.counters import Counters
+
+_BINDINGS = "bindings"
+_ReadTimers = Callable[[str], Timers]
+
+
+class Named(Struct, frozen=True):
+    """The wanted configuration with the names that stay. `maps`: the required name of each current map."""
+
+    wanted: Wanted
+    maps: Mapping[str, str]
+
+
+class Naming:
+    """The map names on this node. All methods raise DiskTrouble."""
+
+    def __init__(self, files: Files, sysfs: Sysfs) -> None:
+        self._files = files
+        self._sysfs = sysfs
+
+    def named(self, wanted: Wanted, owned: Collection[str], version: str | None = None) -> Named:
+        """Return the wanted configuration so that it renames only maps with a confirmed rename. Raises CannotTell.
+
+        `owned`: the LUNs that pathfleet allowed on this node. `version`: that of multipath-tools, if it runs.
+        """
+        current = seen(self._files, self._sysfs, version or self._files.journal().version)
+        gone = map_names.let_go(current, owned, wanted.wwids)
+        found = map_names.after(current, wanted.drop_ins, confirmed=wanted.renames, gone=gone)
+        after = {wwid: new for wwid, (_, new) in found.renamed.items() if wwid in current.maps}
+        return Named(_with(wanted, map_names.render(found.pins)), {**current.maps, **after})
+
+    def complete(self, wanted: Wanted, owned: Collection[str]) -> bool:
+        """Check that the drop-in with the names is unchanged and no confirmed rename is due."""
+        applied, found = self._files.journal().applied, self._files.on_disk().names
+        if found != (applied.names if applied else None):
+            return False
+        pins = map_names.pinned(found) if wanted.renames else {}
+        if not any(pins.get(wwid) == old for wwid, (old, _) in wanted.renames.items()):
+            return True
+        try:
+            return self.named(wanted, owned).wanted.drop_ins.names == found
+        except CannotTell:  # no rename is possible now
+            return True
+
+    def kept(self) -> tuple[map_names.Kept, ...]:
+        """Return the maps whose names differ from the configuration in the drop-ins."""
+        found = self._files.on_disk()
+        aliases = map_names.given(found) if found.names else {}
+        pins, maps = map_names.pinned(found.names), self._sysfs.multipath_maps() if found.names else None
+        # a LUN of other nodes is pinned to its WWID if its alias is taken here, but it has no map to rename
+        pins = {wwid: name for wwid, name in pins.items() if name != wwid or maps is None or wwid in maps}
+        return tuple(
+            map_names.Kept(wwid, name, aliases[wwid]) for wwid, name in pins.items() if aliases.get(wwid, name) != name
+        )
+
+
+def without(wanted: Wanted, gone: Collection[str]) -> Wanted:
+    """Return the wanted configuration without the names of removed maps."""
+    pins = map_names.pinned(wanted.drop_ins.names)
+    return _with(wanted, map_names.render({wwid: name for wwid, name in pins.items() if wwid not in gone}))
+
+
+def _with(wanted: Wanted, text: str | None) -> Wanted:
+    return replace(wanted, drop_ins=replace(wanted.drop_ins, names=text))
+
+
+def seen(files: Files, sysfs: Sysfs, version: str | None = None) -> Seen:
+    """Return the kernel's map names, and the files that decide names. Raises DiskTrouble, CannotTell."""
+    kernel = sysfs.multipath_maps()
+    maps = {wwid: device.name for wwid, device in (kernel or {}).items() if device.name}
+    if kernel is None or len(maps) != len(kernel):
+        raise CannotTell("cannot read the names of all maps from /sys/block")
+    earlier, later = _local(files)
+    # A setting of releases before 0.9.7. In files that users other than root write, it could name any file.
+    own = merged(text for path, text in (earlier | later).items() if path.name not in (*proxmox.DROP_INS, TRIAL))
+    moved = own.get(("defaults", "bindings_file"))
+    bindings = [files.root / _BINDINGS, *([Path(moved)] if moved else [])]
+    return Seen(
+        maps,
+        {wwid: name for path in bindings for wwid, name in _bound(_text(path) or "", version).items()},
+        sysfs.other_mapped_names(),
+        tuple(earlier.values()),
+        tuple(later.values()),
+        files.on_disk(),
+        _names(*earlier, *later),
+    )
+
+
+def why_not_reconfigure(files: Files, ours: DropIns, version: str | None) -> str | None:
+    """Return the local lines that stop or hang multipathd with these drop-ins, None if none do. Raises DiskTrouble."""
+    earlier, later = _local(files)
+    local = Seen({}, earlier=(*earlier.values(),), later=(*later.values(),), paths=_names(*earlier, *later))
+    found = fatal.lines(local, ours, version)
+    return f"{some(found)}; correct this before multipathd restarts" if found else None
+
+
+def _local(files: Files) -> list[dict[Path, str]]:
+    """Return the texts of the files before pathfleet's, and of those after them."""
+    return [{path: text for path in paths if (text := _text(path))} for paths in files.others()]
+
+
+def _names(*paths: Path) -> tuple[str, ...]:
+    return tuple(str(path).encode(errors="replace").decode() for path in paths)
+
+
+def _text(path: Path) -> str | None:
+    with told(path, "read"):
+        try:
+            return path.read_text("utf-8", errors="replace")
+        except FileNotFoundError:
+            return None
+
+
+def _bound(text: str, version: str | None) -> dict[str, str]:
+    """Return the names by WWID. The first line of a LUN counts, and since 0.9.7 its lowest name (add_binding)."""
+    lines = (line.partition("#")[0].split() for line in text.splitlines())
+    bindings = [words for words in lines if len(words) > 1]
+    if (releases([version or ""])[0] or ()) >= (0, 9, 7):
+        bindings.sort(key=lambda words: (len(words[0]), words[0]))
+    return {wwid: name for name, wwid, *_ in reversed(bindings)}
+
+
+async def read_setup(
+    multipathd: Multipathd,
+    files: Files,
+    wwids: Wwids,
+    sysfs: Sysfs,
+    root: Path,
+    *,
+    read_timers: _ReadTimers | None = None,
+) -> Setup:
+    """Return the node's maps, disks, allowed LUNs and files. `root`: sysfs. Raises DiskTrouble, CannotTell."""
+    listed, owned = await asyncio.to_thread(lambda: (wwids.listed(), wwids.owned()))
+    disks, _ = await asyncio.to_thread(examine_disks.disks, root, {}, {})
+    maps: tuple[Map, ...] = ()
+    effective = version = None
+    protocols: dict[str, str] = {}
+    try:
+        maps, effective = await multipathd.maps(), without_keys(await multipathd.effective())
+        version = await multipathd.version()
+        protocols = await multipathd.protocols()
+    except (NotRunning, CannotTell):
+        pass  # the files show what it will use
+    current = await asyncio.to_thread(seen, files, sysfs, version)
+    read_timers = read_timers or Counters(sysfs).timers
+    bare = Disks(NodeFacts("", 0, disks=tuple(disk for disk in disks or () if disk.wwid not in current.maps)))
+    return Setup(
+        _without_keys(current),
+        tuple(sorted(listed)),
+        tuple(sorted(owned)),
+        tuple(sorted({disk.wwid for disk in disks or () if disk.wwid})),
+        {map_.uuid: (map_.vend.strip(), map_.prod.strip()) for map_ in maps},
+        effective,
+        version,
+        {map_.uuid: map_.revision for map_ in maps if map_.revision},
+        await asyncio.to_thread(_paths, sysfs, protocols),
+        await asyncio.to_thread(stranded_maps.among, maps, sysfs),
+        {wwid: bare.candidates(wwid) for wwid in bare.luns},
+        await asyncio.to_thread(lambda: {map_.uuid: _timers(map_, read_timers) for map_ in maps}),
+        (*queued(maps), *await waiting_io.about_to_queue(maps, sysfs)),
+        await waiting_io.blocking_a_reload(maps, sysfs),
+    )
+
+
+def _timers(map_: Map, read_timers: _ReadTimers) -> list[dict[str, float | None]]:
+    """Return the timers of a map's paths. Two equal ones stand for any number."""
+    paths: list[dict[str, float | None]] = []
+    for device in (path.dev for group in map_.path_groups for path in group.paths):
+        timers = {name: seconds if seconds < math.inf else None for name, seconds in read_timers(device).items()}
+        if paths.count(timers) < 2:
+            paths.append(timers)
+    return paths
+
+
+def _paths(sysfs: Sysfs, protocols: Mapping[str, str]) -> tuple[Paths, ...]:
+    """Return what a blacklist can match in the paths of the kernel's maps."""
+    alike: dict[tuple[str | None, tuple[str, ...] | None], dict[str, tuple[str, ...]]] = {}
+    for wwid, map_ in (sysfs.multipath_maps() or {}).items():
+        for device in map_.slaves or ():
+            properties = udev.names(udev.record(sysfs, f"block/{device}"))
+            devices = alike.setdefault((protocols.get(device), properties), {})
+            devices[wwid] = (*devices.get(wwid, ()), device)
+    return tuple(Paths(devices, *shared) for shared, devices in alike.items())
+
+
+def _without_keys(found: Seen) -> Seen:
+    earlier, later = (tuple(map(without_keys, texts)) for texts in (found.earlier, found.later))
+    baseline, overrides = (text and without_keys(text) for text in (found.ours.baseline, found.ours.overrides))
+    return replace(
+        found, earlier=earlier, later=later, ours=replace(found.ours, baseline=baseline, overrides=overrides)
+    )

@@ -1,0 +1,194 @@
+"""Break and repair a running lab from another process. A client sends one line of JSON and gets one back."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import socket
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Literal
+
+import msgspec
+from msgspec import Struct
+
+from pathfleet.core.text import typed_names
+from pathfleet.decoding import decoded
+from pathfleet.errors import PathfleetError, SettingsError
+from pathfleet.lab.fabric import timeline
+from pathfleet.lab.fabric.faults import inflict, relieve
+from pathfleet.lab.fabric.san import Applied, San
+from pathfleet.lab.storage.lvm import Groups
+from pathfleet.lab.use.workload import Workload
+from pathfleet.system.process import unix_socket
+from pathfleet.system.process.servers import stop_listening
+
+LINE_LIMIT = 1 << 20
+_DEADLINE_SECONDS = 10.0
+
+
+class GuestChange(Struct, frozen=True, forbid_unknown_fields=True):
+    """A change of a guest, with the arguments of that method of `Workload`."""
+
+    do: Literal["start", "stop", "add-disk", "move-disk"]
+    guest: int
+    host: str = ""
+    lun: str = ""
+    source: str = ""
+    by_plugin: bool = False
+
+
+class Question(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+    """A request. `do`: show, break, repair, repair-all, run, attach, detach or guest. `text`: a timeline."""
+
+    do: str
+    component: str = ""
+    fault: str = "break"
+    value: str = ""
+    text: str = ""
+    guest: GuestChange | None = None
+
+
+class Answer(Struct, frozen=True):
+    """The components (kind by name) and the current faults, or an `error`.
+
+    `devices`, only for `show`: the names such as `pve3/host2` that other commands have for FC ports of hosts.
+    """
+
+    components: dict[str, str] = {}
+    faults: tuple[Applied, ...] = ()
+    error: str | None = None
+    devices: dict[str, str] = {}
+
+
+class Control:
+    """The service of a lab. It calls `changed` after each change."""
+
+    def __init__(self, san: San, address: Path, changed: Callable[[], None], workload: Workload | None = None) -> None:
+        self._san = san
+        self._workload = workload or Workload(san, Groups())
+        self._address = address
+        self._changed = changed
+        self._clients: set[asyncio.Task[None]] = set()
+
+    @asynccontextmanager
+    async def serving(self) -> AsyncIterator[None]:
+        """Serve inside this context. Raises SettingsError if the socket is not available."""
+        with unix_socket.bound("control socket", self._address) as listener:
+            server = await asyncio.start_unix_server(self._serve, sock=listener, limit=LINE_LIMIT)
+            try:
+                yield
+            finally:
+                await stop_listening(server)
+                for client in self._clients:
+                    client.cancel()
+                await asyncio.gather(*self._clients, return_exceptions=True)
+
+    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        this = asyncio.current_task()
+        assert this is not None  # noqa: S101 - a coroutine runs in a task
+        self._clients.add(this)
+        try:
+            with contextlib.suppress(OSError, TimeoutError, ValueError):
+                async with asyncio.timeout(_DEADLINE_SECONDS):
+                    answer = self.answer(await reader.readline())
+                    writer.write(msgspec.json.encode(answer) + b"\n")
+                    await writer.drain()
+        finally:
+            writer.close()
+            self._clients.discard(this)
+
+    def answer(self, line: bytes) -> Answer:
+        """Return the answer to a line. An invalid question gets an error, not an exception."""
+        try:
+            return self.do(decoded(line, Question))
+        except (PathfleetError, ValueError, RecursionError) as error:
+            return Answer(error=str(error))
+
+    def do(self, question: Question) -> Answer:
+        """Return the answer to a question. Raises SettingsError or ValueError if it is invalid."""
+        if question.do != "show":
+            self._change(question)
+            self._changed()
+            return Answer(self._san.components(), tuple(self._san.applied))
+        devices = {
+            nexus.initiator.name: f"{host}/host{nexus.instance}"
+            for host, nexuses in self._san.fabric.nexuses.items()
+            for nexus in nexuses
+            if nexus.transport == "fc"
+        }
+        return Answer(self._san.components(), tuple(self._san.applied), devices=devices)
+
+    def _change(self, question: Question) -> None:
+        component = self._meant(question.component)
+        match question.do:
+            case "break":
+                inflict(self._san, question.fault, component, question.value)
+            case "repair":
+                relieve(self._san, question.fault, component, question.value)
+            case "repair-all":
+                self._repair_all()
+            case "run":
+                timeline.load(question.text).start(self._san)
+            case "attach":
+                self._workload.attach(component, question.value)
+            case "detach":
+                self._workload.detach(component, question.value)
+            case "guest" if question.guest:
+                self._change_guest(question.guest)
+            case other:
+                raise SettingsError(f"unknown request {other!r}")
+
+    def _change_guest(self, change: GuestChange) -> None:
+        workload, lun = self._workload, self._meant(change.lun)
+        match change.do:
+            case "start":
+                workload.start(change.guest, change.host)
+            case "stop":
+                workload.stop(change.guest)
+            case "add-disk":
+                workload.add_disk(change.guest, lun, by_plugin=change.by_plugin)
+            case "move-disk":
+                workload.move_disk(change.guest, self._meant(change.source), lun, by_plugin=change.by_plugin)
+
+    def _meant(self, text: str) -> str:
+        """Return the name of a component for another spelling, or for the WWID or alias of a LUN."""
+        components = self._san.components()
+        if (name := typed_names.name(text, components)) in components:
+            return name
+        luns = [each.lun for each in self._san.fabric.luns.values()]
+        if any(text in (lun.wwid, lun.alias) for lun in luns):
+            return text
+        return typed_names.lun(text, ((lun.name, each) for lun in luns for each in (lun.wwid, lun.alias)))
+
+    def _repair_all(self) -> None:
+        """End the latest fault first because it can hide the component of an earlier one."""
+        for each in reversed([*self._san.applied]):
+            with contextlib.suppress(SettingsError):  # the device no longer exists, so the fault ended with it
+                relieve(self._san, each.fault, each.component, each.value)
+        self._san.applied.clear()
+
+
+def ask(address: Path, question: Question) -> Answer:
+    """Return the answer of a running lab. Raises SettingsError if there is no lab or it rejects the question."""
+    line = msgspec.json.encode(question) + b"\n"
+    if len(line) > LINE_LIMIT:
+        raise SettingsError(f"the timeline is too long: the limit is {LINE_LIMIT} bytes, the request has {len(line)}")
+    try:
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.settimeout(_DEADLINE_SECONDS)
+            connection.connect(str(address))
+            if (user := unix_socket.peer_user(connection)) not in (0, os.geteuid()):
+                raise SettingsError(f"the lab at {address} belongs to user {user}; name your own with --directory")
+            connection.sendall(line)
+            with connection.makefile("rb") as reader:
+                answer = decoded(reader.readline(), Answer)
+    except (OSError, msgspec.DecodeError) as error:
+        raise SettingsError(
+            f"no lab responds at {address} ({error}); start one with `pathfleet demo`, or name it with --directory"
+        ) from error
+    if answer.error is not None:
+        raise SettingsError(answer.error)
+    return answer

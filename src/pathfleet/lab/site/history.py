@@ -1,0 +1,108 @@
+"""Record simulated incidents as an agent would have, with their notifications."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import closing
+from pathlib import Path
+from sqlite3 import Connection
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.agent.history import faults, tables
+from pathfleet.agent.history.recorder import NAME
+from pathfleet.core.alerts.deliveries import Delivery
+from pathfleet.core.fabric.model.ids import CauseId
+from pathfleet.core.history.changes import SIMULATED, Change, grouped
+from pathfleet.core.history.episodes import Episode
+from pathfleet.core.history.hits import Hit
+from pathfleet.core.maps.health import health_of
+from pathfleet.core.report.users import GUEST
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.site.story import PAST_SECONDS, Incident
+from pathfleet.lab.storage.lvm import Groups, Tools
+from pathfleet.store.sqlite.database import SQLiteFile
+
+#: By severity, the route of a notification and its delay in seconds.
+_ROUTES: Final = {"warning": ("storage-team", 120), "error": ("on-call", 12)}
+_RESOLVED_SECONDS: Final = 60
+
+
+def write_history(state_directory: Path, san: San, incidents: Sequence[Incident], now: int) -> None:
+    """Write the history of the past day for an agent that has not run yet. Raises StoreError."""
+
+    def fill(db: Connection) -> None:
+        ids, start = tables.Ids(db), now - PAST_SECONDS
+        tables.add_start(ids, start, Change("gap", "the simulated past starts", tag=SIMULATED))
+        for incident in incidents:
+            episode = _episode(san, incident)
+            _add_cause(ids, incident, episode)
+            for group in grouped(_lun_changes(san, incident)):
+                tables.add(ids, group.time, group.change, group.nodes, group.luns)
+            faults.add(db, [episode], [(start, now)])
+
+    path = state_directory / NAME
+    with closing(SQLiteFile(path, tables.SCHEMA, version=tables.VERSION, read_only=False, patience_seconds=1)) as file:
+        file.write(fill, kept=False)
+
+
+def notifications(incidents: Iterable[Incident]) -> Iterator[Delivery]:
+    """Yield the messages about the start and the end of each incident. Their routes do not exist."""
+    for incident in incidents:
+        route, delay = _ROUTES[incident.severity]
+        subject, ids = _marked(incident.title), (incident.cause,)
+        due, resolved = incident.start + delay, incident.end + _RESOLVED_SECONDS
+        first = Delivery(due, due, route, subject, "begin", incident.severity, "sent", ids, ids, incident.nodes)
+        yield first
+        yield replace(first, time=resolved, due=resolved, subject=f"Resolved: {subject}", event="end")
+
+
+def _marked(text: str) -> str:
+    """Return a text with the mark, which comes first because narrow columns cut the end."""
+    return f"(simulated) {text}"
+
+
+def _episode(san: San, incident: Incident) -> Episode:
+    groups = Groups()
+    groups.add_storages(san.topology)
+    luns = {node: frozenset(san.nodes[node].kernel.maps) for node in incident.nodes}
+    guests = {}
+    for node, wwids in luns.items():
+        for user in Tools(groups, san.nodes[node].kernel).users(dict.fromkeys(wwids, "")).users:
+            if user.kind == GUEST:
+                guests[user.name, node] = user.luns
+    hit = Hit.of(incident.start, incident.end, luns, guests)
+    return Episode(
+        id=incident.cause,
+        is_cause=True,
+        title=_marked(incident.title),
+        severity=incident.severity,
+        alert=incident.cause,
+        start=incident.start,
+        end=incident.end,
+        nodes=hit.nodes,
+        luns=frozenset(hit.luns),
+        hits={incident.harm: hit},
+    )
+
+
+def _add_cause(ids: tables.Ids, incident: Incident, episode: Episode) -> None:
+    names = incident.cause, CauseId.parse(incident.cause).subject, *incident.ports
+    about = incident.nodes, sorted(episode.luns), names
+    change = Change("cause", episode.title, cause=incident.cause, tag=SIMULATED)
+    tables.add(ids, incident.start, replace(change, after=incident.state), *about)
+    tables.add(ids, incident.end, replace(change, before=incident.state), *about)
+
+
+def _lun_changes(san: San, incident: Incident) -> Iterator[tuple[int, str, str, Change]]:
+    for node in incident.nodes:
+        total = len(san.fabric.nexuses[node])
+        left = total - sum(nexus.host == node for nexus in incident.nexuses)
+        state = health_of(left, total).value
+        loss = Change("lun", _marked(f"{left} of {total} paths"), "optimal", state, tag=SIMULATED)
+        repair = Change("lun", _marked(f"{total} of {total} paths"), state, "optimal", tag=SIMULATED)
+        for start, end in incident.losses:
+            for wwid in san.nodes[node].kernel.maps:
+                yield start, wwid, node, loss
+                yield end, wwid, node, repair

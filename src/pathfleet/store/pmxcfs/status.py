@@ -1,0 +1,169 @@
+"""The status values and the members of pmxcfs, read and written over its IPC. Blocking, for one thread.
+
+Each node sets its own values. They spread without confirmation or quorum, and are lost when that node's pmxcfs
+restarts. A value is text with a final NUL, as in Proxmox VE's Perl code.
+"""
+
+from __future__ import annotations
+
+import errno
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from typing import Final, TypeVar
+
+import msgspec
+from msgspec import Struct
+
+from pathfleet.errors import StoreError, StoreUnavailable, ValueTooBig
+from pathfleet.store.pmxcfs.libqb import Connection
+
+T = TypeVar("T")
+
+# Message numbers from pmxcfs's `cfs-ipc-ops.h`.
+_GET_FS_VERSION: Final = 1
+_GET_CLUSTER_INFO: Final = 2
+_SET_STATUS: Final = 4
+_GET_STATUS: Final = 5
+
+#: The length of a name's field. All names fit: keys are checked, and node names come from pmxcfs.
+_NAME_BYTES: Final = 256
+#: The prefix of node values. pmxcfs has other values of its own.
+_SPACE: Final = "kv/"
+
+
+class _Cluster(Struct, frozen=True):
+    quorate: int
+    name: str | None = None
+
+
+class _Node(Struct, frozen=True):
+    online: int
+    id: int | None = None
+    ip: str | None = None
+
+
+class Membership(Struct, frozen=True):
+    """The file `.members`. A single node has neither `cluster` nor `nodelist`."""
+
+    nodename: str
+    cluster: _Cluster | None = None
+    nodelist: dict[str, _Node] = {}
+
+
+class Traces(Struct, frozen=True):
+    """Values that show changes, by node and key. Compare only traces with the same `epoch`."""
+
+    epoch: tuple[int, int, int]
+    values: Mapping[str, Mapping[str, int | bytes]]
+
+    def without(self, node: str) -> Traces:
+        """Return the traces of the other nodes."""
+        return Traces(self.epoch, {name: traces for name, traces in self.values.items() if name != node})
+
+
+class _Version(Struct, frozen=True):
+    """The file `.version`: how often each value was set since this node's pmxcfs started."""
+
+    starttime: int
+    clinfo: int = 0
+    kvstore: dict[str, dict[str, int]] = {}
+
+
+_version = msgspec.json.Decoder(_Version)
+_membership = msgspec.json.Decoder(Membership)
+
+
+class ClusterStatus:
+    """The status of pmxcfs through the IPC `service`, limited to keys with one of `prefixes`.
+
+    Each call ends before its `deadline` (time.monotonic) and raises StoreError.
+    """
+
+    def __init__(self, service: str, *, prefixes: tuple[str, ...]) -> None:
+        self._connection = Connection(service)
+        self._prefixes = prefixes
+
+    def close(self) -> None:
+        self._connection.close()
+
+    def membership(self, deadline: float) -> Membership:
+        return _decoded(_membership, self._ask(_GET_CLUSTER_INFO, b"", deadline), ".members")
+
+    def set(self, key: str, value: bytes | None, deadline: float) -> None:
+        """Set a value of this node, or remove it from all nodes for None."""
+        self._ask(_SET_STATUS, _field(_SPACE + key) + (b"" if value is None else value + b"\0"), deadline)
+
+    def values(self, node: str, deadline: float) -> dict[str, bytes]:
+        return self._values(node, self._counters(self._version(deadline), node), deadline)
+
+    def all_values(self, deadline: float) -> dict[str, dict[str, bytes]]:
+        """Return the values of all nodes, which are not one snapshot."""
+        version = self._version(deadline)
+        found = {node: self._values(node, self._counters(version, node), deadline) for node in version.kvstore}
+        return {node: values for node, values in found.items() if values}
+
+    def traces(self, deadline: float, before: Traces | None = None) -> Traces:
+        """Return the traces of now: a counter for each value, or the value itself while its counter is 0.
+
+        The counter restarts at 0 when a value is cleared and set again. Values that `before` has are not read again,
+        which saves a request for each, and misses that change.
+        """
+        version = self._version(deadline)
+        epoch = self._connection.openings, version.starttime, version.clinfo
+        known = before.values if before and before.epoch == epoch else {}
+        traces: dict[str, dict[str, int | bytes]] = {}
+        for node in version.kvstore:
+            counters = self._counters(version, node)
+            set_once = {key for key, count in counters.items() if count == 0}
+            kept = {key: old for key, old in known.get(node, {}).items() if key in set_once and isinstance(old, bytes)}
+            if counters:
+                traces[node] = {**counters, **kept, **self._values(node, sorted(set_once - kept.keys()), deadline)}
+        return Traces(epoch, traces)
+
+    def _version(self, deadline: float) -> _Version:
+        return _decoded(_version, self._ask(_GET_FS_VERSION, b"", deadline), ".version")
+
+    def _counters(self, version: _Version, node: str) -> dict[str, int]:
+        prefixes = tuple(_SPACE + prefix for prefix in self._prefixes)
+        counters = version.kvstore.get(node, {})
+        return {key.removeprefix(_SPACE): counters[key] for key in sorted(counters) if key.startswith(prefixes)}
+
+    def _values(self, node: str, keys: Iterable[str], deadline: float) -> dict[str, bytes]:
+        found: dict[str, bytes] = {}
+        for key in keys:
+            with suppress(_Absent):  # cleared since `.version` was read
+                found[key] = self._ask(_GET_STATUS, _field(_SPACE + key) + _field(node), deadline).removesuffix(b"\0")
+        return found
+
+    def _ask(self, message: int, payload: bytes, deadline: float) -> bytes:
+        try:
+            return self._connection.call(message, payload, deadline)
+        except OSError as error:
+            raise _refusal(error) from error
+
+
+class _Absent(StoreError):
+    """The value does not exist."""
+
+
+def _refusal(error: OSError) -> StoreError:
+    match error.errno:
+        case errno.ENOENT:
+            return _Absent("store pmxcfs: no such value")
+        case errno.EPERM:
+            return StoreError("store pmxcfs: no permission to write; run as user root and group root")
+        case errno.EFBIG:
+            return ValueTooBig("store pmxcfs: the value is too large; the previous one is unchanged")
+        case _:
+            return StoreUnavailable(f"store pmxcfs: {error.strerror}; see `journalctl -u pve-cluster`")
+
+
+def _field(name: str) -> bytes:
+    return name.encode().ljust(_NAME_BYTES, b"\0")
+
+
+def _decoded(decoder: msgspec.json.Decoder[T], document: bytes, name: str) -> T:
+    try:
+        return decoder.decode(document.rstrip(b"\0"))
+    except (msgspec.DecodeError, UnicodeDecodeError) as error:
+        raise StoreUnavailable(f"store pmxcfs: cannot read {name} ({error}); see `cat /etc/pve/{name}`") from error

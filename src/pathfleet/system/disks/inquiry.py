@@ -1,0 +1,228 @@
+"""Ask disks with INQUIRY which LUN they lead to, and whether it still exists. Needs root, and changes nothing.
+
+A disk can block its thread. So each target port has at most one, and no caller waits beyond its deadline.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import defaultdict, deque
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
+from functools import partial
+from itertools import takewhile
+from pathlib import Path
+from threading import Event
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.facts.node_facts import NodeFacts, Unexamined
+from pathfleet.core.maps.dmstatus import wwid_of
+from pathfleet.core.storage import identity
+from pathfleet.core.storage.identity import Stray
+from pathfleet.core.storage.tasks import EVERY_PATH, CheckIdentities, Identities
+from pathfleet.core.wire.reasons import Unread
+from pathfleet.errors import CannotTell
+from pathfleet.system.disks.scsi import identification, is_denied
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.process.deadlines import begun, waited
+
+WHAT: Final = "the identity of paths"
+_DEADLINE_SECONDS: Final = 3.0
+_STALE_SECONDS: Final = 1.0
+_SAN: Final = ("fc", "iscsi", "sas", "srp")
+_THREADS: Final = 16
+#: The most rounds of a turn.
+_ROUNDS: Final = 3
+#: By device the WWID that it gave, None for an unusable reply.
+_Replies = dict[str, str | None]
+
+
+def with_answers(facts: NodeFacts, answers: Mapping[str, str | None]) -> NodeFacts:
+    """Return the facts with the WWIDs that these devices gave."""
+    disks = facts.disks and tuple(replace(disk, answered=answers.get(disk.device)) for disk in facts.disks)
+    return replace(facts, disks=disks)
+
+
+async def with_stale(facts: NodeFacts, sysfs: Sysfs) -> NodeFacts:
+    """Return the facts with the SAN disks without a map whose target denies their LUN, as far as time allows."""
+    names = [each.device for each in facts.disks or () if not each.map and each.device.startswith("sd")]
+    found, end = list[str](), time.monotonic() + _STALE_SECONDS
+
+    def ask_all() -> None:
+        for name in takewhile(lambda _: time.monotonic() < end, names):
+            port, state = sysfs.port(name), sysfs.text(f"block/{name}/device/state")
+            with suppress(OSError):
+                if port and port.transport in _SAN and state == "running" and is_denied(Path("/dev", name)):
+                    found.append(name)
+
+    if names:
+        with suppress(CannotTell):
+            await waited("a disk without a map", ask_all, seconds=_STALE_SECONDS)
+    return replace(facts, stale=tuple(found))
+
+
+class Inquirer:
+    """Asks the paths of a node again and again. `ask` returns the page of a device."""
+
+    def __init__(
+        self, sysfs: Sysfs, ask: Callable[[str], bytes] = identification, seconds: float = _DEADLINE_SECONDS
+    ) -> None:
+        self._sysfs = sysfs
+        self._ask = ask
+        self._seconds = seconds
+        self._lock = asyncio.Lock()
+        #: The target ports for which a thread waits, and since when (monotonic).
+        self._busy: dict[str, float] = {}
+        #: For each target port, the disk that was asked last if time ran out. The next round begins after it.
+        self._stopped_at: dict[str, str] = {}
+        #: The last wrong answers by device and map. A path that falls silent has not become right.
+        self._wrong: dict[tuple[str, str], str] = {}
+        self._turns = 0
+
+    async def asked(self, facts: NodeFacts) -> NodeFacts:
+        """Return the facts with the answers of all running SCSI paths. Those that gave none are unexamined."""
+        paths = {disk.device: disk.map for disk in facts.disks or () if disk.map and disk.device.startswith("sd")}
+        targets = await asyncio.to_thread(self._running, paths)
+        replies = await self._round(targets, paths, {map_.wwid: map_.device or "" for map_ in facts.maps or ()})
+        answers = replies | {stray.device: stray.other for stray in self._strays(paths)}
+        silent = sorted(self._silent(targets, paths, replies))
+        why = f"no usable reply to INQUIRY from {', '.join(silent[:3])}{' and others' if silent[3:] else ''}"
+        more = [Unexamined(WHAT, why, facts.node, counts=False, kind=Unread.OTHER)] if silent else []
+        return replace(with_answers(facts, answers), unexamined=(*facts.unexamined, *more))
+
+    def _silent(self, targets: Mapping[str, list[str]], paths: Mapping[str, str], replies: _Replies) -> Iterator[str]:
+        """Yield the devices without an answer. One that a slow port had no time for can rely on a sibling's."""
+        identified = {paths[device] for device, answer in replies.items() if answer}
+        now = time.monotonic()
+        for target, devices in targets.items():
+            is_hung = now - self._busy.get(target, now) > self._seconds / 2
+            for device in devices:
+                can_wait = device not in replies and not is_hung and paths[device] in identified
+                if not replies.get(device) and not can_wait:
+                    yield device
+
+    async def check(self, task: CheckIdentities) -> Identities:
+        """Ask the paths of a task, and return all paths that are known to be wrong. Raises CannotTell."""
+        maps = await asyncio.to_thread(self._sysfs.multipath_maps)
+        if maps is None:
+            raise CannotTell("cannot read /sys/block")
+        dms = {wwid: map_.dm for wwid, map_ in maps.items()}
+        paths = {name: wwid for wwid, map_ in maps.items() for name in map_.slaves or () if name.startswith("sd")}
+        doubted = await asyncio.to_thread(self._doubted, paths, frozenset(task.doubts))
+        replies = await self._round(doubted, paths, dms)
+        self._turns += task.is_turn
+        # a slow or hung port must not keep a LUN from its check
+        for number in range(_ROUNDS if task.is_turn else 0):
+            targets = await asyncio.to_thread(self._in_turn, paths, replies, avoids_slow=number > 0)
+            if not targets:
+                break
+            replies |= await self._round(targets, paths, dms)
+        return Identities(self._strays(paths))
+
+    def _doubted(self, devices: Iterable[str], doubts: Collection[str]) -> dict[str, list[str]]:
+        """Return by target port the running devices that are in doubt."""
+        if doubts and EVERY_PATH not in doubts:
+            devices = (device for device in devices if device in doubts or self._target(device) in doubts)
+        return self._running(devices) if doubts else {}
+
+    def _in_turn(self, paths: Mapping[str, str], replies: _Replies, *, avoids_slow: bool) -> dict[str, list[str]]:
+        """Return by target port one further path of each map without an answer. Each turn begins one path later."""
+        identified = {paths[device] for device, answer in replies.items() if answer}
+        unasked = defaultdict[str, deque[str]](deque)
+        for device, wwid in paths.items():
+            if wwid not in identified and device not in replies:
+                unasked[wwid].append(device)
+        chosen = defaultdict[str, list[str]](list)
+        for number, devices in enumerate(unasked.values()):
+            devices.rotate(number + self._turns)
+            ordered = sorted(devices, key=lambda name: avoids_slow and self._target(name) in self._stopped_at)
+            if running := next(filter(self._is_running, ordered), None):
+                chosen[self._target(running)].append(running)
+        return chosen
+
+    def _strays(self, paths: Mapping[str, str]) -> tuple[Stray, ...]:
+        """Return the wrong answers of the current paths, and forget all others."""
+        strays = []
+        for (device, wwid), other in sorted(self._wrong.copy().items()):
+            if paths.get(device) == wwid:
+                strays.append(Stray(wwid, device, other))
+            else:
+                self._wrong.pop((device, wwid), None)
+        return tuple(strays)
+
+    def _is_running(self, device: str) -> bool:
+        """Return whether a device can be asked. The kernel holds or rejects commands to all others."""
+        return self._sysfs.text(f"block/{device}/device/state") == "running"
+
+    def _target(self, device: str) -> str:
+        return self._sysfs.scsi_target(device) or device
+
+    def _running(self, devices: Iterable[str]) -> dict[str, list[str]]:
+        """Return the running devices by target port."""
+        found = defaultdict[str, list[str]](list)
+        for device in filter(self._is_running, devices):
+            found[self._target(device)].append(device)
+        return found
+
+    async def _round(
+        self, targets: Mapping[str, list[str]], paths: Mapping[str, str], maps: Mapping[str, str]
+    ) -> _Replies:
+        replies: _Replies = {}
+        is_over = Event()
+
+        def ask_all(target: str) -> None:
+            devices, last = targets[target], self._stopped_at.get(target, "")
+            for device in sorted(devices, key=lambda name: (name <= last, name)):
+                if is_over.is_set():
+                    return
+                self._stopped_at[target] = device
+                self._busy[target] = time.monotonic()
+                wwid = paths[device]
+                answer = replies[device] = self._answer(device, wwid, maps.get(wwid, ""))
+                if answer == wwid:
+                    self._wrong.pop((device, wwid), None)
+                elif answer:  # it counts even after the end of its round
+                    self._wrong[device, wwid] = answer
+            if not is_over.is_set():
+                del self._stopped_at[target]
+
+        async with self._lock:
+            # those that ran out of time come last, so that they cannot take all threads first
+            waiting = deque(sorted(targets.keys() - self._busy.copy().keys(), key=self._stopped_at.__contains__))
+            count = min(len(waiting), _THREADS - len(self._busy))
+            threads = [begun(partial(self._work, waiting, ask_all)) for _ in range(count)]
+            try:
+                if threads:
+                    await asyncio.wait(threads, timeout=self._seconds)
+            finally:
+                is_over.set()
+                waiting.clear()
+        return replies.copy()
+
+    def _work(self, waiting: deque[str], ask_all: Callable[[str], None]) -> None:
+        while True:
+            try:
+                target = waiting.popleft()
+            except IndexError:
+                return
+            self._busy[target] = time.monotonic()
+            try:
+                ask_all(target)
+            finally:
+                self._busy.pop(target, None)
+
+    def _answer(self, device: str, wwid: str, dm: str) -> str | None:
+        try:
+            page = self._ask(device)
+        except OSError:
+            return None
+        earlier = None if identity.type_of(wwid) else self._sysfs.content(f"block/{device}/device/vpd_pg83")
+        found = identity.answer(wwid, page, earlier or b"")
+        if found == wwid:
+            return found
+        # the name of a removed disk can belong to another one by now
+        is_same_map = wwid_of((self._sysfs.map_uuid(dm) or "").removeprefix("mpath-")) == wwid
+        return found if is_same_map and device in (self._sysfs.map_slaves(dm) or ()) else None

@@ -1,0 +1,138 @@
+"""Read the disks of LUNs: their identity, and what uses them besides their map.
+
+Synchronous, call it through `to_thread`. Omits devices that disappear meanwhile.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import count
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from pathfleet.core.facts.node_facts import Disk, Holder
+from pathfleet.core.storage.identity import designators, type_of
+from pathfleet.errors import CannotTell
+from pathfleet.system.maps import udev
+from pathfleet.system.maps.sysfs import MapDevice, Sysfs, cleaned
+from pathfleet.system.storage.stack import Layer, Stacks
+from pathfleet.system.storage.stack import Mounts as Mounts  # noqa: PLC0414 - exported
+from pathfleet.system.storage.stack import mounts_below as mounts_below  # noqa: PLC0414 - exported
+from pathfleet.system.storage.zfs import Pools
+
+#: SCSI's unit serial number page starts with a header of four bytes (SPC-4, 7.8.15).
+_PAGE_HEADER_BYTES = 4
+#: Cheap disks and enclosures on these buses can all have the same WWID, although they are no paths of one LUN.
+_LOCAL = re.compile(r"/(usb|ata)[0-9]+/")
+_DISK = re.compile(r"(sd|vd|xvd|dasd)[a-z]+|nvme[0-9]+n[0-9]+")
+#: multipath's default `uid_attribute`, by the start of a disk's name.
+_WWID_PROPERTIES = {"sd": "ID_SERIAL", "nvme": "ID_WWN", "dasd": "ID_UID"}
+#: The names take a kilobyte for each disk, and thousands have no map if multipathd has not started.
+_MOST_WITH_PROPERTIES = 256
+
+
+def disks(
+    sysfs: Path, maps: Mapping[str, MapDevice], targets: Mapping[str, str]
+) -> tuple[tuple[Disk, ...] | None, tuple[str, ...]]:
+    """Return each disk that has a WWID or is a path of one of `maps`, and the reasons for missing facts."""
+    found, trouble = in_sysfs(Sysfs(sysfs), maps, targets, mounts_below(sysfs.parent))
+    return found, (f"cannot read {sysfs}/block",) if found is None else trouble
+
+
+def in_sysfs(
+    sysfs: Sysfs, maps: Mapping[str, MapDevice], targets: Mapping[str, str], mounts: tuple[Mounts, str | None]
+) -> tuple[tuple[Disk, ...] | None, tuple[str, ...]]:
+    """Return the same as `disks`, for any sysfs."""
+    luns = sysfs.luns()
+    if luns is None:
+        return None, ("cannot read /sys/block",)
+    wwids = {device: wwid for wwid, devices in luns.items() for device in devices}
+    map_of = {device: wwid for wwid, map_ in maps.items() for device in map_.slaves or ()}
+    reader = DiskReader(sysfs, mounts[0], sysfs.names("block") or ())
+    twins = (device for devices in luns.values() if devices[1:] for device in devices if device not in map_of)
+    names = sorted(
+        {*wwids, *map_of} - {name for name in twins if _LOCAL.search(sysfs.real_path(f"block/{name}") or "")}
+    )
+    found = tuple(reader.disk(name, wwids.get(name), map_of.get(name), targets.get(name)) for name in names)
+    unreadable = (f"cannot read /sys/{each}" for each in reader.stacks.unreadable[:1])
+    return found, (*filter(None, mounts[1:]), *unreadable)
+
+
+def for_multipath(
+    sysfs: Sysfs, named: Sequence[Disk], transports: Mapping[str, str | None], mounts: Mounts
+) -> tuple[tuple[Disk, ...], tuple[Disk, ...]]:
+    """Return the `named` disks and all others, with what multipath's choice rests on. `transports`: of paths."""
+    names, known = sysfs.names("block") or (), {disk.device for disk in named}
+    reader, asked = DiskReader(sysfs, mounts, names), count()
+
+    def completed(disk: Disk) -> Disk:
+        if disk.map:
+            return replace(disk, transport=transports.get(disk.device))
+        port, record = sysfs.port(disk.device), udev.record(sysfs, f"block/{disk.device}")
+        source = next((key for start, key in _WWID_PROPERTIES.items() if disk.device.startswith(start)), "")
+        return replace(
+            disk,
+            transport=port.transport if port else None,
+            state=sysfs.text(f"block/{disk.device}/device/state"),
+            udev_wwid=record.get(source) or None,
+            properties=udev.names(record) if next(asked) < _MOST_WITH_PROPERTIES else None,
+        )
+
+    others = (reader.disk(name) for name in names if name not in known and _DISK.fullmatch(name))
+    return tuple(map(completed, named)), tuple(map(completed, others))
+
+
+def of_luns(sysfs: Path) -> tuple[Disk, ...]:
+    """Return all disks that have a WWID. Raises CannotTell."""
+    found, trouble = disks(sysfs, {}, {})
+    # with unknown mounts, a disk in use would look unused
+    if found is None or trouble:
+        raise CannotTell(f"cannot read the disks of this node: {'; '.join(trouble)}")
+    return found
+
+
+class DiskReader:
+    """One reading of disks. `devices` are those that can be loop devices."""
+
+    def __init__(self, sysfs: Sysfs, mounts: Mounts, devices: Iterable[str] = ()) -> None:
+        self.stacks = Stacks(sysfs, mounts, devices)
+        self.pools = Pools(sysfs)
+        self._sysfs = sysfs
+        #: The paths of a map share their holders and texts.
+        self._holders: dict[frozenset[Layer], tuple[Holder, ...]] = {}
+        self._texts: dict[bytes | None, str | None] = {}
+
+    def disk(self, name: str, wwid: str | None = None, map_: str | None = None, target: str | None = None) -> Disk:
+        """Return a disk with what uses it or its partitions."""
+        parts, device = self.stacks.parts(name), f"block/{name}/device"
+        above = frozenset(each for part in parts for each in self.stacks.above(part, 1) if not each.is_partition)
+        if above not in self._holders:
+            ordered = sorted(above, key=lambda each: each.name)
+            self._holders[above] = tuple(Holder(each.name, each.mapped, each.uuid) for each in ordered)
+        vendor, product, page = self._sysfs.contents(device, ("vendor", "model", "vpd_pg80"))
+        if wwid and map_ and wwid != map_:
+            # of several names of one type, the kernel takes the last and udev the first
+            names = designators(self._sysfs.content(f"{device}/vpd_pg83") or b"")
+            wwid = map_ if wwid in names and map_ in names and type_of(wwid) == type_of(map_) else wwid
+        serial = self._sysfs.content(f"{device}/serial") if page is None else page[_PAGE_HEADER_BYTES:]
+        is_path = map_ or any((layer.uuid or "").startswith("mpath-") for layer in above)
+        return Disk(
+            name,
+            wwid,
+            map_,
+            self._sysfs.size_bytes(name),
+            self._text(vendor),
+            self._text(product),
+            self._text(serial),
+            target,
+            tuple(part.name for part in parts[1:]),
+            self._holders[above] + (() if is_path else self.pools.holders(parts)),
+            tuple(dict.fromkeys(place for part in parts for place in self.stacks.mounts(part))),
+        )
+
+    def _text(self, content: bytes | None) -> str | None:
+        if content not in self._texts:
+            self._texts[content] = cleaned(content or b"")
+        return self._texts[content]

@@ -1,0 +1,42 @@
+"""Find the maps in which I/O would wait, before a program opens them.
+
+multipathd notices a lost LUN only at its next check, so the paths are asked themselves. A LUN can still fail a moment
+later. That is why only work that someone has asked for opens a map at all.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from typing import Final
+
+from pathfleet.errors import CannotTell
+from pathfleet.system.process.deadlines import waited
+
+_SECONDS: Final = 3.0
+#: The maps that are asked in parallel. A silent path keeps its thread, so the search ends after as many of those.
+_AT_ONCE: Final = 8
+
+
+async def may_queue(
+    paths: Mapping[str, Sequence[str]], completes_io: Callable[[str], bool], seconds: float = _SECONDS
+) -> list[str]:
+    """Return the WWIDs of the maps with none of these `paths` ready. Raises CannotTell if many do not reply."""
+    ahead, ready, silent = iter(paths.items()), set[str](), list[str]()
+
+    async def ask_next() -> None:
+        for wwid, devices in ahead:
+            for device in devices:
+                if wwid in ready or len(silent) >= _AT_ONCE:
+                    break
+                try:
+                    if await waited(f"LUN {wwid}", partial(completes_io, device), seconds=seconds):
+                        ready.add(wwid)
+                except CannotTell:
+                    silent.append(device)
+
+    await asyncio.gather(*(ask_next() for _ in range(_AT_ONCE)))
+    if len(silent) >= _AT_ONCE:
+        raise CannotTell(f"I/O would hang because {silent[0]} and other paths do not respond; see `pathfleet maps`")
+    return [wwid for wwid in paths if wwid not in ready]

@@ -1,0 +1,50 @@
+"""The sender of a cluster, which here also reports a failure of the store."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+from pathfleet.cluster.alerts.routes import Deliver
+from pathfleet.cluster.alerts.sender import ClusterSender
+from pathfleet.cluster.alerts.store_failure import Ask, Elsewhere, Outage
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.alerts.record import Message, Record
+from pathfleet.core.alerts.routes import Route
+from pathfleet.store import Store
+from pathfleet.system.process.state_file import StateFile
+
+
+async def _alone() -> Elsewhere:
+    return Elsewhere()
+
+
+class Alerts(ClusterSender):
+    """`ask` returns the answers of other nodes about a failure of the store. `outage_file` has what this node sent."""
+
+    def __init__(
+        self,
+        store: Store,
+        live: Live,
+        deliver: Deliver,
+        *,
+        ask: Ask = _alone,
+        outage_file: StateFile[Record] | None = None,
+        clock: Callable[[], float] = lambda: time.monotonic(),  # noqa: PLW0108 - simulated later
+        wall_clock: Callable[[], float] = lambda: time.time(),  # noqa: PLW0108
+        senders: Callable[[], list[str] | None] = lambda: None,
+    ) -> None:
+        outage = Outage(store.node or "", self._send_store_failure, ask, outage_file)
+        super().__init__(store, live, deliver, outage, clock=clock, wall_clock=wall_clock, senders=senders)
+
+    async def step(self) -> None:
+        """Send what is due, if it is this node's turn."""
+        why = self._live.outage
+        await super().step()
+        if why:
+            nodes = sorted({*self.sender_names(), self._store.node or ""})
+            await self.outage.step(why, self._now(()), nodes, self.record)
+
+    async def _send_store_failure(self, route: Route, message: Message) -> str | None:
+        name = next((name for name, known in self.routes.items() if known is route), route.target)
+        return await self.try_once(name, route, message)

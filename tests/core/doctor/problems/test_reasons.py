@@ -1,0 +1,167 @@
+"""Code decides by kinds. Sentences that releases 0.3 and 0.4 test keep their wording, which `older` has copies of."""
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.capture.bundle.assemble import assemble
+from pathfleet.capture.bundle.model import Output
+from pathfleet.capture.maps.repeated_listings import Listed
+from pathfleet.core.config.record import UNFINISHED
+from pathfleet.core.doctor.nodes_to_ask import SINCE
+from pathfleet.core.doctor.problems import older
+from pathfleet.core.fabric.maintenance.window_status import PLANNED
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.facts.boot import facts as boot
+from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.history import changes as history
+from pathfleet.core.matrix import cells, column
+from pathfleet.core.matrix.expectation import Expected
+from pathfleet.core.matrix.matrix import Cell, NodeHead, State
+from pathfleet.core.matrix.published import Published
+from pathfleet.core.report import examination
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.text import words
+from pathfleet.core.wire import reasons
+from pathfleet.core.wire.reasons import NodeDoubt, Unread
+from pathfleet.system.boot import logins
+from pathfleet.system.boot.files import CONFIG, DATABASES, DISCOVERY
+from pathfleet.system.facts import examine
+from pathfleet.system.maps.sysfs import Sysfs
+from tests.core.fabric.published import NOW, PORT, columns, values
+
+REPORT = Report({"w": MapReport("optimal", 2, 2)}, NOW)
+LISTING = """mpatha (36001) dm-0 LIO-ORG,disk
+size=1.0G features='0' hwhandler='0' wp=rw
+`-+- policy='service-time 0' prio=1 status=active
+  `- 1:0:0:0 sda 8:0 active ready running
+"""
+
+
+def causes(found):
+    fabric = Fabric()
+    fabric.follow(found, NOW)
+    return fabric.causes(NOW).causes
+
+
+def test_doubts_do_not_depend_on_their_words(monkeypatch):
+    monkeypatch.setattr(reasons, "_DOUBTS", dict.fromkeys(reasons._DOUBTS, "marker"))
+    ahead, stale = (column.judge("a", True, Published(REPORT), NOW + seconds) for seconds in (-999, 999))
+    rejected = column.judge("a", True, Published(REPORT).doubted(NodeDoubt("unaccepted")), NOW)
+    assert ahead.doubt == stale.doubt == rejected.doubt
+    assert (ahead.is_ahead, stale.is_ahead, rejected.is_unheard, stale.is_unheard) == (True, False, True, False)
+
+
+def test_a_fabric_without_a_view_calls_luns_by_their_aliases():
+    fabric, published = Fabric(), Published(REPORT, details={"w": MapDetail(name="erp")})
+    fabric.follow({"a": column.judge("a", True, published, NOW)}, NOW)
+    assert fabric.names.lun("w") == "erp"
+
+
+def test_a_column_with_only_a_sentence_gets_its_kind():
+    assert column.Column("a", True, doubt="the node's clock is more than 180 s ahead of this node's").is_ahead
+    assert column.Column("a", True, Published(trouble=column.UNACCEPTED)).is_unheard
+
+
+def test_the_parts_of_the_reason_of_a_cell_do_not_depend_on_its_words():
+    error = "x; last reported: y"
+    published = Published(REPORT, Report({"lost": MapReport("failed", 0, 2)}, NOW), error)
+    node, expected = (
+        column.judge("a", True, published, NOW),
+        {"w": Expected(paths=4), "new": Expected(everywhere=True)},
+    )
+    found = cells.cells(node, expected)
+    assert {wwid: cells.own_reason(cell, wwid, node, expected) for wwid, cell in found.items()} == {
+        "w": "last reported: degraded 2/4",
+        "lost": "last reported: failed 0/2",
+        "new": "expected by its entry in multipath.cfg",
+    }
+    assert {cells.common_reason(found[wwid], wwid, node, expected) for wwid in ("w", "lost")} == {error}
+
+
+@pytest.mark.parametrize("node", ["pve1", "host"])
+def test_a_cause_has_the_part_that_is_down(node):
+    published = values([PORT])
+    published[node] = published.pop("pve1")
+    (cause,) = causes(columns(published))
+    assert cause.down.endswith(" host1 (fabric A)")
+    assert (cause.title, cause.lost, cause.silence) == (f"{cause.down}: link is down", "", None)
+
+
+def test_a_cause_says_why_a_node_is_silent():
+    (cause,) = causes(columns(values(), "pve1"))
+    assert (cause.silence, cause.down, older.after_silence(cause.title, "pve1")) == ("offline", "", "")
+
+
+def test_an_examination_of_any_release_has_kinds():
+    old = examination.decode(b'{"version":1,"unexamined":[["LVM","x"],["/etc/multipath.conf","x"],["disks","x"]]}')
+    assert [gap.kind for gap in old.gaps()] == [Unread.LVM, Unread.CONFIGURATION, Unread.DISKS]
+    later = examination.decode(examination.encode(replace(old, kinds=("other", "pods", "lvm"))))
+    assert [gap.kind for gap in later.gaps()] == [Unread.OTHER, "pods", Unread.LVM]
+
+
+@pytest.mark.parametrize("file", ["a", "not found", "only root"])
+def test_the_name_of_a_file_does_not_excuse_a_failed_listing(file):
+    def trouble(later: str) -> str | None:
+        outputs: list[Output] = [Listed(LISTING, file), Listed(later, file, is_later=True)]
+        return assemble("a", "text", {"maps": outputs}).trouble
+
+    assert trouble("Segmentation fault\n")
+    assert trouble("bash: multipath: command not found\n") is None
+
+
+def test_older_releases_understand_changes_in_the_history():
+    plain, flagged = (history.of_cell(Cell(State.OPTIMAL, 2, 2, "", flags)) for flags in ((), ("marginal",)))
+    up, down = history.of_head(NodeHead("a", True, "running")), history.of_head(NodeHead("a", False, "unknown"))
+    changes = [
+        *history.lun_changes(None, plain),
+        *history.lun_changes(plain, flagged),
+        *history.lun_changes(flagged, plain),
+        *history.node_changes(up, down),
+    ]
+    assert [change.tag for change in changes] == ["", "flags", "flags", "presence", "presence"]
+    for change in changes:
+        stored = {key: value for key, value in msgspec.to_builtins(change).items() if key != "tag"}
+        assert msgspec.convert(stored, history.Change) == change
+
+
+@pytest.mark.parametrize(
+    ("path", "text"),
+    [
+        (CONFIG, "["),
+        (CONFIG, '[{"subsystems": [{"application": "stas"}]}]'),
+        (DISCOVERY, "--transport=pigeon"),
+        (f"{DATABASES[0]}/iqn.a/10.0.0.1,3260,1/default", ""),
+        (f"{DATABASES[0]}/iqn.a/10.0.0.1,3260,1/default", "node.name = iqn.b\nnode.startup = manual"),
+    ],
+)
+def test_older_releases_know_a_boot_file_that_is_not_understood(path, text):
+    unread = {}
+    for read in logins.records, logins.entries:
+        list(read({path: text}, unread))
+    assert older.unclear_parts(unread, boot.PARTS) == (boot.ENTRIES if path in (CONFIG, DISCOVERY) else boot.RECORDS,)
+
+
+async def test_older_releases_know_that_lvm_was_not_examined(tmp_path):
+    (gap,) = (await examine.with_lvm(NodeFacts("a", NOW), Sysfs(tmp_path), None, None)).unexamined
+    assert gap.kind == older.unread_kind(gap.what, gap.why) == Unread.LVM
+
+
+def test_words_that_older_releases_test_stay():
+    assert (PLANNED, UNFINISHED) == ("Maintenance: ", "not finished: ")
+    assert older.unread_state([column.UNREAD_STATE])
+    assert older.unread_kind(SINCE, "") == Unread.RECENT
+    assert (*boot.PARTS, boot.INITRAMFS) == (
+        "the iSCSI node records",
+        "NVMe's discovery files",
+        "the units that start at boot",
+        "/etc/fstab",
+        "the initramfs",
+    )
+
+
+def test_lists_and_plurals():
+    assert [words.first_few(names, 2) for names in ("", "ab", "abc")] == ["", "a, b", "a, b and 1 more"]
+    assert [words.listed(names) for names in ("a", "abc", "abcd")] == ["a", "a, b and c", "a, b and 2 more"]
+    assert [words.count(number, "LUN") for number in (0, 1, 1200)] == ["0 LUNs", "1 LUN", "1,200 LUNs"]

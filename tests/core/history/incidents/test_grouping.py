@@ -1,0 +1,41 @@
+"""Which faults are one incident."""
+
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.core.history.incidents.grouping import grouped
+from tests.core.history.incidents.faults import failed_io, fault
+
+WEEK = 7 * 86400
+SWITCH = fault("switch", 1, WEEK, lost=(5000, 5900))
+CASES = {
+    "began together": ([fault("a", 100, 400), fault("b", 200, 300)], ["a b"]),
+    "on other nodes": ([fault("a", 100, 400), fault("b", 200, 300, nodes=["pve1"])], ["b", "a"]),
+    "one after the other": ([fault("a", 100, 130), fault("b", 160, 190)], ["b", "a"]),
+    "only overlap": ([fault("a", 100, WEEK), fault("b", 5000, 5100)], ["b", "a"]),
+    "returns soon": ([fault("a", 100, 110), fault("a", 200, 210), fault("a", 900, 910)], ["a", "a a"]),
+    "planned": ([fault("a", 100, 400, severity="info"), fault("b", 200, 300)], ["b", "a"]),
+    "without harm": ([replace(fault("a", 100, None), harm=()), fault("b", 200, 300)], ["b", "a"]),
+    "takes the last path": ([SWITCH, fault("port", 5000, 5900, "no-path")], ["switch port"]),
+    "takes it again": ([SWITCH, fault("port", 5800, 5900, "no-path")], ["switch port"]),
+    "I/O fails late": ([SWITCH, failed_io(5600, 5700)], ["switch io-failed:cluster"]),
+    "I/O fails at another time": ([SWITCH, failed_io(9000, 9100)], ["io-failed:cluster", "switch"]),
+    "I/O fails again": ([failed_io(100, 130), failed_io(200, 230)], ["io-failed:cluster"] * 2),
+    "better diagnosis": ([fault("a", 100, 900, part_of="b"), fault("b", 900, 999)], ["a b"]),
+    "joined by a third": (
+        [fault("a", 100, 400, nodes=["pve1"]), fault("b", 110, 400), fault("c", 120, 400, nodes=["pve1", "pve2"])],
+        ["a b c"],
+    ),
+}
+
+
+@pytest.mark.parametrize(("faults", "expected"), CASES.values(), ids=CASES)
+def test_faults_that_belong_together_are_one_incident(faults, expected):
+    assert [" ".join(fault.id for fault in group.faults) for group in grouped(faults)] == expected
+
+
+def test_single_drops_belong_to_their_flapping_link_and_join_it_to_nothing():
+    drops = [fault("host-port:1", start, start + 5) for start in range(100, 2000, 40)]
+    flapping, unmapped = fault("unsteady:host-port:1", 180, 2600, "unreliable"), fault("lun", 200, 1600, "no-path")
+    later, earlier = grouped([*drops, flapping, unmapped])
+    assert (later.members, earlier.faults, earlier.drops) == ((unmapped,), (flapping,), tuple(drops))
