@@ -1,4 +1,4 @@
-"""The journals of a real host with planted faults. `PATHFLEET_RECORD=1 make test-messages` writes them."""
+"""The journals of a real host with planted faults. `PATHFLEET_RECORD=1 make test-real PART=messages` writes them."""
 
 import gzip
 from pathlib import Path

@@ -1,8 +1,9 @@
-"""Run all targets that test real parts, side by side as far as the processors allow: `make test-real`.
+"""Test on real kernels: one part, or all side by side as far as the processors allow. `make test-real` runs this.
 
-A failure stops no other target. A later run on the same source repeats only those that have not passed.
+A failure stops no other part. A later run of all on the same source repeats only those that have not passed.
 """
 
+import argparse
 import hashlib
 import json
 import os
@@ -12,28 +13,43 @@ import sys
 import time
 from collections.abc import Iterator, Mapping
 from pathlib import Path
+from typing import NamedTuple
 
 from tests.vm.image import cache_directory, lock
 
 REPOSITORY = Path(__file__).parents[1]
-#: The processors that each target keeps busy on average. The longest come first.
-TARGETS = {
-    "test-traffic": 1.0,
-    "test-remedies": 0.9,
-    "test-routine": 0.8,
-    "test-reboot": 0.8,
-    "test-cluster": 1.6,
-    "test-load": 1.2,
-    "test-histories": 1.0,
-    "test-verdicts": 1.3,
-    "test-messages": 1.6,
-    "test-deb": 1.8,
-    "test-transports": 2.0,  # its peak: a guest with less than a processor misses the deadline of a delivery
-    "test-audit": 1.8,
-    "test-platforms": 1.0,
-    "test-proofs": 0.8,
-    "test-rpm": 0.9,
-    "test-nvme": 0.6,
+#: Two workers with a guest each take the tests in their order. With more guests than processors, deadlines pass.
+TWO_GUESTS = "-rA -n 2 --dist load --maxschedchunk 1"
+
+
+class Part(NamedTuple):
+    """The processors that a part keeps busy on average, its tests, the options of pytest, and its Debian packages."""
+
+    processors: float
+    tests: str
+    options: str = ""
+    packages: tuple[str, ...] = ()
+
+
+#: The longest come first.
+PARTS = {
+    "traffic": Part(1.0, "tests/vm/traffic", f"{TWO_GUESTS} --dist loadgroup"),
+    "remedies": Part(0.9, "tests/vm/remedies"),
+    "routine": Part(0.8, "tests/vm/routine", "-s -v"),
+    "reboot": Part(0.8, "tests/vm/reboot", "-s -v"),
+    "cluster": Part(1.6, "tests/vm/cluster", "-s"),
+    "load": Part(1.2, "tests/vm/load", "-s -v"),
+    "histories": Part(1.0, "tests/vm/san/test_histories.py", "-rA -n 3"),  # its guests mostly wait
+    "verdicts": Part(1.3, "tests/vm/verdicts", TWO_GUESTS),
+    "messages": Part(1.6, "tests/vm/messages", TWO_GUESTS),
+    "deb": Part(1.8, "tests/packaging", f"{TWO_GUESTS} --ignore tests/packaging/test_rpm.py", ("lintian",)),
+    # its peak: a guest with less than a processor misses the deadline of a delivery
+    "transports": Part(2.0, "tests/vm/san", "-rA -n 2 --dist loadgroup --ignore tests/vm/san/test_histories.py"),
+    "audit": Part(1.8, "tests/vm/audit", TWO_GUESTS),
+    "platforms": Part(1.0, "tests/vm/platforms", "-s -v", ("qemu-user",)),
+    "proofs": Part(0.8, "tests/vm/node", "-m real --ignore tests/vm/node/test_nvme.py"),
+    "rpm": Part(0.9, "tests/packaging/test_rpm.py", "-s", ("rpm",)),
+    "nvme": Part(0.6, "tests/vm/node/test_nvme.py", "-s"),
 }
 
 
@@ -47,15 +63,15 @@ def source_of(repository: Path) -> str:
     return digest.hexdigest()[:12]
 
 
-def run(repository: Path, targets: Mapping[str, float], directory: Path, processors: float) -> dict[str, dict]:
-    """Run the targets that have not passed, and return all results. The directory keeps them, and the logs."""
+def run(repository: Path, parts: Mapping[str, float], directory: Path, processors: float) -> dict[str, dict]:
+    """Run the parts that have not passed, and return all results. The directory keeps them, and the logs."""
     directory.mkdir(exist_ok=True)
-    files = {name: directory / f"{name}.json" for name in targets}
+    files = {name: directory / f"{name}.json" for name in parts}
     results = {name: json.loads(file.read_text()) for name, file in files.items() if file.exists()}
-    waiting, running = [name for name in targets if not results.get(name, {}).get("passed")], {}
+    waiting, running = [name for name in parts if not results.get(name, {}).get("passed")], {}
     while waiting or running:
-        free = processors - sum(targets[name] for name, _, _ in running.values())
-        if name := next((each for each in waiting if targets[each] <= free or not running), None):
+        free = processors - sum(parts[name] for name, _, _ in running.values())
+        if name := next((each for each in waiting if parts[each] <= free or not running), None):
             waiting.remove(name)
             process = _start(repository, name, directory)
             running[process.pid] = name, process, time.monotonic()
@@ -73,7 +89,7 @@ def run(repository: Path, targets: Mapping[str, float], directory: Path, process
             }
             files[name].write_text(json.dumps(results[name]))
             print(f"{time.strftime('%T')} {name}: {counts}", flush=True)
-    return {name: results[name] for name in targets}
+    return {name: results[name] for name in parts}
 
 
 def _start(repository: Path, name: str, directory: Path) -> subprocess.Popen:
@@ -81,7 +97,12 @@ def _start(repository: Path, name: str, directory: Path) -> subprocess.Popen:
     with (directory / f"{name}.log").open("wb") as log:
         environment = {**os.environ, "PATHFLEET_RUN": str(directory)}
         return subprocess.Popen(
-            ["make", name], cwd=repository, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+            ["make", "test-real", f"PART={name}"],
+            cwd=repository,
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            stdout=log,
+            stderr=log,
         )
 
 
@@ -91,18 +112,31 @@ def _counts(log: Path) -> str:
 
 
 def table(results: Mapping[str, dict]) -> Iterator[str]:
-    yield f"{'TARGET':16} RESULT  MINUTES  CPU MINUTES  TESTS"
+    yield f"{'PART':16} RESULT  MINUTES  CPU MINUTES  TESTS"
     for name, each in results.items():
         result = "passed" if each["passed"] else "FAILED"
         yield f"{name:16} {result}  {each['seconds'] / 60:7.1f}  {each['busy'] / 60:11.1f}  {each['tests']}"
 
 
-def main() -> int:
+def _install(*parts: Part) -> None:
+    packages = [package for part in parts for package in part.packages]
+    subprocess.run(["tools/system_deps", *packages], cwd=REPOSITORY, check=True)
+
+
+def run_one(part: Part) -> int:
+    _install(part)
+    pytest = Path(sys.executable).with_name("pytest")
+    return subprocess.call([pytest, "-m", "", *part.options.split(), part.tests], cwd=REPOSITORY)
+
+
+def run_all() -> int:
+    _install(*PARTS.values())
     source, began = source_of(REPOSITORY), time.monotonic()
     directory = cache_directory() / f"real-{source}"
     print(f"logs: {directory}; remove it to run everything again", flush=True)
     with lock(directory):
-        results = run(REPOSITORY, TARGETS, directory, len(os.sched_getaffinity(0)))
+        busy = {name: part.processors for name, part in PARTS.items()}
+        results = run(REPOSITORY, busy, directory, len(os.sched_getaffinity(0)))
     print("", *table(results), f"this run took {(time.monotonic() - began) / 60:.1f} minutes", sep="\n")
     if source_of(REPOSITORY) != source:
         for name in results:
@@ -113,4 +147,7 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("part", nargs="?", choices=sorted(PARTS))
+    chosen = parser.parse_args().part
+    sys.exit(run_one(PARTS[chosen]) if chosen else run_all())

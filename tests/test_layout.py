@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+from tests.real_parts import PARTS
+
 TESTS = Path(__file__).parent
 SOURCE = TESTS.parent / "src/pathfleet"
 LAYERS = ("agent", "api", "capture", "cli", "cluster", "core", "executor", "lab", "store", "system")
@@ -46,8 +48,7 @@ def test_shared_rigs_come_from_support_modules():
 
 
 def test_each_real_test_is_in_a_folder_that_a_target_runs():
-    makefile = (TESTS.parent / "Makefile").read_text()
-    covered = re.findall(r"(?:\$\(ALL_LEVELS\)|-m real).*? tests/(\S+)", makefile)
+    covered = {part.tests.removeprefix("tests/") for part in PARTS.values()}
     real = (file for file in TESTS.rglob("test_*.py") if re.search(r"mark\.real\b", file.read_text()))
 
-    assert {str(file.parent.relative_to(TESTS)) for file in real} - {*covered} == set()
+    assert {str(file.parent.relative_to(TESTS)) for file in real} - covered == set()

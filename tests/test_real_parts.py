@@ -1,4 +1,4 @@
-"""`make test-real`, with targets that take no time."""
+"""`make test-real`, with parts that take no time."""
 
 import re
 import subprocess
@@ -6,6 +6,7 @@ import subprocess
 from tests import real_parts
 
 MAKEFILE = """
+test-real: $(PART)
 good:
 \techo >> runs; echo '=== 2 passed in 0.1s ==='
 flaky:
@@ -19,9 +20,9 @@ reader:
 """
 
 
-def passed(directory, *targets, processors=1):
+def passed(directory, *parts, processors=1):
     (directory / "Makefile").write_text(MAKEFILE)
-    results = real_parts.run(directory, dict.fromkeys(targets, 1), directory / "results", processors)
+    results = real_parts.run(directory, dict.fromkeys(parts, 1), directory / "results", processors)
     return [line.split()[0] for line in real_parts.table(results) if line.split()[1] == "passed"]
 
 
@@ -34,11 +35,11 @@ def test_it_goes_on_after_a_failure_and_then_repeats_only_that(tmp_path):
     assert (tmp_path / "runs").read_text() == "\n"
 
 
-def test_a_target_that_skips_all_its_tests_has_not_passed(tmp_path):
+def test_a_part_that_skips_all_its_tests_has_not_passed(tmp_path):
     assert passed(tmp_path, "skipped") == []
 
 
-def test_targets_overlap_if_the_processors_allow_it(tmp_path):
+def test_parts_overlap_if_the_processors_allow_it(tmp_path):
     subprocess.run(["mkfifo", tmp_path / "pipe"], check=True)
 
     assert passed(tmp_path, "writer", "reader", processors=2) == ["writer", "reader"]
@@ -54,7 +55,7 @@ def test_an_edit_makes_another_source_and_an_ignored_file_does_not(tmp_path):
     assert [*map(sources.index, sources)] == [0, 0, 2, 3]
 
 
-def test_it_has_every_test_target():
-    targets = re.findall(r"(?m)^(test-\w+):", (real_parts.REPOSITORY / "Makefile").read_text())
+def test_the_manual_lists_every_part():
+    page = (real_parts.REPOSITORY / "docs/development/tests.md").read_text()
 
-    assert {*targets} == {*real_parts.TARGETS, "test-real", "test-system"}
+    assert {*re.findall(r"(?m)^\| `([a-z]+)` \|", page)} == {*real_parts.PARTS}

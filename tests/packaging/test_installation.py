@@ -1,4 +1,4 @@
-"""The Debian package on nodes with systemd, multipathd and LVM. `make test-deb` runs this."""
+"""The Debian package on nodes with systemd, multipathd and LVM. `make test-real PART=deb` runs this."""
 
 import os
 import re

@@ -1,4 +1,4 @@
-"""The RPM, with the real rpm and systemd on a node with Debian. `make test-rpm` runs this."""
+"""The RPM, with the real rpm and systemd on a node with Debian. `make test-real PART=rpm` runs this."""
 
 import importlib
 import re

@@ -1,4 +1,4 @@
-"""dpkg replaces the package of release 0.6 under its running agent. `make test-deb` runs this.
+"""dpkg replaces the package of release 0.6 under its running agent. `make test-real PART=deb` runs this.
 
 All changes go to overlays in a mount namespace, in which no systemd runs. The SAN is simulated.
 """

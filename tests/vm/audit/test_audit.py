@@ -1,4 +1,4 @@
-"""An audit over OpenSSH, and of a report of Debian's sos, agrees with the agent. `make test-audit` runs this."""
+"""An audit over OpenSSH, and of a report of Debian's sos, agrees with the agent."""
 
 import pytest
 

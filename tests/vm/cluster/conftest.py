@@ -1,4 +1,4 @@
-"""One cluster for all tests of this directory. `make test-cluster` runs them, since it takes minutes to start."""
+"""One cluster for all tests of this directory, since it takes minutes to start."""
 
 import os
 from collections.abc import Iterator

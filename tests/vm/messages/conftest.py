@@ -1,4 +1,4 @@
-"""A guest whose array answers and refuses. `make test-messages` runs these tests."""
+"""A guest whose array answers and refuses. `make test-real PART=messages` runs these tests."""
 
 import pytest
 

@@ -1,6 +1,6 @@
 """The agent's verdict on native NVMe agrees with a direct read, in each state of a real kernel.
 
-`make test-system` checks one state, and `make test-nvme` everything.
+`make test-system` checks one state, and `make test-real PART=nvme` everything.
 With PATHFLEET_VM_RECORD=1, sysfs in each state is written to tests/data/nvme.
 """
 

@@ -1,4 +1,4 @@
-"""ZFS and Pacemaker with SBD as users of LUNs. `make test-platforms` runs these tests.
+"""ZFS and Pacemaker with SBD as users of LUNs. `make test-real PART=platforms` runs these tests.
 
 They share a host, and each has its own LUN. The last one leaves a path down.
 """

@@ -1,4 +1,4 @@
-"""What pathfleet predicts is what a real kernel has after a reboot. `make test-reboot` runs this.
+"""What pathfleet predicts is what a real kernel has after a reboot. `make test-real PART=reboot` runs this.
 
 The tests share one host, and follow it in their order through three reboots: with disabled units, with a fault for
 each of several LUNs, and after the printed remedies. Each fixture is one step.

@@ -1,4 +1,4 @@
-"""One guest for all remedies. `make test-remedies` runs these tests."""
+"""One guest for all remedies. `make test-real PART=remedies` runs these tests."""
 
 import pytest
 

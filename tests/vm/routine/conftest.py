@@ -1,4 +1,4 @@
-"""One guest for all routine work. `make test-routine` runs these tests."""
+"""One guest for all routine work. `make test-real PART=routine` runs these tests."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Random faults and repairs under I/O. `make test-histories STEPS=100 SEED=2` runs other ones."""
+"""Random faults and repairs under I/O. PATHFLEET_VM_STEPS and PATHFLEET_VM_SEED choose other ones."""
 
 import os
 

@@ -1,4 +1,4 @@
-"""A guest with I/O over iSCSI and NVMe/TCP. `make test-traffic` runs these tests."""
+"""A guest with I/O over iSCSI and NVMe/TCP. `make test-real PART=traffic` runs these tests."""
 
 from pathlib import Path
 

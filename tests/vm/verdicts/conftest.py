@@ -1,4 +1,4 @@
-"""A guest with the Debian package, and an array behind two networks. `make test-verdicts` runs these tests."""
+"""A guest with the Debian package, and an array behind two networks."""
 
 import os
 from collections.abc import Iterator
