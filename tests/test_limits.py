@@ -8,8 +8,6 @@ from tests.manual.contents import DOCS, commands
 #: The number or the pattern that enforces each limit. Other rows name an option.
 SOURCES = {
     "settings file": "settings.SIZE_LIMIT",
-    "tables, arrays and dots outside strings in a TOML file": "saved.TABLES_LIMIT",
-    "parts of a key in a TOML file": "saved.KEY_PARTS_LIMIT",
     "file for `inspect`": "cli.audit.inspect.SIZE_LIMIT",
     "maps for `inspect`": "cli.audit.inspect.MAPS_LIMIT",
     "maps, path groups and paths together for `inspect`": "cli.audit.inspect.OBJECTS_LIMIT",

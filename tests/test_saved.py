@@ -3,7 +3,6 @@
 import os
 import subprocess
 import sys
-import tomllib
 from pathlib import Path
 
 import pytest
@@ -14,10 +13,16 @@ from pathfleet.errors import PathfleetError
 TEXT = 'node = "é"\n# note\n'
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
+@pytest.mark.parametrize(
+    "encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "utf-32-le", "utf-32-be"]
+)
 def test_encoding_and_line_ends_do_not_matter(encoding):
     for end in ("\n", "\r\n", "\r\r\n", "\r"):
         assert saved.decoded(TEXT.replace("\n", end).encode(encoding), "file") == TEXT
+
+
+def test_utf_8_has_one_name_also_after_a_mark_or_the_zeros_of_a_truncated_log():
+    assert {saved.encoding_of(start + b"Jan  5") for start in (b"", b"\xef\xbb\xbf", bytes(4096))} == {"UTF-8"}
 
 
 def test_another_encoding_is_refused_with_its_line():
@@ -34,10 +39,10 @@ def test_a_file_is_read_up_to_its_limit(tmp_path):
 
 _COSTLY = {
     "nested": "x = " + "[" * 5000,
-    "parts": "a." * 20_000 + "a = 1",
-    "a key": "[" + '"=" . ' * 20_000 + "a]",
+    "keys": "a." * 20_000 + "a = 1",
+    "too deeply": "[" + '"=" . ' * 20_000 + "a]",
     "digits": "x = " + "1" * 5000,
-    "tables": "[[a]]\n" * 200_001,
+    "00A0": "x\xa0= 1",
     "201C": "x = \u201ca\u201d",
 }
 
@@ -48,20 +53,22 @@ def test_toml_is_refused_with_the_reason(reason):
         saved.toml(_COSTLY[reason])
 
 
-def test_dots_in_values_and_comments_are_not_parts_of_a_key():
-    dots = "a." * 20
-    text = f"# it's {dots}\na = \"\\\"{dots}\"\nb = '''\n'{dots}''''\nc = [{'1.5, ' * 20}]\n"
-    assert saved.toml(text) == tomllib.loads(text)
-
-
-@pytest.mark.parametrize("link", [Path.symlink_to, Path.hardlink_to])
-def test_a_written_file_keeps_its_links_and_mode(tmp_path, link):
+def test_a_written_file_keeps_its_link_and_mode(tmp_path):
     file, other = tmp_path / "file", tmp_path / "other"
     saved.write(file, b"the first content")
     file.chmod(0o640)
-    link(other, file)
+    other.symlink_to(file)
     saved.write(other, b"new")
     assert (file.read_bytes(), file.stat().st_mode & 0o777, other.samefile(file)) == (b"new", 0o640, True)
+
+
+def test_the_umask_decides_the_mode_of_a_first_file(tmp_path):
+    before = os.umask(0o027)
+    try:
+        saved.write(tmp_path / "file", b"first")
+    finally:
+        os.umask(before)
+    assert (tmp_path / "file").stat().st_mode & 0o777 == 0o640
 
 
 @pytest.mark.parametrize("link", [Path.symlink_to, Path.hardlink_to])

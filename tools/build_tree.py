@@ -99,7 +99,7 @@ def add_python(work: Path, library: Path, platform: str, versions: tuple[str, ..
     for name in ("RECORD", "INSTALLER", "REQUESTED", "direct_url.json", "uv_cache.json"):
         for file in library.glob(f"*.dist-info/{name}"):
             file.unlink()
-    # PyYAML and charset-normalizer have the same code in Python, and 10 MB less.
+    # PyYAML, tomli and charset-normalizer have the same code in Python, and 10 MB less.
     for file in library.rglob("*.so"):
         if file.parent.name != "msgspec":
             file.unlink()

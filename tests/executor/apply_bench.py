@@ -8,6 +8,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from pathfleet.atomic_files import Disk
 from pathfleet.core.config.configuration import combined_digest
 from pathfleet.core.config.render import DropIns, Wanted
 from pathfleet.executor.config.apply import Applier
@@ -19,7 +20,6 @@ from pathfleet.lab.host.node import Node
 from pathfleet.system.maps.dropins import Files
 from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.maps.wwids import Wwids
-from pathfleet.system.process.atomic_files import Disk
 from tests.lab.bench import SMALL
 
 #: 0.11.1 crashes on `polling_interval 0`, and hangs on an invalid number.

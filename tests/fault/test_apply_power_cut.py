@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from pathfleet.atomic_files import Disk
 from pathfleet.core.config.render import Wanted
-from pathfleet.system.process.atomic_files import Disk
 from tests.executor.apply_bench import UNLISTED, Host, lab, wanted, wwid
 
 #: The directories that lose unsynced names, by the end of their path.

@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 
 from pathfleet.api.server import server
+from pathfleet.atomic_files import replace_file
 from pathfleet.cluster.store.tokens import digest, secret_for
 from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.errors import SettingsError, StoreError
@@ -201,7 +202,7 @@ async def test_a_renewed_certificate_is_served_once_it_is_complete(
 ) -> None:
     async with site(**renewable) as here:
         old = await served(here)
-        certificates.write(tmp_path / "own.crt", (tmp_path / "new.crt").read_text()[:length])
+        replace_file(tmp_path / "own.crt", (tmp_path / "new.crt").read_bytes()[:length])
         await until(lambda: "api-certificate-kept" in caplog.text)
         assert await served(here) == old
         assert caplog.text.count("api-certificate-kept") == 1

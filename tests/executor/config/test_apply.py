@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.atomic_files import Disk
 from pathfleet.core.config.render import Wanted
 from pathfleet.errors import Refused
 from pathfleet.executor.config import naming
@@ -20,7 +21,6 @@ from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.maps.multipathd_unit import MultipathdUnit
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.maps.wwids import Wwids
-from pathfleet.system.process.atomic_files import Disk
 from tests.executor.apply_bench import BRIEF, FAST, HASTY, UNLISTED, Host, lab, wanted, wwid
 from tests.executor.simulated import simulated
 from tests.patience import until

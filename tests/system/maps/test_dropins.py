@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from pathfleet.atomic_files import Disk, DiskTrouble
 from pathfleet.core.config.render import BASELINE_FILE, OUR_FILES, OVERRIDES_FILE, DropIns
 from pathfleet.system.maps.dropins import Attempt, Files, State
-from pathfleet.system.process.atomic_files import Disk, DiskTrouble
 from tests import hostile
 
 

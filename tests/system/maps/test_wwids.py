@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pathfleet.atomic_files import DiskTrouble
 from pathfleet.system.maps.dropins import Attempt, Files
 from pathfleet.system.maps.wwids import HEADER, Wwids, added, entries, without
-from pathfleet.system.process.atomic_files import DiskTrouble
 
 OTHERS = HEADER + b"/3600others1/\n# a remark\n/3600boot/\n"
 WWID = st.text(st.sampled_from("0123456789abcdef."), min_size=1, max_size=8)

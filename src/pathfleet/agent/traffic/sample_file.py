@@ -10,8 +10,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, TypeVar
 
+from pathfleet.atomic_files import Directory, Disk, DiskTrouble
 from pathfleet.errors import CannotTell, Malformed
-from pathfleet.system.process.atomic_files import Directory, Disk, DiskTrouble
 from pathfleet.system.process.state_file import locked, written
 
 log = logging.getLogger(__name__)

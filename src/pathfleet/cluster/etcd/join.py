@@ -22,6 +22,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.atomic_files import replace_file
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.etcd.join_token import CLIENT, Token
 from pathfleet.cluster.etcd.member_files import Machine, Record, file_errors
@@ -332,7 +333,7 @@ async def _members_by_token(given: Token, progress: Progress) -> tuple[Member, .
         certificates.check(given.authority, Pair(given.certificate, given.key), work)
         progress(f"connecting to {', '.join(given.endpoints)}")
         for file, text in (("ca", given.authority), ("cert", given.certificate), ("key", given.key)):
-            certificates.write(work / file, text, mode=0o600)
+            replace_file(work / file, text.encode(), mode=0o600)
         address = Address(given.endpoints, tls=True, ca=work / "ca", cert=work / "cert", key=work / "key")
         return await Cluster(address).members()
 

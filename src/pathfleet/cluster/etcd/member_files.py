@@ -14,12 +14,12 @@ from urllib.parse import quote
 import msgspec
 from msgspec import Struct
 
+from pathfleet.atomic_files import replace_file
 from pathfleet.cluster.etcd.join_token import CLIENT
 from pathfleet.cluster.etcd.members import Cluster, Member, at
 from pathfleet.decoding import decoded
 from pathfleet.errors import StoreError
 from pathfleet.store.etcd.url import PREFIX, Address, parse
-from pathfleet.system.process import certificates
 from pathfleet.system.process.certificates import Authority, Pair
 from pathfleet.system.services.etcd_service import EtcdService, Files, endpoint, set_aside
 
@@ -120,7 +120,7 @@ class Machine(Struct, frozen=True):
         else:
             endpoints = tuple(dict.fromkeys([own, *known]))
         record = msgspec.structs.replace(record, endpoints=endpoints)
-        certificates.write(self.directory / "node.json", msgspec.json.encode(record).decode() + "\n")
+        replace_file(self.directory / "node.json", msgspec.json.encode(record) + b"\n")
         return record
 
     def install(self, authority: str, pair: Pair) -> None:
@@ -129,10 +129,10 @@ class Machine(Struct, frozen=True):
         if ours.exists() and ours.read_text("ascii") != authority:
             # The key belongs to an authority that an earlier `init` created, and that this cluster does not accept.
             set_aside(self.authority.key)
-        certificates.write(ours, authority)
-        certificates.write(self.directory / "node.crt", pair.certificate)
+        replace_file(ours, authority.encode())
+        replace_file(self.directory / "node.crt", pair.certificate.encode())
         for file, user in (("node.key", self.etcd_user), ("store.key", self.agent_user)):
-            certificates.write(self.directory / file, pair.key, mode=0o600)
+            replace_file(self.directory / file, pair.key.encode(), mode=0o600)
             with suppress(KeyError):  # without this user, root runs the program
                 os.chown(self.directory / file, pwd.getpwnam(user).pw_uid, -1)
 

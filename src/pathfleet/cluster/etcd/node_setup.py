@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from pathfleet import saved
+from pathfleet.atomic_files import replace_file
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.config import record as config_record
 from pathfleet.cluster.etcd import first_store, join, leave
@@ -23,7 +24,6 @@ from pathfleet.core.text.plan import ChangePlan
 from pathfleet.errors import SettingsError, StoreError
 from pathfleet.settings import API_PORT, SIZE_LIMIT, Endpoint, Settings
 from pathfleet.store import open_store
-from pathfleet.system.process import certificates
 from pathfleet.system.services.etcd_service import endpoint, set_aside
 
 #: All services that use the store.
@@ -252,7 +252,7 @@ def write_settings(file: Path, changes: dict[str, str]) -> None:
             fresh = fresh[: found.start()] + line + fresh[found.end() :] if found else line + fresh
         if saved.toml(fresh) != saved.toml(text) | changes:
             raise SettingsError(f"cannot change {file} automatically; write these settings yourself:\n{lines}")
-        certificates.write(file, fresh, mode=file.stat().st_mode & 0o777 if file.exists() else 0o644)
+        replace_file(file, fresh.encode(), mode=file.stat().st_mode & 0o777 if file.exists() else 0o644)
     except OSError as error:
         raise StoreError(f"cannot write {file}: {error.strerror}; add these settings yourself:\n{lines}") from error
     except saved.Unreadable as error:

@@ -14,6 +14,7 @@ from collections.abc import AsyncIterator, Mapping
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.atomic_files import DiskTrouble
 from pathfleet.core.config.map_names import Kept
 from pathfleet.core.config.render import DropIns, Wanted
 from pathfleet.core.config.rollout import map_changes
@@ -29,7 +30,6 @@ from pathfleet.system.maps.dropins import Attempt, Files, Journal, Locked, State
 from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.maps.wwids import Wwids
-from pathfleet.system.process.atomic_files import DiskTrouble
 
 log = logging.getLogger(__name__)
 

@@ -12,6 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.__about__ import __version__
+from pathfleet.atomic_files import DiskTrouble
 from pathfleet.cluster.config import rollout_state
 from pathfleet.cluster.config.rollout_state import Cluster
 from pathfleet.cluster.platform import proxmox
@@ -31,7 +32,6 @@ from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.executor.config.apply import Applier, Outcome
 from pathfleet.store import Change, Store
 from pathfleet.store.common.extras import extras
-from pathfleet.system.process.atomic_files import DiskTrouble
 from pathfleet.system.process.deadlines import finished
 from pathfleet.system.process.mode_switch import Mode
 from pathfleet.system.process.supervise import for_ever, until_signalled

@@ -12,6 +12,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.atomic_files import Directory, DiskTrouble, read_json, told
 from pathfleet.core.config.language.effective import merged, of_node
 from pathfleet.core.config.rollout import kernel_values
 from pathfleet.core.config.rollout.applied import QUEUEING, Leftover
@@ -24,7 +25,6 @@ from pathfleet.system.maps import kernel_values as kernel
 from pathfleet.system.maps.dropins import Files
 from pathfleet.system.maps.multipathd import Multipathd, named
 from pathfleet.system.maps.sysfs import Sysfs
-from pathfleet.system.process.atomic_files import Directory, DiskTrouble, read_json, told
 from pathfleet.system.traffic.stalls import stalled_luns
 
 log = logging.getLogger(__name__)

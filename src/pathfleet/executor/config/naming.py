@@ -10,6 +10,7 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.atomic_files import told
 from pathfleet.core.config import map_names, proxmox
 from pathfleet.core.config.effects import Setup
 from pathfleet.core.config.hiding import Paths
@@ -31,7 +32,6 @@ from pathfleet.system.maps.dropins import TRIAL, Files
 from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.maps.wwids import Wwids
-from pathfleet.system.process.atomic_files import told
 from pathfleet.system.traffic.counters import Counters
 
 _BINDINGS = "bindings"

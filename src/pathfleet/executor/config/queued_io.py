@@ -12,6 +12,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.atomic_files import DiskTrouble
 from pathfleet.core.config import effects
 from pathfleet.core.config.effects import Configured, Setup
 from pathfleet.core.config.language.effective import merged
@@ -24,7 +25,6 @@ from pathfleet.executor.config import naming, stranded_maps, waiting_io
 from pathfleet.system.maps.dropins import Files
 from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.maps.sysfs import Sysfs
-from pathfleet.system.process.atomic_files import DiskTrouble
 
 #: Returns the names of the kernel's maps that have queueing turned on. Raises CannotTell.
 QueueingMaps = Callable[[], Awaitable[Collection[str]]]

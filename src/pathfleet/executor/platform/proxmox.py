@@ -17,6 +17,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from pathfleet.atomic_files import DiskTrouble
 from pathfleet.core.config import map_names, proxmox
 from pathfleet.core.config.language.effective import merged
 from pathfleet.core.config.language.lint import lint
@@ -44,7 +45,6 @@ from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.maps.wwids import Wwids
 from pathfleet.system.process import program
-from pathfleet.system.process.atomic_files import DiskTrouble
 from pathfleet.system.process.program import Runner
 from pathfleet.system.services.pvesh import Pvesh
 from pathfleet.system.storage.lvm import run_tool

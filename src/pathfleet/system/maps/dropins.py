@@ -20,9 +20,9 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.atomic_files import Directory, Disk, DiskTrouble, read_json, told
 from pathfleet.core.config import proxmox, retired
 from pathfleet.core.config.render import BASELINE_FILE, OUR_FILES, DropIns
-from pathfleet.system.process.atomic_files import Directory, Disk, DiskTrouble, read_json, told
 
 log = logging.getLogger(__name__)
 

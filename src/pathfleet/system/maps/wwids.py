@@ -19,10 +19,10 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.atomic_files import Directory, Disk, DiskTrouble, content_of, read_json, told
 from pathfleet.core.config.wwids import LINE
 from pathfleet.core.config.wwids import entries as entries  # noqa: PLC0414 - a public name of this module
 from pathfleet.system.maps.dropins import ROOT, STATE
-from pathfleet.system.process.atomic_files import Directory, Disk, DiskTrouble, content_of, read_json, told
 
 FILE = "wwids"
 _RECORD = "owned-wwids.json"

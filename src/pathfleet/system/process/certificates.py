@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import hashlib
 import ipaddress
-import os
 import re
 import secrets
 import shutil
@@ -20,6 +19,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from pathfleet.atomic_files import replace_file
 from pathfleet.errors import PathfleetError, SettingsError, StoreError
 from pathfleet.system.facts.packages import install_hint
 from pathfleet.system.process.deadlines import begun
@@ -148,8 +148,8 @@ async def _make(certificate: Path, key: Path, form: str) -> None:
             *("-days", str(VALID_DAYS), "-out", str(work / "crt")),
         )
         # The certificate last, so that its key always exists.
-        write(key, (work / "key").read_text("ascii"), mode=0o600)
-        write(certificate, (work / "crt").read_text("ascii"))
+        replace_file(key, (work / "key").read_bytes(), mode=0o600)
+        replace_file(certificate, (work / "crt").read_bytes())
 
 
 def fingerprint(pem: str) -> str:
@@ -208,8 +208,8 @@ def check(authority: str, pair: Pair, directory: Path) -> None:
     OpenSSL reads keys only from files, so they are written below `directory` for the test.
     """
     with _workshop(directory) as work:
-        write(work / "crt", pair.certificate)
-        write(work / "key", pair.key, mode=0o600)
+        replace_file(work / "crt", pair.certificate.encode())
+        replace_file(work / "key", pair.key.encode(), mode=0o600)
         try:
             context = ssl.create_default_context(cadata=authority)
             context.load_cert_chain(work / "crt", work / "key", password=lambda: "")
@@ -224,20 +224,6 @@ def program() -> str:
     if found is None:
         raise StoreError(f"the program `openssl` is missing; {install_hint('openssl')}")
     return found
-
-
-def write(file: Path, text: str, *, mode: int = 0o644) -> None:
-    """Replace a file atomically. The new content survives a power failure."""
-    fresh = file.with_name(f".{file.name}.new")
-    fresh.unlink(missing_ok=True)
-    # Other users must not open the file before it has its mode.
-    descriptor = os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
-    with os.fdopen(descriptor, "w", encoding="utf-8") as stream:
-        os.fchmod(stream.fileno(), mode)
-        stream.write(text)
-        stream.flush()
-        os.fsync(stream.fileno())
-    fresh.replace(file)
 
 
 @contextmanager

@@ -14,9 +14,9 @@ from typing import Final, Generic, TypeVar
 
 import msgspec
 
+from pathfleet.atomic_files import Directory, Disk, DiskTrouble
 from pathfleet.decoding import decoded
 from pathfleet.errors import SettingsError
-from pathfleet.system.process.atomic_files import Directory, Disk, DiskTrouble
 from pathfleet.system.process.deadlines import waited
 
 T = TypeVar("T")

@@ -12,10 +12,10 @@ from typing import Final
 
 from msgspec import Struct, field
 
+from pathfleet.atomic_files import replace_file
 from pathfleet.errors import StoreError
 from pathfleet.system.facts.packages import install_hint
 from pathfleet.system.process import program
-from pathfleet.system.process.certificates import write
 from pathfleet.system.process.program import Command
 
 CLIENT_PORT: Final = 2379
@@ -131,7 +131,7 @@ class EtcdService(Struct, frozen=True):
             shutil.copy2(self.environment, self._backup)
         lines = [f'ETCD_{variable}="{value}"\n' for variable, value in variables.items()]
         self.environment.parent.mkdir(parents=True, exist_ok=True)
-        write(self.environment, _HEAD + "".join(lines))
+        replace_file(self.environment, (_HEAD + "".join(lines)).encode())
         self.keep_up()
 
     def joined_data(self) -> Path | None:
@@ -150,7 +150,7 @@ class EtcdService(Struct, frozen=True):
             return False
         self.drop_in.parent.mkdir(parents=True, exist_ok=True)
         self.drop_in.parent.chmod(0o755)  # independent of the umask, because the agent looks for the file
-        write(self.drop_in, _DROP_IN)
+        replace_file(self.drop_in, _DROP_IN.encode())
         return True
 
     async def reload(self) -> None:
@@ -165,7 +165,7 @@ class EtcdService(Struct, frozen=True):
         known = {line.partition("=")[0].strip() for line in lines}
         more = [f'ETCD_{name}="{value}"' for name, value in _LIMITS.items() if f"ETCD_{name}" not in known]
         if more:
-            write(self.environment, "\n".join((*lines, *more, "")))
+            replace_file(self.environment, "\n".join((*lines, *more, "")).encode())
         return bool(more)
 
     async def start(self) -> None:

@@ -1,6 +1,6 @@
 """Replace files atomically, also in a power failure: write a temporary file, sync, rename, sync.
 
-Each directory stays open during its use, and no symbolic link is followed.
+A `Directory` stays open during its use, and follows no symbolic link. `replace_file` is for a single path.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from types import TracebackType
-from typing import Self, TypeVar
+from typing import NamedTuple, Self, TypeVar
 
 import msgspec
 
@@ -42,14 +42,23 @@ class DiskTrouble(PathfleetError, code="disk", status=500):
     """A file cannot be read or written."""
 
 
+class _Rights(NamedTuple):
+    """The mode of a file, and the ids of its user and group. None leaves them to the umask and the kernel."""
+
+    mode: int | None
+    owner: tuple[int, int] | None = None
+
+
 class Disk:
     """The steps of a change on disk. Tests cut the power between them."""
 
-    def create(self, directory: int, name: str, mode: int) -> int:
-        """Create a file and return it, open for writing."""
+    def create(self, directory: int, name: str, mode: int | None) -> int:
+        """Create a file and return it, open for writing. Without a `mode`, the umask decides."""
         flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
-        file = os.open(name, flags, mode, dir_fd=directory)
-        os.fchmod(file, mode)
+        file = os.open(name, flags, 0o666 if mode is None else mode, dir_fd=directory)
+        # only if the umask took something, because a share of Windows can refuse to change a mode
+        if mode and mode & ~os.fstat(file).st_mode:
+            os.fchmod(file, mode)
         return file
 
     def write(self, file: int, content: bytes) -> None:
@@ -129,8 +138,9 @@ class Directory:
 
     def replace(self, name: str, content: bytes, *, mode: int = 0o644, like: os.stat_result | None = None) -> None:
         """Replace the content of a file, with this mode or with the owner and mode of `like`."""
-        owner = None if like is None else (like.st_uid, like.st_gid)
-        self._replace(name, content, mode if like is None else stat.S_IMODE(like.st_mode), owner)
+        with told(self.path / name, "written"):
+            _replace(self._disk, self.descriptor, name, content, _rights(mode, like))
+            self._disk.sync(self.descriptor)
 
     def replace_as_owner(self, name: str, content: bytes, *, is_secret: bool = False) -> None:
         """Replace the content of a file, and give it to the directory's owner if this process is root.
@@ -140,32 +150,9 @@ class Directory:
         found = os.fstat(self.descriptor)
         mode = 0o600 if is_secret else found.st_mode & 0o660 | (found.st_mode & 0o011) << 2
         owner = (found.st_uid, found.st_gid) if os.geteuid() == 0 else None
-        self._replace(name, content, mode, owner)
-
-    def _replace(self, name: str, content: bytes, mode: int, owner: tuple[int, int] | None) -> None:
         with told(self.path / name, "written"):
-            aside = _aside(name)
-            with contextlib.suppress(FileNotFoundError):
-                self._disk.unlink(self.descriptor, aside)
-            try:
-                self._fill(aside, content, mode, owner)
-                self._disk.rename(self.descriptor, aside, name)
-            except OSError:
-                with contextlib.suppress(OSError):
-                    os.unlink(aside, dir_fd=self.descriptor)
-                raise
+            _replace(self._disk, self.descriptor, name, content, _Rights(mode, owner))
             self._disk.sync(self.descriptor)
-
-    def _fill(self, name: str, content: bytes, mode: int, owner: tuple[int, int] | None) -> None:
-        file = self._disk.create(self.descriptor, name, mode)
-        try:
-            if owner not in (None, (os.geteuid(), os.getegid())):
-                os.fchown(file, *owner)
-                os.fchmod(file, mode)
-            self._disk.write(file, content)
-            self._disk.sync(file)
-        finally:
-            os.close(file)
 
     def remove(self, name: str) -> None:
         """Delete a file, and the temporary file of an interrupted `replace`."""
@@ -177,6 +164,57 @@ class Directory:
                     found = True
             if found:
                 self._disk.sync(self.descriptor)
+
+
+def replace_file(file: Path, content: bytes, *, mode: int | None = 0o644, like: os.stat_result | None = None) -> None:
+    """Replace a file as `Directory.replace` does, but follow links to its directory. Raises OSError.
+
+    Without a `mode`, the umask decides.
+    """
+    directory = os.open(file.parent, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        _replace(Disk(), directory, file.name, content, _rights(mode, like))
+        with contextlib.suppress(OSError):  # the file is whole, also where a directory cannot be synced
+            os.fsync(directory)
+    finally:
+        os.close(directory)
+
+
+def _rights(mode: int | None, like: os.stat_result | None) -> _Rights:
+    if like is None:
+        return _Rights(mode)
+    return _Rights(stat.S_IMODE(like.st_mode), (like.st_uid, like.st_gid))
+
+
+def _replace(disk: Disk, directory: int, name: str, content: bytes, rights: _Rights) -> None:
+    """Write a temporary file and rename it. After an error, the file is unchanged and the temporary one is gone."""
+    aside = _aside(name)
+    with contextlib.suppress(FileNotFoundError):
+        disk.unlink(directory, aside)
+    try:
+        # other users must not open the file before it has its owner and group
+        file = disk.create(directory, aside, 0o600 if rights.owner else rights.mode)
+        try:
+            if rights.owner and rights.mode is not None:
+                _hand_over(file, rights.owner, rights.mode)
+            disk.write(file, content)
+            disk.sync(file)
+        finally:
+            os.close(file)
+        disk.rename(directory, aside, name)
+    except OSError:
+        with contextlib.suppress(OSError):
+            os.unlink(aside, dir_fd=directory)
+        raise
+
+
+def _hand_over(file: int, owner: tuple[int, int], mode: int) -> None:
+    """Give a file its owner and mode. Only a change needs the right to do so."""
+    created = os.fstat(file)
+    if (created.st_uid, created.st_gid) != owner:
+        os.fchown(file, *owner)
+    if stat.S_IMODE(created.st_mode) != mode:
+        os.fchmod(file, mode)
 
 
 def read_json(directory: Path, name: str, kind: type[T], disk: Disk, *, remedy: str) -> T | None:
