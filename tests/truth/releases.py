@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-import time
-
 import msgspec
 from msgspec.structs import replace
 
 from pathfleet.agent.use import publisher
-from pathfleet.core.alerts.conditions import of_problems
-from pathfleet.core.alerts.until_0_6.former import RELEASES, Former
 from pathfleet.core.facts.node_facts import NodeFacts
 from tests.truth.guests import keeps_harm
 from tests.truth.messages import Reader
@@ -67,24 +63,6 @@ class ReaderOfReleases(Reader):
     def _has_sender(self):
         """Whether an agent of this source runs. What earlier releases send without one cannot change."""
         return self._cluster.agents.keys() - self._cluster.versions.keys()
-
-    def _differences(self, service, problems):
-        return super()._differences(service, [*self._as_sent(service, problems)])
-
-    def _as_sent(self, service, problems):
-        """Yield the problems. One that was sent with the ids of an earlier release has these ids."""
-        opened, view = {item.id for item in service.opened.values()}, self._cluster.live.view
-        if not (others := opened - {problem.id for problem in problems}):
-            yield from problems
-            return
-        examined = view.examined(time.time())
-        formers = [Former(release, of_problems(problems, examined), examined, view.fabric) for release in RELEASES]
-        for problem in problems:
-            conditions = () if problem.id in opened else of_problems([problem], examined)
-            ways = ([twin for condition in conditions for twin in former.twins(condition)] for former in formers)
-            twins = next((way for way in ways if others & {twin.id for twin in way}), ())
-            sent = [replace(problem, id=twin.id, severity=twin.severity, cause=None) for twin in twins]
-            yield from sent or [problem]
 
     async def _send(self):
         before = len(self.mail.told)

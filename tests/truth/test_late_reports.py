@@ -7,7 +7,7 @@ import time
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster.alerts import routes
+from pathfleet.cluster.alerts import record_file, routes
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.core.alerts import record
 from pathfleet.core.alerts.conditions import for_rules
@@ -114,7 +114,7 @@ def test_a_flapping_link_does_not_delay_an_outage_elsewhere(run):
         await night.flaps("cable:pve1-hba0", 2, 4, 4, step=4)
         (error,) = (message for message in night.messages if message.severity == "error")
         assert "pve3 has no path to 2 LUNs: VM 103" in error.title
-        exported = for_rules(night.alerts.conditions.current(), time.time())
+        exported = for_rules(night.alerts.conditions.current())
         assert {condition.nodes for condition in exported if condition.severity == "error"} == {("pve3",)}
 
     run(story)
@@ -151,7 +151,7 @@ def test_a_delivery_is_recorded_although_another_node_wrote_the_record_meanwhile
     async def story(night):
         async def deliver(route, message):
             async with MemoryStore("pve2", night.cluster.store.memory) as store:
-                await routes.change_record(store, lambda known: replace(known, outages=7))
+                await record_file.change_record(store, lambda known: replace(known, outages=7))
             await night.deliver(route, message)
 
         night.alerts.deliver = deliver

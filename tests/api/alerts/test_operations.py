@@ -12,7 +12,6 @@ from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.decision import Now, follow
 from pathfleet.core.config.configuration import FILE
-from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.core.wire import wire
 from pathfleet.errors import StoreError
 from pathfleet.store import aside_name, change_file
@@ -170,11 +169,3 @@ async def test_the_route_of_proxmox_ve_needs_its_store_and_exists_once(monkeypat
         assert (await admin.post(ROUTES, json=new)).status_code == 200
         assert (await admin.post(ROUTES, json=new | {"name": "again"})).status_code == 409
         assert not (await shown(here)).get("suggested")
-
-
-async def test_the_route_of_proxmox_ve_is_refused_beside_an_older_agent(monkeypatch: pytest.MonkeyPatch) -> None:
-    older = Speech(info=NodeInfo("running", 1, Versions("0.4.0")))
-    async with site({"a": Speech(), "b": older}) as here, here.connected(Role.ADMIN) as admin:
-        monkeypatch.setattr(here.store, "is_proxmox", True)
-        refused = await admin.post(ROUTES, json={"name": "pve", "url": routes.PROXMOX})
-        assert (refused.status_code, "b has 0.4.0" in refused.text) == (400, True)

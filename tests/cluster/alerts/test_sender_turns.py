@@ -10,14 +10,17 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import outbox, record, routes
 from pathfleet.core.alerts.record import Alert, Item, Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.text.length import Outline
 from pathfleet.errors import StoreUnavailable
 from pathfleet.system.alerts.deliver import NotDelivered, PartlyDelivered
 from tests.cluster.alert_node import ERP, LATER, NOW, SPARE, Sender, san, values
 from tests.truth.timelapse import in_simulated_time
 
-WARNING = Message("<warning>", "begin", "warning", NOW, "Fewer paths", "", ("mail",))
+WARNING = Message("<warning>", "begin", "warning", NOW, "Fewer paths", "", ("mail",), topic="Fewer paths")
 ITEM = Item("key", f"luns-failed:{ERP}", "luns-failed", "error", "No path", ("a",), (ERP,))
-OUTAGE = Message("<outage>", "begin", "error", NOW, "No path", "", ("mail",), alerts=(ITEM,))
+OUTAGE = Message(
+    "<outage>", "begin", "error", NOW, "No path", "", ("mail",), alerts=(ITEM,), topic="No path", outline=Outline()
+)
 ALERT = Alert("No path", "luns-failed", "error", NOW, ("a",), "<outage>", ("mail",), down="")
 DOWN = NotDelivered("down")
 
@@ -158,18 +161,12 @@ async def test_each_node_tries_a_refused_outage_at_once_and_postpones_nothing(kn
     assert node.stored == known
 
 
-@pytest.mark.parametrize(
-    ("release", "may_repeat", "is_tried_again"),
-    [(None, False, True), ("0.4.0", False, False), ("0.4.0", True, True)],
-    ids=["one release", "an older node would repeat it", "the service ignores a repetition"],
-)
 @in_simulated_time
-async def test_whether_a_message_that_some_receivers_have_is_tried_again(release, may_repeat, is_tried_again):
+async def test_a_message_that_some_receivers_have_is_tried_again():
     node = await sender(waiting(WARNING))
-    await report(node, "b", versions={"pathfleet": release})
-    node.errors["mail"] = PartlyDelivered("full", ("ann",), may_repeat=may_repeat)
+    node.errors["mail"] = PartlyDelivered("full", ("ann",))
     await steps(node, 0)
-    assert bool(node.stored.messages) is is_tried_again
+    assert node.stored.messages
 
 
 @pytest.mark.parametrize(

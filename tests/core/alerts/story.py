@@ -9,15 +9,24 @@ from pathfleet.core.alerts.decision import Now, follow
 from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.alerts.routes import Route
 
-SWITCH = Condition("switch:A/1", "switch", "warning", "Switch 1 is down", "Half the paths.", "Check it.", delay=120)
-PORT = Condition("host-port:a/1", "host-port", "warning", "Port 1 on a is down", "Fewer paths.", "Check.", delay=120)
+SWITCH = Condition(
+    "switch:A/1", "switch", "warning", "Switch 1 is down", "Half the paths.", "Check it.", delay=120, down="Switch 1"
+)
+PORT = Condition(
+    "host-port:a/1",
+    "host-port",
+    "warning",
+    "Port 1 on a is down",
+    "Fewer paths.",
+    "Check.",
+    delay=120,
+    down="Port 1 on a",
+)
 ROUTES = {"mail": Route("mailto://mail.example.com")}
 
 
 class Story:
     """A cluster over time, with all its `messages`."""
-
-    has_older_member = False
 
     def __init__(self, routes: dict[str, Route] = ROUTES) -> None:
         self.record = Record()
@@ -29,7 +38,6 @@ class Story:
         """Return the titles of new messages after this time."""
         self.time += seconds
         known = {each.id for each in self.record.messages}
-        more = {"has_older_member": self.has_older_member} | more
         self.record = follow(self.record, Now(self.time, conditions, self._routes, **more))
         new = [each for each in self.record.messages if each.id not in known]
         self.messages += new

@@ -31,7 +31,6 @@ from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.failed_io import Unchecked
 from tests.core.alerts import harmed
 from tests.core.alerts.harmed import FAILED_IO, MOUNT, OFFLINE, OTHER_VM, VM, alerts, cluster, node, report
-from tests.core.doctor.clusters import beside_older_release
 from tests.core.examined import NOW, WWID, applied, column, disk, facts, healthy, info
 from tests.proxmox import status
 
@@ -62,7 +61,7 @@ def test_causes_are_conditions_unless_they_concern_no_lun() -> None:
 def test_the_failure_of_a_part_that_comes_and_goes_has_its_normal_delay() -> None:
     shaky = replace(SWITCH, id="unsteady:switch:A/1", state="unsteady")
     assert [each.delay for each in of_causes([SWITCH, shaky])] == [120, UNSTEADY_SECONDS]
-    assert len(for_rules(of_causes([SWITCH, shaky]), NOW + UNSTEADY_SECONDS)) == 2
+    assert len(for_rules(of_causes([SWITCH, shaky]))) == 2
     assert [each.delay for each in of_causes([replace(SWITCH, severity="error"), shaky])] == [0, UNSTEADY_SECONDS]
 
 
@@ -116,7 +115,6 @@ def test_a_certificate_of_the_api_alerts_once_its_renewal_is_overdue() -> None:
 
     assert (found(ending(22)), advice(ending(22))) == ({}, ())
     assert (found(ending(15)), [each.code for each in advice(ending(15))]) == ({}, ["certificate-expires"])
-    assert found(beside_older_release(ending(15))).keys() == {"certificate-expires:a"}
     (one,) = found(ending(9)).values()
     assert (one.id, "expires in 9 days" in one.effect) == ("certificate-expires:a", True)
 
@@ -198,7 +196,7 @@ OUTAGE, FEWER = harmed.cause("no-path"), harmed.cause("fewer-paths")
     ],
 )
 def test_the_metric_has_the_problems_that_are_settled_or_overdue(state, is_shown):
-    assert bool(for_rules([condition("switch:1", **state)], NOW)) is is_shown
+    assert bool(for_rules([condition("switch:1", **state)])) is is_shown
 
 
 @pytest.mark.parametrize(
@@ -296,7 +294,7 @@ def test_the_nodes_maps_and_paths_that_are_expected_of_a_lun(own, by_file, expec
 
 
 def test_an_alert_has_the_words_of_its_cause():
-    words = {"effect": "No path: VM 1.", "evidence": "No path.", "note": "ticket 7", "lost": "LUN w", "down": "Port"}
+    words = {"effect": "No path: VM 1.", "evidence": "No path.", "note": "ticket 7", "down": "Port"}
     told = worst(node(w=0), replace(OUTAGE, **words))
     assert {field: getattr(told, field) for field in words} == words
 
@@ -399,13 +397,10 @@ def test_up_to_fifty_luns_get_an_alert_each(luns, count):
     assert len(alerts(cluster(node(report=report(**{f"w{number}": 0 for number in range(luns)}))))) == count
 
 
-def test_luns_on_slower_paths_are_advice_but_beside_0_6_one_alert_after_an_hour():
+def test_luns_on_slower_paths_are_advice():
     slower = node(details={"w": MapDetail((Flag.NON_PREFERRED_GROUP,))})
     assert not problems(cluster(slower))
     assert "luns-non-optimal" in [each.code for each in advice(cluster(slower))]
-    older = replace(info(), versions=replace(info().versions, pathfleet="0.6.0"))
-    told = worst(slower, node(name="b", info=older))
-    assert (told.id, told.delay) == ("luns-non-optimal:cluster", 3600)
 
 
 def test_the_alert_of_a_lun_has_only_its_own_nodes_and_users():

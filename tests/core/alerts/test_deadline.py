@@ -109,7 +109,7 @@ def test_a_new_outage_does_not_hide_behind_an_alert_that_is_about_to_end():
     assert night.events("pager") == ["begin", "begin"]
 
 
-def test_an_outage_is_not_repeated_if_an_older_release_drops_its_impact():
+def test_an_outage_is_not_repeated_if_a_large_record_drops_its_impact():
     night = Night()
     for _ in range(20):
         night.passes(5, outage("x", marks=("vm",)))
@@ -266,7 +266,7 @@ FIFTY_LUNS = tuple(f"lun{number}" for number in range(50))
         pytest.param({}, {"kind": "io-failed"}, False, id="failed I/O after an outage"),
     ],
 )
-def test_an_error_from_an_older_release_covers_its_nodes_luns_and_guests(stored, found, is_covered):
+def test_an_error_without_its_impact_covers_its_nodes_luns_and_guests(stored, found, is_covered):
     assert Paged({"x": replace(SENT, impact="", **stored)}, 1000).covers(replace(outage("y"), **found)) == is_covered
 
 
@@ -278,7 +278,7 @@ def test_an_error_from_an_older_release_covers_its_nodes_luns_and_guests(stored,
         pytest.param({"luns": ("1", "2")}, False, id="a further LUN"),
     ],
 )
-def test_failed_io_from_an_older_release_covers_its_nodes_and_luns(found, is_covered):
+def test_failed_io_without_its_impact_covers_its_nodes_and_luns(found, is_covered):
     paged = Paged({"x": replace(SENT, kind="io-failed", impact="")}, 1000)
     assert paged.covers(replace(outage("x"), kind="io-failed", **found)) == is_covered
 

@@ -1,4 +1,4 @@
-"""When alerts are announced, taken over, resolved and withheld, by the current rules and by those of 0.6."""
+"""When alerts are announced, taken over, resolved and withheld."""
 
 from __future__ import annotations
 
@@ -11,19 +11,6 @@ from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.decision import OVER_SECONDS
 from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
-
-#: These stories need alerts that are absorbed. `test_rows.py` has their counterparts.
-only_by_0_6 = pytest.mark.parametrize("rules", ["0.6"], indirect=True)
-
-
-@pytest.fixture(autouse=True)
-def rules(request, monkeypatch):
-    monkeypatch.setattr(Story, "has_older_member", request.param == "0.6")
-
-
-def pytest_generate_tests(metafunc):
-    if only_by_0_6.mark not in metafunc.definition.own_markers:
-        metafunc.parametrize("rules", ["rows", "0.6"], indirect=True)
 
 
 def heirs(**of: str) -> Callable[[str], str | None]:
@@ -213,12 +200,12 @@ def test_alerts_that_are_due_together_are_one_message() -> None:
 def test_a_warning_that_becomes_an_error_reaches_the_pager_with_the_same_key() -> None:
     story = Story({"pager": Route("x://y", only_errors=True), **ROUTES})
     port = replace(PORT, delay=0, nodes=("a",), luns=("1", "2"), cause=PORT.id)
-    fatal = replace(port, severity="error", effect="2 LUNs on a have no path: I/O fails or is queued.")
+    fatal = replace(port, severity="error")
     for conditions in ([port], [fatal], [port], [fatal], [], []):
         story.at(OVER_SECONDS, *conditions, cluster="prod")
     assert [(each.title, each.to) for each in story.messages] == [
         ("[prod] warning: Port 1 on a is down", ("mail",)),
-        ("[prod] error: 2 LUNs on a have no path. Port 1 on a is down", ("pager", "mail")),
+        ("[prod] error: Port 1 on a is down", ("pager", "mail")),
         ("[prod] Resolved: Port 1 on a is down", ("pager", "mail")),
     ]
     assert story.messages[-1].text.startswith("Port 1 on a works again.")
@@ -297,34 +284,10 @@ def test_an_error_that_eases_and_is_then_repaired_ends_at_its_repair() -> None:
     assert later == [[], [], ["Resolved: Switch 1 is down"]]
 
 
-@only_by_0_6
-def test_the_alert_that_a_port_comes_and_goes_ends_with_its_outage_and_not_with_another() -> None:
-    shaky, port, switch = (
-        replace(PORT, id=f"unsteady:{PORT.id}", delay=0),
-        *(replace(e, delay=0) for e in (PORT, SWITCH)),
-    )
-    story = Story()
-    story.at(0, shaky)
-    story.at(1, switch, heir=heirs(unsteady=SWITCH.id))
-    for seconds, conditions in ((1, [switch, port]), (1, [switch]), (OVER_SECONDS, [switch])):
-        story.at(seconds, *conditions)
-    assert [each.id for each in story.messages[-1].alerts] == [PORT.id, shaky.id]
-
-
 def test_a_member_of_etcd_that_may_have_been_removed_is_not_said_to_work_again() -> None:
     title, story = "The etcd member a is down", Story()
     story.at(0, Condition("etcd-member-down:a", "etcd-member-down", "warning", title, "", "", delay=0))
     assert [*story.at(1), *story.at(OVER_SECONDS)] == [f"Closed: {title}"]
-
-
-@only_by_0_6
-def test_the_replaced_alert_of_a_node_ends_when_only_others_have_its_problem() -> None:
-    one = Condition("nvme-controller-gone:a", "nvme-controller-gone", "warning", "a", "", "", nodes=("a",), delay=0)
-    all_ = replace(one, id="nvme-controller-gone:cluster", title="all", nodes=("a", "b", "c"))
-    story, others = Story(), replace(all_, nodes=("b", "c"))
-    story.at(0, one)
-    assert story.at(1, all_, heir=lambda _: all_.id) == ["all"]
-    assert [story.at(OVER_SECONDS, each) for each in (all_, others, others)] == [[], [], ["Closed: a"]]
 
 
 SILENT = Condition("node-not-reporting:b", "node-not-reporting", "warning", "b does not report", "", "", nodes=("b",))
@@ -347,7 +310,7 @@ def test_the_alert_about_a_removed_node_is_not_resolved() -> None:
 
 
 def test_a_slow_part_is_only_resolved_by_a_measurement() -> None:
-    slow = replace(PORT, id=f"slow:{PORT.id}", title="Port 1 is slow", delay=0)
+    slow = replace(PORT, id=f"slow:{PORT.id}", title="Port 1 is slow", down="", is_slow=True, delay=0)
     for unmeasured, word in (([], "Resolved"), ([slow.id], "Closed")):
         story = Story()
         story.at(0, slow)
@@ -429,29 +392,17 @@ def test_a_part_that_still_comes_and_goes_is_not_sent_again_when_its_first_losse
     assert story.at(900, replace(FLAPPING, first_loss=story.time + 300)) == []
 
 
-@pytest.mark.parametrize(
-    ("is_mixed", "unknown", "titles"),
-    [
-        pytest.param(False, "a", ["Resolved: port"], id="its node falls silent"),
-        pytest.param(True, "a", [], id="the same beside an older release"),
-        pytest.param(True, "", ["Resolved: port"], id="its node reports beside an older release"),
-    ],
-)
-def test_an_end_that_an_older_release_may_have_noted_needs_a_report(is_mixed, unknown, titles):
+def test_an_end_that_was_seen_is_sent_although_its_node_falls_silent():
     story = Story()
     story.at(0, PORT_WARNING)
     story.at(1)
-    assert story.at(60, is_mixed=is_mixed, unknown=frozenset(unknown)) == titles
+    assert story.at(60, unknown=frozenset("a")) == ["Resolved: port"]
 
 
-@pytest.mark.parametrize(
-    ("is_mixed", "titles"),
-    [pytest.param(True, [PORT.title], id="beside an older release"), pytest.param(False, [], id="otherwise")],
-)
-def test_a_wait_that_an_older_release_may_have_restarted_counts_from_the_cause(is_mixed, titles):
+def test_an_earlier_start_that_is_reported_later_does_not_shorten_the_wait():
     story = Story()
-    story.at(0, PORT, is_mixed=is_mixed)
-    assert story.at(20, replace(PORT, since=story.time - 100), is_mixed=is_mixed) == titles
+    story.at(0, PORT)
+    assert story.at(20, replace(PORT, since=story.time - 100)) == []
 
 
 def test_a_start_that_is_reported_from_the_future_does_not_lengthen_the_wait():
@@ -460,17 +411,16 @@ def test_a_start_that_is_reported_from_the_future_does_not_lengthen_the_wait():
 
 
 @pytest.mark.parametrize(
-    ("error", "is_mixed", "ends"),
+    ("error", "ends"),
     [
-        pytest.param(PORT_ERROR, False, [[PORT.id]], id="a port"),
-        pytest.param(PORT_ERROR, True, [], id="beside an older release"),
-        pytest.param(FAILED_IO, False, [], id="failed I/O, which can be undone"),
+        pytest.param(PORT_ERROR, [[PORT.id]], id="a port"),
+        pytest.param(FAILED_IO, [], id="failed I/O, which can be undone"),
     ],
 )
-def test_an_error_that_becomes_an_acknowledged_warning_ends_for_the_pager(error, is_mixed, ends):
+def test_an_error_that_becomes_an_acknowledged_warning_ends_for_the_pager(error, ends):
     story = Story(WITH_PAGER)
     story.at(0, error)
-    for_a_minute(story, replace(error, severity="warning", muted=True), is_mixed=is_mixed)
+    for_a_minute(story, replace(error, severity="warning", muted=True))
     assert ended(story, "pager") == ends
 
 
@@ -501,22 +451,11 @@ def test_a_part_that_stays_down_ends_when_its_paths_are_no_longer_expected(heir,
     assert for_a_minute(story, heir=lambda _: heir, expected=lambda _: ((1, 1, paths),)) == titles
 
 
-@pytest.mark.parametrize(
-    ("is_mixed", "heir", "seconds", "title"),
-    [
-        pytest.param(False, PORT.id, 60, "Downgraded to warning: port", id="harmless"),
-        pytest.param(True, PORT.id, 30, "Downgraded to warning: port", id="harmless beside an older release"),
-        pytest.param(True, None, 60, "Resolved: port", id="repaired beside an older release"),
-    ],
-)
-def test_a_harmless_error_ends_before_an_older_release_calls_it_resolved(is_mixed, heir, seconds, title):
+def test_an_error_that_goes_on_without_harm_is_downgraded_after_a_minute():
     story = Story()
     story.at(0, PORT_ERROR)
-    assert [story.at(step, is_mixed=is_mixed, heir=lambda _: heir) for step in (1, seconds - 1, 1)] == [
-        [],
-        [],
-        [title],
-    ]
+    titles = [story.at(step, heir=lambda _: PORT.id) for step in (1, 59, 1)]
+    assert titles == [[], [], ["Downgraded to warning: port"]]
 
 
 @pytest.mark.parametrize(
@@ -553,21 +492,6 @@ def test_a_hidden_error_stays_while_its_luns_may_have_no_path(error, failed, is_
     assert bool(ended(story)) == is_ended
 
 
-@pytest.mark.parametrize(
-    ("port", "beside", "lowered"),
-    [
-        pytest.param(PORT_ERROR, [], [SWITCH.id, PORT.id], id="it replaced an error"),
-        pytest.param(PORT_WARNING, [], [SWITCH.id], id="it replaced a warning"),
-        pytest.param(PORT_ERROR, [PORT_ERROR], [SWITCH.id], id="the replaced error is open again"),
-    ],
-)
-@only_by_0_6
-def test_an_error_that_becomes_a_warning_lowers_the_errors_that_it_replaced(port, beside, lowered):
-    story = replaced_by(SWITCH_ERROR, port)
-    for_a_minute(story, SWITCH_WARNING, *beside)
-    assert [(item.id, item.severity) for item in story.messages[-1].alerts] == [(name, "warning") for name in lowered]
-
-
 def test_an_error_pages_each_time_that_it_returns_from_a_warning():
     story = Story(WITH_PAGER)
     for condition in (PORT_ERROR, PORT_WARNING) * 3:
@@ -593,23 +517,6 @@ def test_a_wider_problem_that_gets_no_message_replaces_nothing(changes):
 def test_a_message_does_not_claim_to_include_what_was_never_reported():
     story = replaced_by(SWITCH_WARNING, replace(FLAPPING, delay=120))
     assert "reported before" not in story.messages[-1].text
-
-
-def test_replacing_an_alert_is_left_to_an_older_release():
-    assert set(replaced_by(SWITCH_WARNING, PORT_WARNING, is_mixed=True).record.alerts) == {PORT.id, SWITCH.id}
-
-
-@pytest.mark.parametrize(
-    ("is_mixed", "port", "titles"),
-    [
-        pytest.param(False, PORT_WARNING, ["port"], id="no older release"),
-        pytest.param(True, PORT_WARNING, [], id="an older release"),
-        pytest.param(True, PORT_ERROR, ["port"], id="it is an error now"),
-    ],
-)
-@only_by_0_6
-def test_a_replaced_alert_that_is_back_is_sent_unless_an_older_release_would_replace_it_again(is_mixed, port, titles):
-    assert replaced_by(SWITCH_WARNING, PORT_WARNING).at(1, SWITCH_WARNING, port, is_mixed=is_mixed) == titles
 
 
 @pytest.mark.parametrize(
@@ -642,25 +549,6 @@ ON_A = Condition("stale-disks:a", "stale-disks", "warning", "on a", "", "", node
 ON_OTHERS = replace(ON_A, id="stale-disks:cluster", title="on others", nodes=("b", "c"))
 
 
-@pytest.mark.parametrize(
-    ("changes", "unknown", "ends"),
-    [
-        pytest.param({}, "", [[ON_A.id]], id="its node only has another problem"),
-        pytest.param({}, "a", [], id="its node is silent"),
-        pytest.param({"kind": "config-lint"}, "", [], id="it is of another kind"),
-        pytest.param({"nodes": ()}, "", [], id="it has no nodes"),
-        pytest.param({"luns": ("1",)}, "", [], id="it is about a LUN"),
-        pytest.param({"cause": "x"}, "", [], id="it is about a cause"),
-    ],
-)
-@only_by_0_6
-def test_a_replaced_alert_ends_early_only_if_its_node_is_known_to_be_free_of_it(changes, unknown, ends):
-    story = replaced_by(ON_OTHERS, replace(ON_A, **changes), unknown=frozenset(unknown))
-    for _ in range(3):
-        for_a_minute(story, ON_OTHERS, PORT_WARNING, unknown=frozenset(unknown))
-    assert ended(story) == ends
-
-
 def test_a_local_warning_is_not_repeated_for_further_nodes():
     story = Story()
     story.at(0, ON_A)
@@ -679,23 +567,6 @@ def test_a_replaced_alert_that_outlasts_the_wider_one_ends_on_its_own_routes(por
     assert for_a_minute(story, replace(port, delay=120)) == ["Resolved: switch"]
     assert for_a_minute(story) == ["Resolved: port"]
     assert (ended(story), story.messages[-1].to) == ([[SWITCH.id], [PORT.id]], receivers)
-
-
-@only_by_0_6
-def test_a_replaced_error_that_is_back_as_a_warning_has_its_own_end():
-    story = replaced_by(SWITCH_ERROR, PORT_ERROR)
-    story.at(1, SWITCH_ERROR, PORT_WARNING)
-    assert story.record.alerts[PORT.id].over is None  # other nodes would take that for an end
-    for_a_minute(story, SWITCH_ERROR)
-    for_a_minute(story)
-    assert ended(story) == [[PORT.id], [SWITCH.id]]
-
-
-@only_by_0_6
-def test_a_replaced_alert_that_was_muted_for_a_while_ends_with_the_wider_one():
-    story = replaced_by(SWITCH_WARNING, PORT_WARNING)
-    story.at(1, SWITCH_WARNING, replace(PORT_WARNING, muted=True))
-    assert for_a_minute(story, SWITCH_WARNING) == []
 
 
 @pytest.mark.parametrize(
@@ -746,29 +617,6 @@ def test_an_alert_is_sent_once_when_proxmox_has_not_shown_it_for_25_s(settled, t
     story, unshown = Story({"root": Route(LOCAL_ROOT)}), replace(FAILED_LUN, settled=settled)
     assert story.at(0, replace(FAILED_LUN, by_proxmox=True)) == []
     assert [story.at(seconds, unshown) for seconds in (100, 24, 1, 100, 100)] == [[], [], titles, [], []]
-
-
-@pytest.mark.parametrize(
-    ("wider", "narrower", "beside", "ends"),
-    [
-        pytest.param(ON_OTHERS, ON_A, [], [ON_A.id], id="only other nodes have it"),
-        pytest.param(SWITCH_WARNING, FLAPPING, [PORT_WARNING], [PORT.id, FLAPPING.id], id="the port stays down"),
-    ],
-)
-@only_by_0_6
-def test_a_wider_alert_keeps_its_own_end_when_a_replaced_one_leaves_it(wider, narrower, beside, ends):
-    story = replaced_by(wider, narrower)
-    for conditions in ([wider, *beside], [wider], []):
-        for_a_minute(story, *conditions)
-    assert ended(story) == [ends, [wider.id]]
-
-
-@only_by_0_6
-def test_a_muted_problem_that_outlasts_the_wider_one_keeps_its_start():
-    story = replaced_by(SWITCH_WARNING, PORT_WARNING)
-    for_a_minute(story, replace(PORT_WARNING, muted=True, since=story.time - 540))
-    for_a_minute(story)
-    assert "after 10 min" in story.messages[-1].text
 
 
 def test_a_repair_is_resolved_although_a_flapping_port_ends_with_it() -> None:

@@ -58,7 +58,7 @@ def test_the_next_notice_comes_a_day_after_the_last():
 def test_the_notice_names_each_part_with_its_duration():
     story = Story()
     fail_briefly(story)
-    fail_briefly(story, replace(SWITCH, id="switch:B/2", title="Switch 2 serves no LUN"))
+    fail_briefly(story, replace(SWITCH, id="switch:B/2", title="Switch 2 serves no LUN", down=""))
     story.at(HOUR)
     (notice,) = story.messages
     assert "  Switch 1, for 30 s\n" in notice.text

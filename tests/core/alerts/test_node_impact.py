@@ -5,11 +5,11 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts import node_impact
 from pathfleet.core.alerts.conditions import Condition, of_problems
+from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.record import Alert, Item, Message, Record, RouteState
 from pathfleet.core.alerts.routes import PROXMOX, Route
 from pathfleet.core.alerts.situation import Now
-from pathfleet.core.alerts.until_0_6.mixed import follow_shared
 from pathfleet.core.doctor.mutes import FOREVER, Affected, Mute
 from pathfleet.core.view.view import View
 from tests.cluster.alert_node import ERP, NOW, SPARE, WEB, values
@@ -235,7 +235,7 @@ FAILED = replace(OWN, id="io-failed:cluster", kind="io-failed", marks=("old",), 
 def followed(record, condition, time):
     now = Now(time, (condition,), {"pager": Route("json://x")})
     known = node_impact.adopted(replace(record, messages=()), now.conditions)
-    return follow_shared(known, now, ())
+    return follow(known, now)
 
 
 @pytest.mark.parametrize("users", [[VM1], [VM1, VM2]], ids=["the same guest", "a further guest"])

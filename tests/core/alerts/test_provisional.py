@@ -72,31 +72,25 @@ def test_a_new_alert_keeps_its_usual_key_unless_another_has_it(holder, is_kept):
 
 
 @pytest.mark.parametrize(
-    ("conditions", "is_mixed", "titles"),
+    ("conditions", "titles"),
     [
-        pytest.param([PORT, BETTER], False, ["Update: better"], id="listed after a warning"),
-        pytest.param(
-            [outage("other", ["db"]), BETTER], False, ["Update: better", "other"], id="listed after another outage"
-        ),
-        pytest.param([outage("better", places=["a", "W"])], False, ["Update: better"], id="with a further LUN"),
-        pytest.param(
-            [outage("better", places=["a", "W"], overdue=["W"])], False, ["better"], id="with an overdue LUN"
-        ),
-        pytest.param([outage("better", ["vm", "db"])], False, ["better"], id="with a further user"),
+        pytest.param([PORT, BETTER], ["Update: better"], id="listed after a warning"),
+        pytest.param([outage("other", ["db"]), BETTER], ["Update: better", "other"], id="listed after another outage"),
+        pytest.param([outage("better", places=["a", "W"])], ["Update: better"], id="with a further LUN"),
+        pytest.param([outage("better", places=["a", "W"], overdue=["W"])], ["better"], id="with an overdue LUN"),
+        pytest.param([outage("better", ["vm", "db"])], ["better"], id="with a further user"),
         pytest.param(
             [outage("wider", ["vm", "db"]), BETTER],
-            False,
             ["Update: better", "wider"],
             id="listed after one with a further user",
         ),
-        pytest.param([outage("better", settled=False)], False, [], id="not settled"),
-        pytest.param([BETTER], True, ["better"], id="beside an older release"),
+        pytest.param([outage("better", settled=False)], [], id="not settled"),
     ],
 )
-def test_a_better_cause_is_an_update_unless_it_has_further_harm(conditions, is_mixed, titles):
+def test_a_better_cause_is_an_update_unless_it_has_further_harm(conditions, titles):
     story = Story()
     story.at(0, GUESS)
-    assert story.at(5, *conditions, is_mixed=is_mixed) == titles
+    assert story.at(5, *conditions) == titles
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ from pathfleet.core.alerts.text.length import Outline
 from pathfleet.errors import Malformed
 from pathfleet.store import FILE_LIMIT
 
-FIRST = Message("<1>", "begin", "error", 1000, "down", "text", ("a", "b"))
+FIRST = Message("<1>", "begin", "error", 1000, "down", "text", ("a", "b"), topic="down")
 SECOND = replace(FIRST, id="<2>", event="end", about="<1>")
 
 
@@ -51,7 +51,9 @@ def test_a_route_that_fails_is_tried_for_a_day_with_growing_intervals() -> None:
 
 def told(name, event, time, *keys):
     items = tuple(Item(key, key, "array", "error", f"{key} is down") for key in keys)
-    return Message(name, event, "error", time, f"[c] error: {keys[0]}", "VM 1", ("a",), None, keys[0], "c", items)
+    return Message(
+        name, event, "error", time, f"[c] error: {keys[0]}", "VM 1", ("a",), None, keys[0], "c", items, keys[0]
+    )
 
 
 def test_a_refused_message_holds_back_no_other() -> None:
@@ -167,7 +169,7 @@ def test_a_route_is_a_problem_after_three_minutes_and_a_loss_until_a_test() -> N
 
 
 def test_a_message_that_a_working_route_keeps_refusing_becomes_brief() -> None:
-    long = replace(told("1", "begin", 10, "x"), text="error: VM 1\n\nDetails:\n\n" + "x" * 900)
+    long = replace(told("1", "begin", 10, "x"), text="error: VM 1\n\nDetails:\n\n" + "x" * 900, outline=Outline(1))
     known = outbox.accepted(outbox.refused(Record(messages=(long,)), "a", "no", 10), "a", "2", 11)
     for now in range(2000, 10_000, 2000):
         assert outbox.due(known, now)["a"] == long
@@ -304,7 +306,7 @@ def test_a_message_that_is_too_long_is_sent_again_in_brief(error, tries, length,
 
 
 def test_a_brief_message_uses_all_500_characters():
-    message = replace(FIRST, text=f"{'x' * 465}\n\nDetails:\n\n{'y' * 99}")
+    message = replace(FIRST, text=f"{'x' * 465}\n\nDetails:\n\n{'y' * 99}", outline=Outline(1))
     assert len(outbox.due(after_refusals(message, 1000, error="413"), 1000)["a"].text) == 500
 
 
@@ -335,11 +337,11 @@ def test_a_successful_test_sends_the_waiting_messages_at_once():
 @pytest.mark.parametrize(
     ("refused", "counted"),
     [
-        pytest.param({}, (500, 3, 1120), id="an older release has tried it"),
+        pytest.param({}, (500, 3, 1120), id="no message has them"),
         pytest.param({SECOND.id: Refusal(500, 530, 2)}, (1000, 1, 1030), id="the tries were for another message"),
     ],
 )
-def test_the_tries_of_an_older_release_count_and_it_learns_of_the_next(refused, counted):
+def test_the_tries_of_a_failing_route_count_for_its_first_refused_message(refused, counted):
     known = Record(messages=(FIRST, SECOND), routes={"a": RouteState(failing=500, tries=2, refused=refused)})
     state = outbox.refused(known, "a", "no", 1000).routes["a"]
     own = state.refused[FIRST.id]
@@ -388,10 +390,9 @@ BEGIN, REMINDER, END = (told(event, event, 10, "x") for event in ("begin", "remi
         pytest.param(BEGIN, replace(END, to=("b",)), BEGIN.title, id="its end is for another route"),
         pytest.param(replace(BEGIN, to=("b",)), END, None, id="it is for another route"),
         pytest.param(REMINDER, END, None, id="a late reminder is dropped"),
-        pytest.param(FIRST, SECOND, "Outdated: down", id="both from release 0.2"),
-        pytest.param(BEGIN, replace(SECOND, about=BEGIN.id), "[c] Outdated: x", id="its end is from release 0.2"),
-        pytest.param(FIRST, replace(FIRST, id="<3>"), "down", id="two beginnings from release 0.2"),
-        pytest.param(FIRST, replace(SECOND, about="<3>"), "down", id="another end from release 0.2"),
+        pytest.param(FIRST, SECOND, "Outdated: down", id="both without alerts"),
+        pytest.param(FIRST, replace(FIRST, id="<3>"), "down", id="two beginnings without alerts"),
+        pytest.param(FIRST, replace(SECOND, about="<3>"), "down", id="another end without alerts"),
     ],
 )
 def test_a_late_message_is_outdated_only_if_a_newer_one_contradicts_it(earlier, later, title):
@@ -429,10 +430,10 @@ def test_beyond_400_kib_a_record_drops_lists_of_luns_before_any_message(excess, 
 
 @pytest.mark.parametrize(
     ("excess", "kept"),
-    [(0, [(1, "Port"), (0, "Port"), (2, "Port")]), (1, [(0, None), (0, "Port"), (2, None)])],
+    [(0, [(1, "Port"), (0, "Port"), (2, "Port")]), (1, [(0, ""), (0, "Port"), (2, "")])],
     ids=["full", "over"],
 )
-def test_beyond_320_kib_alerts_drop_only_what_can_be_derived_again(excess, kept):
+def test_beyond_320_kib_alerts_drop_only_what_no_decision_needs(excess, kept):
     waiting = Alert("", "port", "error", 10, down="Port")
     sent = replace(waiting, message="<1>", items=(ITEM,))
     alerts = {"sent": sent, "waiting": waiting, "wider": replace(sent, items=(ITEM, ITEM))}

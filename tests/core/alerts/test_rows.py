@@ -9,9 +9,7 @@ from pathfleet.core.alerts import record, rows
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.overview import overview
-from pathfleet.core.alerts.record import Alert, Item, Record
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.alerts.situation import Now
 from pathfleet.core.report.examination import mark
 from tests.core.alerts.story import ROUTES, Story
 
@@ -222,39 +220,6 @@ def test_pages_stop_although_two_senders_with_different_views_take_turns(seed):
     assert take_turns(15) == []
     for_a_minute(story)
     assert open_keys(story.messages) == set()
-
-
-def item(name, key, severity="warning"):
-    return Item(key, name, "host-port", severity, name, ("a",), ("1",), name)
-
-
-def absorbing(*items, **more):
-    wider = Item("wider", SWITCH.id, "switch", "error", "switch", ("a", "b"))
-    return Alert("switch", "switch", "error", 9, ("a", "b"), "<id>", ("pager", "mail"), items=(wider, *items), **more)
-
-
-def test_an_absorbed_warning_does_not_get_the_pager_of_the_wider_error():
-    alerts = {SWITCH.id: absorbing(item("one", "1"), item("two", "2", "error"))}
-    flat = rows.flatten(alerts, Now(10, (), WITH_PAGER))
-    assert {name: row.to for name, row in flat.items() if row.part_of} == {"one": ("mail",), "two": ("pager", "mail")}
-    assert rows.flatten(flat, Now(20, (), WITH_PAGER)) == flat
-
-
-def test_an_absorbed_alert_that_was_seen_repaired_ends_although_its_node_is_silent_by_now():
-    story = Story()
-    story.record = Record({SWITCH.id: absorbing(item(PORT.id, "1"), over=story.time, repaired=(PORT.id,))})
-    story.at(60, unknown=frozenset("a"))
-    assert story.record.alerts == {}
-
-
-def test_an_id_with_two_keys_gets_both_ends_and_not_before_its_repair():
-    story = Story()
-    story.record = Record({SWITCH.id: absorbing(item(PORT.id, "1"), item(PORT.id, "2"))})
-    assert for_a_minute(story, PORT)[0] == "Resolved: switch"
-    for_a_minute(story, PORT)
-    assert [entry.key for message in story.messages if message.event == "end" for entry in message.alerts] == ["wider"]
-    for_a_minute(story)
-    assert {entry.key for entry in story.messages[-1].alerts} == {"1", "2"}
 
 
 def test_a_thousand_ports_under_one_switch_fit_the_record_and_all_end():

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert, Item
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.alerts.situation import Ending, Now, ending_of, given_up, items_of
+from pathfleet.core.alerts.situation import Ending, Now, ending_of, given_up, item_of
 
 NOW = Now(1000, (), {})
 #: The nodes that expect a LUN, those that have it, and their paths.
@@ -105,4 +105,4 @@ def test_a_problem_that_only_stopped_recurring_is_not_resolved(over, now, ending
 def test_clusters_with_one_pager_do_not_share_incidents():
     new = Alert("", "switch", "error", 100)
     clusters = [NOW, replace(NOW, cluster="prod"), replace(NOW, routes={"pager": Route("x://y", added=5)})]
-    assert len({items_of("switch:1", new, now)[0].key for now in clusters}) == 3
+    assert len({item_of("switch:1", new, now).key for now in clusters}) == 3

@@ -34,11 +34,6 @@ def alerts(examined):
     return {condition.kind: condition.severity for condition in of_problems(problems(examined), examined)}
 
 
-def beside_older_release(examined, **published):
-    older = replace(info(), versions=replace(info().versions, pathfleet="0.6.0"))
-    return replace(examined, columns={**examined.columns, "b": column("b", info=older, **published)})
-
-
 #: A cluster for each finding, with its code.
 PROBLEMS = [
     ("single-path", on_a(maps=(map_(WWID, None, "sda", paths_active=1, paths_total=1),))),

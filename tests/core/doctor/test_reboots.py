@@ -21,20 +21,19 @@ def info(time, release="0.7.0", **more):
 
 
 @pytest.mark.parametrize(
-    ("seconds", "shut_down", "release", "severity"),
+    ("seconds", "shut_down", "severity"),
     [
-        (AWAY_SECONDS - 1, True, "0.7.0", "info"),
-        (AWAY_SECONDS, True, "0.7.0", "warning"),
-        (-3600, True, "0.7.0", "warning"),
-        (60, False, "0.7.0", "warning"),
-        (60, True, "0.6.0", "warning"),
+        (AWAY_SECONDS - 1, True, "info"),
+        (AWAY_SECONDS, True, "warning"),
+        (-3600, True, "warning"),
+        (60, False, "warning"),
     ],
 )
-def test_a_shutdown_explains_only_its_own_member_of_etcd(seconds, shut_down, release, severity):
+def test_a_shutdown_explains_only_its_own_member_of_etcd(seconds, shut_down, severity):
     now, view = SHUTDOWN + seconds, View()
     members = wire.stamp({"version": 1, "voters": 5, "members": {"b": "down", "c": "down"}}, now)
     view.online = {"a": True, "b": False}
-    view.take({"a": {node.KEY: info(now, release), etcd.KEY: members}})
+    view.take({"a": {node.KEY: info(now), etcd.KEY: members}})
     view.take({"b": {node.KEY: info(SHUTDOWN, stopped=True, shut_down=shut_down)}})
     view.update(now)
     assert {(problem.code, problem.subject): problem.severity for problem in view.problems(now)} == {

@@ -38,7 +38,6 @@ OUTAGES = {
     "without the store": (site(node(), is_partial=True), "error"),
     "unused": (site(node(VG)), "warning"),
     "unused, a silent peer had no path": (site(node(), node(name="n2", online=False, **LOST)), "warning"),
-    "unused beside an older node": (site(node(), node(name="n2", info=agent())), "error"),
     "never had, of a storage": (site(node(report=None), node(VM, name="n2"), expected=PROD), "warning"),
     "never had, of a setting": (site(node(report=None), expected=Expected(everywhere=True)), "warning"),
     "never had, a guest waits": (site(node(report=None), stopped=STOPPED), "error"),

@@ -8,7 +8,7 @@ import pytest
 import requests
 
 from pathfleet.core.alerts.record import Item, Message
-from pathfleet.core.alerts.text.length import shortened_to
+from pathfleet.core.alerts.text.length import Outline, shortened_to
 from tests.system.receivers import here
 
 LINK = "https://192.0.2.11:8440/#/problems"
@@ -16,7 +16,9 @@ HARM = "error: pve3 has no path to 11 LUNs: VM 103 (wiki)"
 CAUSES = [f"  a{number:02}  LUN lün<{number}> is suspended on pve3: find out why" for number in range(20)]
 DETAILS = [f"a{number:02}  LUN lün<{number}> is suspended on pve3.\n" + "The evidence. " * 30 for number in range(20)]
 TEXT = "\n\n".join(("\n".join((HARM, *CAUSES)), "Details:", *DETAILS, LINK)) + "\n"
-MESSAGE = Message("<1@x>", "begin", "error", 1, "[prod] error: " + "11 LUNs have no path. " * 12, TEXT, ("ops",))
+MESSAGE = Message(
+    "<1@x>", "begin", "error", 1, "[prod] error: " + "11 LUNs have no path. " * 12, TEXT, ("ops",), outline=Outline(1)
+)
 
 
 @pytest.fixture
@@ -76,14 +78,16 @@ async def test_a_text_message_has_160_characters(service):
 
 async def test_each_incident_has_its_own_details_and_the_link(service):
     items = tuple(Item(str(n), str(n), "lun", "error", f"LUN lün<{n}> is suspended on pve3") for n in range(2))
-    message = Message("<1@x>", "begin", "error", 1, "Down", TEXT, ("ops",), alerts=items)
+    message = Message(
+        "<1@x>", "begin", "error", 1, "Down", TEXT, ("ops",), alerts=items, outline=Outline(1, places={"0": 2, "1": 3})
+    )
     found = await service("pagerduty://key@api", 1024, lambda body: body["payload"]["summary"], message)
     assert [("The evidence." in each, LINK in each) for each in found] == [(True, True)] * 2
 
 
 def test_every_length_is_kept_and_details_go_first():
     for limit in range(1, len(TEXT) + 50, 49):
-        found = shortened_to(TEXT, lambda text: len(text) <= limit)  # noqa: B023
+        found = shortened_to(TEXT, lambda text: len(text) <= limit, Outline(1))  # noqa: B023
         assert len(found) <= limit
         assert "Details:" not in found or CAUSES[-1] in found
     assert found == TEXT

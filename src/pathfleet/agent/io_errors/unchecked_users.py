@@ -9,7 +9,6 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.io_errors.unchecked_users import (
     RunningGuests,
-    has_older_member,
     identity,
     is_covered,
     is_new_instance,
@@ -99,14 +98,9 @@ class UncheckedUsers:
         """
         if self.value is None:
             return
-        is_mixed = has_older_member(columns.values())
-        own = columns[node].published.failed_io if node in columns else None
-        if is_mixed and own and not own.is_shown(now) and own.serial == self.value.serial:
-            self.value = replace(self.value, is_alert_closed=True)
         if not is_covered(marks, (mute for mute in mutes if mute.until == FOREVER)):
             self.acknowledged_at = None
-        elif is_mixed or not columns:
-            # an older node deletes the acknowledgment, which would look like an undo
+        elif not columns:
             self.value = None
         elif self.acknowledged_at is None:
             self.acknowledged_at = now

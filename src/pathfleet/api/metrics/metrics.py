@@ -142,7 +142,7 @@ class Cluster(Struct, frozen=True):
 
 def _cluster(call: Call) -> Cluster:
     live, alerts = call.service.live, call.service.alerts
-    current = for_rules(alerts.conditions.current(), time.time())
+    current = for_rules(alerts.conditions.current())
     routes = entries(alerts.record, alerts.routes)
     return Cluster(live.document(), live.fabric.document(), current, routes, alerts.reported())
 

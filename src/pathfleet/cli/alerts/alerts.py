@@ -207,7 +207,7 @@ def _overview(ctx: click.Context) -> Overview:
 def _routes(ctx: click.Context) -> Sequence[RouteEntry]:
     """Return the routes, and warn if they are only the last known ones. Raises StoreError if they are unknown."""
     found = _overview(ctx)
-    if not found.routes and found.are_routes_unread:
+    if not found.routes and found.unread:
         raise StoreError(found.trouble or "")
     if found.trouble:
         render.say(f"warning: the notification targets may be out of date: {found.trouble}", err=True)
@@ -238,7 +238,7 @@ def _remarks(found: Overview) -> Iterator[Line]:
         yield [("no alerts" + (" as far as is known" if found.trouble else ""), "")]
     if found.rollout:
         yield [(f"rollout: {found.rollout}", "")]
-    if not found.routes and not found.are_routes_unread:
+    if not found.routes and not found.unread:
         yield [("not sent  ", "magenta"), (_no_routes(found), "")]
     for route in found.routes:
         if route.failing:

@@ -13,10 +13,8 @@ from pathfleet.core.alerts.clock_outliers import report_lag
 from pathfleet.core.alerts.conditions import Condition, expected_of, harm_of, of_problems, problems_of
 from pathfleet.core.alerts.deadline import ImpactClock
 from pathfleet.core.alerts.impact import LastMaps
-from pathfleet.core.alerts.record import Expected, Interruption, Item, Record
+from pathfleet.core.alerts.record import Expected, Interruption, Item
 from pathfleet.core.alerts.text.subjects import subjects
-from pathfleet.core.alerts.until_0_6 import mixed
-from pathfleet.core.alerts.until_0_6.former import PREVIOUS, RELEASES, Former
 from pathfleet.core.doctor.harm import Harm, ProblemImpact
 from pathfleet.core.doctor.impacts import queue_of
 from pathfleet.core.wire.wire import REFRESH
@@ -53,18 +51,6 @@ class Conditions:
             lag = max(measured_lag, assumed_lag) + age_of_view
             dated.append(replace(condition, appeared=view.fabric.appeared(condition.id), lag=lag))
         return self._impact_clock.timed(dated, time.monotonic())
-
-    def agreed(self, known: Record) -> mixed.Agreed:
-        """Return the `current` problems with the ids that they have beside an older release, or had there."""
-        found, view = self.current(), self._live.view
-        releases = *RELEASES, PREVIOUS
-        member = mixed.older_release(view.matrix.columns.values(), releases)
-        if not (member or mixed.inherited(known)):
-            return mixed.Agreed(found)
-        examined = replace(view.examined(self._wall_clock()), noticed=view.noticed)
-        return mixed.agreed(
-            found, [Former(release, found, examined, view.fabric) for release in releases], member, known
-        )
 
     def harm(self, conditions: Collection[Condition]) -> tuple[Harm, ...]:
         """Return the harm of some of the `current` problems."""

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 
+from pathfleet.cluster.alerts import record_file
 from pathfleet.core.alerts import deliveries, record, routes
 from pathfleet.core.alerts.deliveries import Deliveries, Delivery
 from pathfleet.core.alerts.record import Record
@@ -26,7 +27,7 @@ async def read(store: Store, now: int) -> Deliveries:
         file, kept = await store.read(deliveries.FILE), await store.read(record.FILE)
         if not (kept and record.FORM.is_later(kept.content)):  # else nodes send without writing it
             # a backup has the routes, but not what they got
-            known = record.decode(kept.content) if kept else Record() if await store.read(routes.FILE) else None
+            known = record_file.decode(kept.content) if kept else Record() if await store.read(routes.FILE) else None
             return deliveries.decode(file.content if file else None, known, now)
     except PathfleetError as error:
         log.debug("deliveries-not-read error=%s", error)

@@ -20,9 +20,9 @@ from typing import Final, Protocol
 from msgspec.structs import replace
 
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
+from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.alerts.node_state import OwnStateFile, Unsent
 from pathfleet.cluster.alerts.node_view import OwnView, overdue_among
-from pathfleet.cluster.alerts.routes import change_record
 from pathfleet.cluster.alerts.sender import ClusterSender
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts import deliveries, node_impact, outbox, record
@@ -355,7 +355,7 @@ class OwnAlerts:
         if unserved:
             file = await self._store.read(record.FILE)
             for impact in unserved:
-                impact.shared = record.decode(file.content if file else None)
+                impact.shared = record_file.decode(file.content if file else None)
                 if file and record.FORM.is_later(file.content):  # nodes then send without writing it
                     impact.is_decided = impact.has_had_store
         current = await self._alerts.read_routes()
@@ -390,7 +390,7 @@ class OwnAlerts:
         if self._sending and not given.deliveries:  # no route has the alert yet, and the cluster may be stuck
             return
         own = Record() if not given.deliveries and self._only_repeats_cluster() else given.record
-        before, after = await change_record(self._store, partial(node_impact.handed_over, own=own))
+        before, after = await record_file.change_record(self._store, partial(node_impact.handed_over, own=own))
         if self._state.record.alerts != given.record.alerts:  # the next step hands over the news
             return
         finished = self._state.deliveries

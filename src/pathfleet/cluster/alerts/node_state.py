@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import time
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -14,6 +15,7 @@ from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import PathfleetError
+from pathfleet.migrations.alerts import migrated
 from pathfleet.system.process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
@@ -69,7 +71,7 @@ class OwnStateFile:
             log.warning("own-alerts-unknown error=%s", error)
         else:
             if stored and stored.version == _VERSION:
-                self._content = stored
+                self._content = replace(stored, record=migrated(stored.record, time.time()))
         return self._content
 
     async def keep(self, state: OwnState) -> None:

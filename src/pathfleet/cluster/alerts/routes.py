@@ -13,13 +13,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
+from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.change.consent import Consent
-from pathfleet.cluster.config.old_releases import why_unread
 from pathfleet.cluster.config.record import noted
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.store import removals
 from pathfleet.cluster.store.losses import refuse_lost
-from pathfleet.core.alerts import deliveries, outbox, record, routes
+from pathfleet.core.alerts import deliveries, outbox, routes
 from pathfleet.core.alerts.decision import message_id
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.record import Message, Record, RouteState
@@ -137,8 +137,6 @@ async def _check_proxmox(store: Store, route: Route) -> Result:
         raise Refused(f"the cluster store is not that of Proxmox VE; use `{routes.LOCAL_ROOT}` or another URL")
     if route.url != routes.PROXMOX:
         raise Refused(f"write exactly `{routes.PROXMOX}`; the matchers of Proxmox VE choose the targets")
-    if why := await why_unread(store, "0.5", "cannot send to this notification target"):
-        raise Refused(why)
     return Result()
 
 
@@ -181,26 +179,12 @@ async def _notify(store: Store, name: str, state: RouteState | None, *, is_first
         return replace(known, routes={**others, name: state} if state else others)
 
     with suppress(LaterRelease):  # the route is stored already
-        before, after = await change_record(store, change)
+        before, after = await record_file.change_record(store, change)
         now = int(time.time())
         dropped = (left for left in deliveries.waiting(before or after) if left.route == name and state is None)
         ended = [deliveries.given_up(left, "the notification target was removed", now) for left in dropped]
         # restored routes have no record, but may have got messages
         await alert_deliveries.add(store, ended, before if is_first else before or Record(), after, now)
-
-
-async def change_record(store: Store, change: Callable[[Record], Record]) -> tuple[Record | None, Record]:
-    """Return the record before and after a change. Raises StoreError."""
-    before, after = None, Record()
-
-    def changed(content: bytes | None) -> bytes:
-        nonlocal before, after
-        before = None if content is None else record.decode(content)
-        after = change(before or Record())
-        return record.encode(after)
-
-    await change_file(store, record.FILE, changed, form=record.FORM)
-    return before, after
 
 
 async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
@@ -227,7 +211,7 @@ async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
 
 async def _keep_result(store: Store, result: Callable[[Record], Record], delivery: Delivery) -> None:
     with suppress(StoreError):  # the caller gets the result of the test anyway
-        before, after = await change_record(store, result)
+        before, after = await record_file.change_record(store, result)
         await alert_deliveries.add(store, [delivery], before or Record(), after, delivery.time)
 
 

@@ -18,12 +18,13 @@ from msgspec.structs import replace
 
 from pathfleet.__about__ import __version__
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
+from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.alerts.conditions import Conditions
 from pathfleet.cluster.alerts.routes import Deliver
 from pathfleet.cluster.alerts.store_failure import Outage
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.alerts import deliveries, node_impact, outbox, record, routes, rows
+from pathfleet.core.alerts import deliveries, grouping, node_impact, outbox, record, routes, rows
 from pathfleet.core.alerts.clock_outliers import is_outlier
 from pathfleet.core.alerts.conditions import Condition, heir
 from pathfleet.core.alerts.deadline import undelivered_outages, waiting_outages
@@ -32,9 +33,6 @@ from pathfleet.core.alerts.later_release import has_running_agent, has_yielding_
 from pathfleet.core.alerts.overview import UNREAD, Overview, overview
 from pathfleet.core.alerts.record import Alert, Message, Record
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.alerts.until_0_6 import mixed
-from pathfleet.core.alerts.until_0_6.beside_previous import without_holds
-from pathfleet.core.alerts.until_0_6.upgrade import next_record
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.column import Column
 from pathfleet.errors import Conflict, LockBusy, Malformed, PathfleetError, StoreError
@@ -107,7 +105,7 @@ class ClusterSender:
         self._failed_here: set[tuple[str, str]] = set()
         #: The failed tries of a later release that this node has followed with one of its own, by route and id.
         self._followed_tries: dict[tuple[str, str], int] = {}
-        #: When each condition was first seen. An older release drops those that it does not know from the record.
+        #: When each condition was first seen.
         self._began: dict[str, int] = {}
         #: What servers accepted, by route and message, until the store has it.
         self._accepted: dict[tuple[str, str], Callable[[Record], Record]] = {}
@@ -179,18 +177,18 @@ class ClusterSender:
     def reported(self) -> Mapping[str, Alert]:
         """Return by id the alerts that were announced and have not ended, or that would be if there were a route."""
         self._unsent = self._unsent or Record()
-        known = self._unsent if self._has_no_routes_or_record() else mixed.own_part(self.record)
+        known = self._unsent if self._has_no_routes_or_record() else self.record
         announced = {name: each for name, each in known.alerts.items() if each.message and not each.muted}
         if not any(alert.part_of for alert in announced.values()):  # which saves the search for problems
             return announced
-        return rows.visible(announced, self.conditions.agreed(known).conditions)
+        return rows.visible(announced, self.conditions.current())
 
     def _has_no_routes_or_record(self) -> bool:
         return not self.routes and self.record == Record()
 
     def _overview(self, known: Record, chosen: Mapping[str, Route]) -> Overview:
         unread = None if self._live.ready else "the agent has not read the cluster store yet"
-        trouble, conditions = self._trouble or unread, self.conditions.agreed(known).conditions
+        trouble, conditions = self._trouble or unread, self.conditions.current()
         if why := self._live.outage:
             trouble = "the cluster store does not work"
             conditions = (self.outage.condition(why), *conditions)
@@ -198,7 +196,7 @@ class ClusterSender:
         rollout = (each.seen for each in self._live.view.problems(self._wall_clock()) if each.code == "rollout")
         is_added = any(route.url == routes.PROXMOX for route in chosen.values())
         return replace(
-            overview(conditions, mixed.own_part(without_holds(known, self._wall_clock())), chosen, trouble),
+            overview(conditions, known, chosen, trouble),
             rollout=next(rollout, None),
             suggested=routes.PROXMOX if platform_of(self._store).has_notifications and not is_added else None,
         )
@@ -208,9 +206,7 @@ class ClusterSender:
         if self._read_at < 0 or not self._live.outage:
             try:
                 chosen = await self.read_routes()
-                kept = await self._store.read(record.FILE)
-                known = record.decode(kept.content if kept else None)
-                return self._overview(known, chosen)
+                return self._overview(await record_file.read(self._store), chosen)
             except (StoreError, Malformed) as error:
                 return replace(self.overview(), trouble=f"{UNREAD}: {error}", unread=True)
         return self.overview()
@@ -244,9 +240,7 @@ class ClusterSender:
         now = self._clock()
         self._due_since = self._due_since or now
         # if another node thinks that a current problem is over, it would soon say so
-        alerts = without_holds(self.record, self._wall_clock()).alerts
-        is_urgent = any(alert.over and name in self._began for name, alert in alerts.items())
-        is_urgent = is_urgent or mixed.is_urgent(self.record, following)
+        is_urgent = any(alert.over and name in self._began for name, alert in self.record.alerts.items())
         if is_urgent or self._accepted or now - self._due_since >= self._place() * TURN_SECONDS:
             self._due_since = None
             async with self._store.lock(record.FILE, wait_seconds=1.0):
@@ -321,7 +315,7 @@ class ClusterSender:
             log.warning("damaged-file name=%s copy=%s", record.FILE, copy)
         was_later, self._is_later = self._is_later, record.FORM.is_later(kept.content if kept else None)
         if not (was_later and self._is_later):
-            self.record = record.decode(kept.content if kept else None)
+            self.record = record_file.decode(kept.content if kept else None, grouping.pagers(self.routes))
         self._revision = kept.revision if kept else None
 
     def _present(self, found: tuple[Condition, ...]) -> Now:
@@ -332,17 +326,12 @@ class ClusterSender:
 
     def _next(self) -> Record:
         """Return the record with all messages that are due now."""
-        agreed = self.conditions.agreed(self.record)
-        now = self._present(agreed.conditions)
+        now = self._present(self.conditions.current())
         known = node_impact.handed_over(self.outage.into(self.record), self.sent_alone())
         known = outbox.of_routes(known, self.routes)
         for (route, message), result in self._accepted.items():
             known = result(known) if _waits(known, route, message) else known
-        known = node_impact.adopted(known, now.conditions)
-        return next_record(known, self.record, now, agreed, self._live.view.matrix.columns.values())
-
-    def _is_mixed(self) -> bool:
-        return mixed.older_release(self._live.view.matrix.columns.values()) is not None
+        return follow(node_impact.adopted(known, now.conditions), now)
 
     def _now(self, conditions: tuple[Condition, ...]) -> Now:
         columns, nodes = self._live.columns, {name: each.nodes for name, each in self.record.alerts.items()}
@@ -434,8 +423,7 @@ class ClusterSender:
 
     async def _try(self, route: str, message: Message, *, is_due: bool) -> None:
         """Deliver a message and write the result to the record. Raises StoreError."""
-        # an older release would try again with all receivers
-        error, reached = await self._tried(route, self.routes[route], message, can_resume=not self._is_mixed())
+        error, reached = await self._tried(route, self.routes[route], message, can_resume=True)
         now = int(self._wall_clock())
         if error is not None:
             self._failed_here.add((route, message.id))

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import time
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from functools import partial
 from typing import Final
@@ -26,6 +27,7 @@ from pathfleet.core.alerts.record import Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.matrix.causes import STORE_TITLE
 from pathfleet.errors import PathfleetError
+from pathfleet.migrations.alerts import migrated
 from pathfleet.system.process.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
@@ -74,7 +76,7 @@ class Outage:
         #: The alert, its message for the routes that have not accepted it, and the number of earlier outages.
         self._report = Record()
         try:
-            self._report = (file and file.read()) or Record()
+            self._report = migrated((file and file.read()) or Record(), time.time())
         except PathfleetError as error:
             log.warning("outage-unknown error=%s", error)
 

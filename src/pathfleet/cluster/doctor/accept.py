@@ -12,6 +12,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.config import record as config_record
@@ -20,9 +21,7 @@ from pathfleet.cluster.doctor import diagnosis
 from pathfleet.cluster.fabric import maintenance, notes
 from pathfleet.cluster.storage import unfinished_work
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.alerts import record
 from pathfleet.core.alerts.overview import without_problem
-from pathfleet.core.alerts.until_0_6.mixed import own_part
 from pathfleet.core.doctor import accepting, mutes
 from pathfleet.core.doctor.accepting import Action, How, Plan
 from pathfleet.core.doctor.diagnosis import Problem, failed_io_named, named, stands_for
@@ -328,8 +327,7 @@ class Acceptor:
 async def refuse_alert(store: Store, name: str, problems: Collection[Problem]) -> None:
     """Raise NotFound with an explanation if an id that no problem has is that of an alert."""
     with suppress(StoreError):
-        file = await store.read(record.FILE)
-        if text := without_problem(name, own_part(record.decode(file.content if file else None)), problems):
+        if text := without_problem(name, await record_file.read(store), problems):
             raise NotFound(text) from None
 
 

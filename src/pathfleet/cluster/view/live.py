@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 from msgspec.structs import replace
 
+from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.store import losses, store_files
 from pathfleet.cluster.store.copies import Copies
@@ -345,8 +346,7 @@ class Live:
 
     async def _find_damage(self) -> None:
         """Find lost and damaged files, and routes of alerts that fail. Every reader can know the latter."""
-        kept = await self._store.read(record.FILE)
-        self._failing_routes = record.failing_routes(record.decode(kept.content if kept else None))
+        self._failing_routes = record.failing_routes(await record_file.read(self._store))
         try:
             files = await store_files.read(self._store, store_files.WATCHED)
             usable = await self._with_copies(store_files.WATCHED, files)

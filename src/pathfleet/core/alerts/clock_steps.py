@@ -24,7 +24,7 @@ _OLD_SECONDS: Final = 3600
 
 _ALERT_TIMES: Final = (
     *("since", "over", "muted", "spread", "unshown", "marked"),
-    *("waits", "eased", "silenced", "provisional", "outlasted"),
+    *("waits", "eased", "provisional", "outlasted"),
 )
 
 _T = TypeVar("_T", Alert, Interruption, Message, Refusal, RouteState)

@@ -8,16 +8,13 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import by_proxmox, older
+from pathfleet.core.alerts import by_proxmox
 from pathfleet.core.alerts.failed_io_condition import details_of, further_lines, short_ids_of, with_failed_io_as_one
 from pathfleet.core.alerts.impact import Impact, Impacts
 from pathfleet.core.alerts.record import Expected, Item
-from pathfleet.core.alerts.until_0_6.former_errors import as_all_nodes_judge
-from pathfleet.core.doctor.broken_luns import NOT_MAPPED
 from pathfleet.core.doctor.diagnosis import Concerned, Problem, in_use, records, title
 from pathfleet.core.doctor.findings import PATHS, Examined, Match, Severity
 from pathfleet.core.doctor.harm import Harm, harm
-from pathfleet.core.doctor.io_errors.unchecked_users import has_older_member
 from pathfleet.core.doctor.problems import routine
 from pathfleet.core.doctor.problems.port_names import with_port_names
 from pathfleet.core.doctor.problems.record import ForAlerts
@@ -57,16 +54,6 @@ _OF_PATHS: Final = tuple(rule.code for rule in RULES if PATHS in rule.groups)
 _OTHER_OUTAGES: Final = (LAST_REPORT_FAILED, "all-paths-size-zero", "luns-suspended", "luns-read-only-in-use")
 #: More LUNs with one problem are one alert, because the record has a size limit.
 _LUNS_ALONE: Final = 50
-#: So are the LUNs with these problems, which one restart of a controller gives to many, and one command repairs.
-_AS_ONE: Final = ("luns-non-optimal",)
-#: These codes have no alert beside a node with an earlier release, which would end it again and again.
-FIRST_RELEASES: Final = dict.fromkeys(
-    (
-        *(NOT_MAPPED, "alert-route-without-tls", "bond-member-down", "maintenance-outage", "no-executor"),
-        *("no-notification-target", "serial-differs", "transport-errors"),
-    ),
-    (0, 7),
-)
 
 
 class Condition(Struct, frozen=True):
@@ -78,8 +65,7 @@ class Condition(Struct, frozen=True):
     without a path. `guests`: a sentence with all these guests, because other texts only count them.
     `first_loss`: the earliest loss that counts against a part that comes and goes.
 
-    `down`: the part that the title calls down. `lost`: the clause about LUNs that a cause leaves without a path. Both
-    are None from programs for earlier releases. `is_slow`: it is about latency. `check`: the users of failed I/O.
+    `down`: the part that the title calls down. `is_slow`: it is about latency. `check`: the users of failed I/O.
 
     `impact`: only an outage has one. `appeared`: since when its cause is visible, which a larger one may have hidden.
     `lag`: the seconds by which the view can be behind the state of some node.
@@ -112,8 +98,7 @@ class Condition(Struct, frozen=True):
     marks: tuple[str, ...] = ()
     guests: str = ""
     first_loss: int = 0
-    down: str | None = None
-    lost: str | None = None
+    down: str = ""
     is_slow: bool = False
     check: str = ""
     impact: Impact | None = None
@@ -131,28 +116,12 @@ class Condition(Struct, frozen=True):
     #: The LUN to which a path of its LUN leads.
     other_lun: str = ""
 
-    @property
-    def part_down(self) -> str:
-        """The part that the title calls down, empty if it calls none."""
-        return older.part_down(self.title) if self.down is None else self.down
 
-    @property
-    def is_about_latency(self) -> bool:
-        """Whether its part is slow. Without `down`, `is_slow` was not set either."""
-        return older.is_about_latency(self.title) if self.down is None else self.is_slow
-
-    @property
-    def lost_clause(self) -> str:
-        """The clause about the LUNs that its cause leaves without a path, empty without any."""
-        return older.lost_clause(self.effect) if self.lost is None else self.lost
-
-
-def for_rules(conditions: Iterable[Condition], now: float) -> tuple[Condition, ...]:
+def for_rules(conditions: Iterable[Condition]) -> tuple[Condition, ...]:
     """Return the conditions for the metric `pathfleet_alert`, which an admin's own rules for Prometheus read.
 
-    A cause that has not settled is left out, unless its outage is overdue. Delays do not count, so `now` is unused.
+    A cause that has not settled is left out, unless its outage is overdue. Delays do not count.
     """
-    del now
     unmuted = (condition for condition in conditions if not condition.muted)
     return tuple(shown for shown in unmuted if shown.settled or (shown.impact and shown.impact.overdue))
 
@@ -271,14 +240,9 @@ def of_problems(
     impacts, flapping_delay = Impacts(examined, earlier or {}), _flapping_delay(examined.causes)
     found: dict[str, Condition] = {}
     # of two problems of one LUN, the worse one that is not muted counts
-    for shown in sorted(problems, key=lambda each: each.mute is not None):
-        problem = as_all_nodes_judge(shown, examined)
+    for problem in sorted(problems, key=lambda each: each.mute is not None):
         # `cluster/alerts/store_failure.py` reports a failed store, because it needs none
         if problem.severity == "info" or problem.advice or problem.code in OF_STORE:
-            continue
-        if problem.code in FIRST_RELEASES and has_older_member(
-            examined.columns.values(), FIRST_RELEASES[problem.code]
-        ):
             continue
         cause, own = causes.get(problem.cause or ""), more.get(problem.id, ForAlerts(problem.detail))
         kind = cause.kind if cause else problem.code
@@ -302,8 +266,7 @@ def of_problems(
             cause.note if cause else problem.note,
             cause.evidence if cause else _evidence(problem, own.reason),
             first_loss=min(cause.losses, default=0) if cause else 0,
-            down=cause.down if cause else "",
-            lost=cause.lost if cause else "",
+            down=(cause.down or "") if cause else "",
             is_slow=bool(cause and cause.slowness and not cause.slowness.counters),
             is_background=bool(cause and cause.background),
             beside_harm=cause.doubts if cause and _only_lacks_paths(cause) else None,
@@ -456,7 +419,7 @@ def delay_of(problem: Problem) -> int:
 
 
 def _lun_by_lun(whole: Condition, problem: Problem, more: ForAlerts, examined: Examined) -> Iterator[Condition]:
-    if len(whole.luns) > _LUNS_ALONE or problem.code in _AS_ONE:
+    if len(whole.luns) > _LUNS_ALONE:
         yield replace(whole, id=f"{problem.code}:cluster")
         return
     rule = BY_CODE[problem.code]

@@ -24,7 +24,7 @@ _TAKEOVER_SECONDS: Final = 40
 _RETURN_SECONDS: Final = 60
 #: Nodes see the same change within this time.
 _APART_SECONDS: Final = 10
-#: The `impact` of an error that covers no outage. An empty one means that an older release has dropped it.
+#: The `impact` of an error that covers no outage. An empty one is unknown, as in a record that had no room for it.
 NO_IMPACT: Final = mark("no impact")
 
 
@@ -107,14 +107,14 @@ def _was_over_before(alert: Alert, condition: Condition) -> bool:
 
 
 def _seems_to_cover(name: str, alert: Alert, condition: Condition) -> bool:
-    """Compare nodes, guests and LUNs, because releases up to 0.5 drop the `impact` of an alert."""
+    """Return whether an alert without an `impact` has the nodes, guests and LUNs of an outage."""
     luns = alert.items[0].luns if alert.items else ()
     has_luns = len(luns) in (0, LUNS_KEPT) or set(luns).issuperset(condition.luns)
     has_nodes = set(alert.nodes).issuperset(condition.nodes)
     has_guests = set(alert.marks).issuperset(condition.marks)
     if condition.kind == IO_FAILED:
         return name == condition.id and has_nodes and has_luns
-    if name == condition.id:  # 0.3 also drops the guests
+    if name == condition.id:
         return has_guests or alert.marked is None
     return bool(luns) and is_of_paths(alert.items[0]) and has_nodes and has_guests and has_luns
 

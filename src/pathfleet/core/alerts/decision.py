@@ -14,7 +14,6 @@ from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.alerts.state import OVER_SECONDS
 from pathfleet.core.alerts.text.wording import message_id
-from pathfleet.core.alerts.until_0_6.follow import follow as follow_as_0_6
 
 __all__ = ["OVER_SECONDS", "Now", "follow", "message_id"]
 
@@ -22,10 +21,8 @@ __all__ = ["OVER_SECONDS", "Now", "follow", "message_id"]
 def follow(record: Record, now: Now) -> Record:
     """Return the next record, with the messages that are due now."""
     record, now = clock_steps.on_this_clock(record, now)
-    if now.has_older_member or now.is_mixed:
-        return follow_as_0_6(record, now)
     record, now = relapses.noted(record, now)  # a LUN that fails again cannot be left to Proxmox VE
-    alerts = rows.flatten(record.alerts, now)  # an older release may have written several alerts in one row
+    alerts = record.alerts
     already_paged = deadline.Paged(alerts, now.time)
     now = replace(now, conditions=_with_due_times(now.conditions, alerts, already_paged))
 
@@ -41,7 +38,7 @@ def follow(record: Record, now: Now) -> Record:
 
     following = replace(
         record,
-        alerts=alerts,
+        alerts={name: replace(row, silenced=row.muted) for name, row in alerts.items()},
         messages=(*record.messages, *updates, *_in_sending_order(beginnings, endings), *reminders.values()),
         reminded=record.reminded | dict.fromkeys(reminders, now.time),
     )

@@ -1,7 +1,7 @@
 """Which route got which message. The store has the list in `pathfleet-deliveries.json`.
 
-No decision about an alert depends on it, and releases before 0.5 do not know it. It has a copy of each route's last
-results. If the record of alerts has others, a node has sent without adding to the list, so the list has a gap.
+No decision about an alert depends on it. It has a copy of each route's last results. If the record of alerts has
+others, a node has sent without adding to the list, so the list has a gap.
 """
 
 from __future__ import annotations

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import deadline, grouping
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert, Message
-from pathfleet.core.alerts.rows import Rows, item_of, titled
-from pathfleet.core.alerts.situation import Ending, Now, ending_of
+from pathfleet.core.alerts.rows import Rows, titled
+from pathfleet.core.alerts.situation import Ending, Now, ending_of, item_of
 from pathfleet.core.alerts.state import CLOSING, OVER_SECONDS, State, entered, in_state, state_of
 from pathfleet.core.alerts.text import outcome, wording
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED

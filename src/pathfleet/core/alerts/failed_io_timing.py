@@ -25,7 +25,7 @@ _PAUSE: Final = 60
 def waiting(condition: Condition, alert: Alert, now: int) -> Alert:
     """Return an announced alert with the time since which it has further failures or guests.
 
-    Release 0.3 drops the marks whenever it writes the record. Only a further node then shows that there is news.
+    If its message had no marks, only a further node shows that there is news.
     """
     if condition.marks and alert.marked is None and {*alert.nodes}.issuperset(condition.nodes):
         return replace(alert, marks=condition.marks, marked=alert.since, waits=None)

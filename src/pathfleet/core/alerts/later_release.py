@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from typing import Final
 
 from pathfleet.core.alerts.clock_outliers import is_outlier
 from pathfleet.core.config.releases import Release, releases
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.wire.wire import STALE
-
-#: Nodes with an earlier release keep deciding beside those with a later one.
-_FIRST_TO_YIELD: Final = (0, 7)
 
 
 def later_senders(own_version: str, senders: Collection[Column], offsets: Mapping[str, int], now: float) -> set[str]:
@@ -31,7 +27,7 @@ def has_yielding_sender(senders: Collection[Column]) -> bool:
     """Return whether one of the senders leaves the alerts to another, and so would not step in if that one hangs."""
     infos = (column.published.info for column in senders)
     known = {_release(info.versions.pathfleet or "") for info in infos if info}
-    return len({release for release in known if release >= _FIRST_TO_YIELD}) > 1
+    return len(known - {()}) > 1
 
 
 def has_running_agent(column: Column, now: float) -> bool:

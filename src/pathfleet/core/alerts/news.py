@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import deadline, failed_io_timing, grouping, provisional
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message
-from pathfleet.core.alerts.rows import Rows, heirs, item_of, titled, visible
-from pathfleet.core.alerts.situation import LOCAL, Now
+from pathfleet.core.alerts.rows import Rows, heirs, titled, visible
+from pathfleet.core.alerts.situation import LOCAL, Now, item_of
 from pathfleet.core.alerts.state import State, state_of
 from pathfleet.core.alerts.text import outcome, wording
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED

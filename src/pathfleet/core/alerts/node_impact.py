@@ -111,8 +111,6 @@ def joined(
         luns=_union(condition.luns for condition in conditions),
         marks=_union(condition.marks for condition in conditions),
         guests=" ".join(dict.fromkeys(condition.guests for condition in conditions if condition.guests)),
-        down="",
-        lost="",
         check=first.check,
         impact=impact,
         action=first.action,
@@ -160,7 +158,7 @@ def announcements(shared: Record, own: Condition) -> list[Alert]:
         alerts = [alert for alert in alerts if not alert.muted or {*alert.marks}.issuperset(own.marks)]
     if users_of(own) and all(alert.impact for alert in alerts):
         is_complete = users_of(own).issubset(_union(split(alert.impact) for alert in alerts))
-    elif own.marks:  # releases up to 0.5 record only the guests
+    elif own.marks:  # a large record has no `impact`
         is_complete = {*own.marks}.issubset(_union(alert.marks for alert in alerts))
     else:
         luns = _union(alert.items[0].luns for alert in alerts)
@@ -285,7 +283,6 @@ def _reopened(alert: Alert, own: Alert, heir: Condition) -> Alert:
         impact=own.impact,
         marked=own.marked or alert.marked,
         muted=None,
-        silenced=None,
         eased=None,
         over=None,
     )

@@ -73,7 +73,7 @@ def _after_outage(message: Message, later: Sequence[Message], record: Record) ->
     ended |= {item.key for row in record.alerts.values() if row.severity != "error" for item in row.items}
     ending = {item.key for row in record.alerts.values() if row.severity == "error" for item in row.items}
     if keys <= ended and keys.isdisjoint(ending):
-        return _outdated(message.with_topic())
+        return _outdated(message)
     if keys <= ended | ending:
         notice = "This message is late. The outage seems to be over, but only a further message confirms that."
         return replace(message, text=f"{notice}\n{message.text}")
@@ -154,7 +154,7 @@ def refused(
     """Return the record after a route refused a message, by default its first. After a day, it loses the message."""
     before = record.routes.get(route, RouteState())
     tried = next((each for each in record.messages if route in each.to and message in (None, each.id)), None)
-    # an earlier release may have tried it
+    # a route that was failing already has been failing for this message too
     first = Refusal(before.failing, now, before.tries) if before.failing and not before.refused else Refusal(now, now)
     refusal = before.refused.get(tried.id, first) if tried else first
     longest_pause = _PAGE_RETRY_SECONDS if tried and _is_open_page(tried, record) else _LAST_RETRY_SECONDS
@@ -182,7 +182,7 @@ def _is_open_page(message: Message, record: Record) -> bool:
 
 
 def _is_continued(earlier: Message, later: Message) -> bool:
-    """Return whether two messages have an alert in common. Release 0.2 lists none, and names the first message."""
+    """Return whether two messages have an alert in common. For one without alerts, its thread decides."""
     if earlier.alerts and later.alerts:
         return not {each.key for each in earlier.alerts}.isdisjoint(each.key for each in later.alerts)
     return later.about is not None and later.about in (earlier.id, earlier.about)
@@ -196,7 +196,7 @@ def _passed(messages: Sequence[Message], route: str, taken: str) -> Iterator[Mes
         is_still_true = (each.event, later.event) == ("begin", "reminder")
         if route in each.to and _is_continued(each, later) and not is_still_true:
             yield from _without([each], route, {each.id})
-            yield from _remainder_after(replace(each.with_topic(), to=(route,)), later)
+            yield from _remainder_after(replace(each, to=(route,)), later)
         else:
             yield each
     yield from messages[place:]
@@ -206,8 +206,7 @@ def _remainder_after(message: Message, later: Message) -> Iterator[Message]:
     """Yield what must still be sent of a waiting message after a `later` one about the same alerts has arrived."""
     superseded = {item.key for item in later.alerts}
     left = tuple(item for item in message.alerts if item.key not in superseded)
-    is_from_0_2 = not later.alerts  # such a message lists no alerts, and supersedes all
-    if left and not is_from_0_2:
+    if left:
         yield _partly_superseded(message, left)
     elif message.event != "reminder":  # it is sent although nothing is left, because no other may describe the harm
         yield _wholly_superseded(message)

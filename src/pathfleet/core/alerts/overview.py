@@ -7,7 +7,6 @@ from typing import Literal
 
 from msgspec import Struct
 
-from pathfleet.core.alerts import older
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.overflow import fitted
 from pathfleet.core.alerts.record import Record, RouteState
@@ -62,7 +61,7 @@ class Overview(Struct, frozen=True):
     """All alerts, the worst first, and all notification targets. `trouble`: why no alerts are sent now.
 
     `rollout`: how many nodes have applied a new configuration, while others wait for their turn.
-    `unread`: the notification targets are unknown or old; null from a release before 0.5.
+    `unread`: the notification targets are unknown or old.
     `suggested`: the URL of a further notification target that needs no set-up in this cluster.
     """
 
@@ -70,13 +69,8 @@ class Overview(Struct, frozen=True):
     routes: tuple[RouteEntry, ...]
     trouble: str | None = None
     rollout: str | None = None
-    unread: bool | None = None
+    unread: bool = False
     suggested: str | None = None
-
-    @property
-    def are_routes_unread(self) -> bool:
-        """Whether the routes are unknown or old."""
-        return older.are_routes_unread(self.trouble or "") if self.unread is None else self.unread
 
 
 def overview(
@@ -84,7 +78,7 @@ def overview(
 ) -> Overview:
     """Return the overview."""
     alerts = sorted(_alerts(conditions, record), key=lambda each: (SEVERITIES.index(each.severity), each.title))
-    return Overview(tuple(alerts), entries(record, routes), trouble, unread=False)
+    return Overview(tuple(alerts), entries(record, routes), trouble)
 
 
 def entries(record: Record, routes: Mapping[str, Route]) -> tuple[RouteEntry, ...]:

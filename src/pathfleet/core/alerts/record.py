@@ -15,7 +15,6 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import older
 from pathfleet.core.alerts.text.length import Outline
 from pathfleet.core.wire.wire import Count, Severity, Time
 from pathfleet.errors import Malformed
@@ -85,18 +84,14 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     guests that were announced, last at `marked`. `waits`: since when further ones are not. `eased`: since when an
     error is none, although its problem goes on. `expected`: what its nodes expected of its LUNs when it was announced.
 
-    `state.py` makes one state of `message`, `over`, `eased` and `muted`. `down` and `is_slow` are as in `Condition`,
-    and `down` is None if an older release shared the alert. `silenced`: `muted` as this release sees it.
+    `state.py` makes one state of `message`, `over`, `eased` and `muted`. `down` and `is_slow` are as in `Condition`.
 
     `impact`: the marks of the outage that it has announced. `provisional`: when that was, if its cause had not
-    settled. `outlasted`: when a wider alert ended without it, until it is sent again. `repaired`: while it closes,
-    the ids of the replaced alerts that were seen to be over. `is_narrowed`: it closes because only a smaller part
-    is still blamed. Releases up to 0.5 drop these five.
+    settled. `outlasted`: when a wider alert ended without it, until it is sent again. `is_narrowed`: it closes
+    because only a smaller part is still blamed.
 
     `part_of`: the wider alert that includes it. `interruption`: that of its outage, until its outcome is sent.
-    Releases up to 0.6 drop both, and keep included alerts in the wider one's `items` and `repaired` instead.
-
-    `is_mistimed`: a clock was set since its start, so its duration is unknown. Releases up to 0.7 drop it.
+    `is_mistimed`: a clock was set since its start, so its duration is unknown.
     """
 
     title: str
@@ -117,29 +112,22 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     waits: Time | None = None
     eased: Time | None = None
     expected: Expected = ()
+    #: Always set, even if empty, because a reader takes a row without it for one that needs a migration.
     down: str | None = None
     is_slow: bool = False
+    #: A copy of `muted`, which nodes that are not upgraded yet read instead.
     silenced: Time | None = None
     impact: str = ""
     provisional: Time | None = None
     outlasted: Time | None = None
-    repaired: tuple[str, ...] = ()
     is_narrowed: bool = False
     part_of: str | None = None
     interruption: Interruption | None = None
     is_mistimed: bool = False
-    #: The LUN to which a path of its LUN has led. Releases up to 0.7 drop it.
+    #: The LUN to which a path of its LUN has led.
     other_lun: str = ""
-
-    @property
-    def part_down(self) -> str:
-        """The part that the title calls down, empty if it calls none."""
-        return older.part_down(self.title) if self.down is None else self.down
-
-    @property
-    def is_about_latency(self) -> bool:
-        """Whether its part is slow. Without `down`, `is_slow` was not set either."""
-        return older.is_about_latency(self.title) if self.down is None else self.is_slow
+    #: It is from before an upgrade, and no problem has had its id since. So its problem may go on under another id.
+    is_inherited: bool = False
 
 
 class Failover(Struct, frozen=True):
@@ -155,8 +143,8 @@ class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """A message that the routes `to` have not accepted yet. `about`: the message that it continues.
 
     `alerts` has the worst first, and `key` is that of the first. `topic`: the title without the cluster, the severity
-    and the word for `is_resolved`. Older releases drop these two and `outline`. `reached`: that of its `Refusal`,
-    while it is tried again. `is_quiet`: it changes the state of alerts for programs, but has no news for a person.
+    and the word for `is_resolved`. `reached`: that of its `Refusal`, while it is tried again.
+    `is_quiet`: it changes the state of alerts for programs, but has no news for a person.
     """
 
     id: str
@@ -175,20 +163,6 @@ class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     outline: Outline | None = None
     reached: tuple[str, ...] = ()
     is_quiet: bool = False
-
-    @property
-    def paragraph_numbers(self) -> dict[str, int]:
-        """The number of the paragraph about each alert, by its key."""
-        if self.outline:
-            return self.outline.places
-        return older.paragraph_numbers(self.text, [(item.key, item.title) for item in self.alerts])
-
-    def with_topic(self) -> Message:
-        """Return the message with `topic` and `is_resolved`, even if an older release has dropped them."""
-        if self.topic:
-            return self
-        topic = older.topic(self.title, self.cluster, self.event, self.severity)
-        return replace(self, topic=topic, is_resolved=older.is_resolved(self.title, self.cluster))
 
 
 class Refusal(Struct, frozen=True, omit_defaults=True, rename="kebab"):
@@ -210,7 +184,7 @@ class RouteState(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """The last results of a route. It has been `failing` since this time, after `tries`, with this `error`.
 
     `lost`: the number of messages that it did not accept within a day, since its last test. `refused`: by the id of
-    each message that waits. Earlier releases drop that, and wait for `next_try` with all messages.
+    each message that waits.
     """
 
     accepted: Time | None = None
@@ -226,8 +200,8 @@ class Record(Struct, frozen=True, omit_defaults=True):
     """The file. `reminded`: when each route got its last reminder.
 
     `outages`: how often the store itself was reported, which names the next message about it. `failed`: LUNs in
-    their first failure. `recovering`: those that had a path since, but not all. Earlier releases drop both.
-    `failovers` wait for their summary, which was last sent at `summarized`. Releases up to 0.5 drop these.
+    their first failure. `recovering`: those that had a path since, but not all.
+    `failovers` wait for their summary, which was last sent at `summarized`.
     """
 
     alerts: dict[str, Alert] = {}
@@ -284,7 +258,7 @@ def encode(record: Record) -> bytes:
     if len(msgspec.json.encode(record.alerts)) > _SIZE_LIMIT * 0.8:
         repeating = (name for name, alert in record.alerts.items() if len(alert.items) == 1)
         alerts = record.alerts | {name: replace(record.alerts[name], items=()) for name in repeating}
-        alerts |= {name: replace(alert, down=None) for name, alert in alerts.items() if alert.message}
+        alerts |= {name: replace(alert, down="") for name, alert in alerts.items() if alert.message}
         record = replace(record, alerts=alerts)
     while len(content := msgspec.json.encode(record, order="sorted")) > _SIZE_LIMIT and record.messages:
         record = _without_oldest(record, len(record.messages) // 10 + 1)

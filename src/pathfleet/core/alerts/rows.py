@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import deadline, failed_io_timing, grouping
 from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming, makes_luns_unusable
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item
-from pathfleet.core.alerts.situation import Now, given_up, items_of, unknown_for
+from pathfleet.core.alerts.situation import Now, given_up, item_of, unknown_for
 from pathfleet.core.alerts.state import CLOSING, Sighting, State, entered, in_state, moved, state_of
 from pathfleet.core.alerts.text import outcome
 from pathfleet.core.doctor.rules import BY_CODE
@@ -29,19 +29,14 @@ Rows = dict[str, Alert]
 _ENDING_WITH_TIME: Final = (IO_FAILED, POOL_NEARLY_FULL)
 
 
-def item_of(name: str, row: Alert, now: Now) -> Item:
-    """Return a row as its last message had it."""
-    return items_of(name, row, now)[0]
-
-
 def titled(row: Alert, condition: Condition) -> Alert:
     """Return a row with the title and the severity of its problem."""
     return replace(
         row,
         title=condition.title,
         severity=condition.severity,
-        down=condition.part_down,
-        is_slow=condition.is_about_latency,
+        down=condition.down,
+        is_slow=condition.is_slow,
     )
 
 
@@ -49,42 +44,6 @@ def visible(rows: Mapping[str, Alert], conditions: tuple[Condition, ...]) -> Row
     """Return the rows without those whose problem a wider one hides."""
     present = {condition.id for condition in conditions}
     return {name: row for name, row in rows.items() if name in present or not row.part_of}
-
-
-def flatten(alerts: Mapping[str, Alert], now: Now) -> Rows:
-    """Return the alerts with a row for each one that a release up to 0.6 has absorbed into a wider one."""
-    absorbed = [(name, item) for name, wider in alerts.items() for item in wider.items[1:]]
-    rows = dict(alerts)
-    for name, _ in absorbed:
-        rows[name] = replace(alerts[name], items=alerts[name].items[:1], repaired=())
-    for name, item in absorbed:
-        row = _row_of_absorbed(item, name, alerts[name], now)
-        same_id = rows.get(item.id)
-        if same_id is None or not same_id.message:
-            rows[item.id] = row
-        elif item_of(item.id, same_id, now).key != item.key:  # it was announced twice, and each key needs its end
-            rows[f"{item.id}#{item.key}"] = row
-    return rows
-
-
-def _row_of_absorbed(item: Item, wider_name: str, wider: Alert, now: Now) -> Alert:
-    pagers = () if item.severity == "error" else grouping.pagers(now.routes)
-    return Alert(
-        item.title,
-        item.kind,
-        item.severity,
-        wider.since,
-        item.nodes,
-        message=wider.message,
-        to=tuple(route for route in wider.to if route not in pagers),
-        over=wider.over if item.id in wider.repaired else None,
-        items=(item,),
-        expected=now.expected(item),
-        down="",
-        is_slow=mode_of(item.id) is Mode.SLOW,
-        impact=deadline.NO_IMPACT,
-        part_of=wider_name,
-    )
 
 
 def observed(rows: Mapping[str, Alert], now: Now) -> Rows:
@@ -107,6 +66,7 @@ def _while_present(row: Alert | None, condition: Condition, now: Now) -> Alert |
     if row is None or _is_of_replaced_part(row, condition):
         start = min(now.time, condition.since or now.time)
         row = Alert("", condition.kind, condition.severity, start)
+    row = replace(row, is_inherited=False)
     if condition.muted:
         return _while_muted(row, condition, now)
     if row.message:

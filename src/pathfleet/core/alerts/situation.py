@@ -27,15 +27,8 @@ _OF_SILENCE: Final = ("report", *(rule.code for rule in RULES if SILENCE in rule
 _CODES: Final = {"lun": "lun-not-served", "path": "lun-not-served", LOGIN: "not-logged-in"}
 
 
-def _plain_subjects(conditions: Sequence[Condition]) -> dict[str, str]:
-    """Return subjects by id without a view of the cluster: the LUNs that a cause cuts off, then the title."""
-    subjects = {}
-    for condition in conditions:
-        if condition.cause and condition.severity == "error" and condition.lost_clause:
-            subjects[condition.id] = f"{condition.lost_clause}. {condition.title}"
-        else:
-            subjects[condition.id] = condition.title
-    return subjects
+def _titles(conditions: Sequence[Condition]) -> dict[str, str]:
+    return {condition.id: condition.title for condition in conditions}
 
 
 class Now(Struct, frozen=True):
@@ -46,9 +39,8 @@ class Now(Struct, frozen=True):
     `expected` returns what is expected of the LUNs of an alert. `without_daemon`: nodes whose agents report that
     multipathd does not work. `is_removed` returns whether a node is no longer in the cluster. `is_unmeasured`
     returns whether a former condition is a slow part that no I/O has shown to be fast again.
-    `is_mixed`: nodes with an older release also decide. `notifying`: nodes on which Proxmox VE reports LUNs.
+    `notifying`: nodes on which Proxmox VE reports LUNs.
     `subjects` returns those of some conditions by id, the worst first.
-    `has_older_member`: a node has release 0.6 or older. With `is_mixed`, it has 0.4 or older.
     `history_page`: the address of the incidents in the web UI. `queue` returns what happens to the I/O of some
     conditions, and `aftermath` what is known of the I/O of an interruption. `replaced`: by id, when an admin marked
     a part as replaced. `has_clock_stepped`: the time of day of this node has just been set.
@@ -67,10 +59,8 @@ class Now(Struct, frozen=True):
     without_daemon: frozenset[str] = frozenset()
     is_removed: Callable[[str], bool] = lambda _: False
     is_unmeasured: Callable[[str], bool] = lambda _: False
-    is_mixed: bool = False
     notifying: frozenset[str] = frozenset()
-    subjects: Callable[[Sequence[Condition]], Mapping[str, str]] = _plain_subjects
-    has_older_member: bool = False
+    subjects: Callable[[Sequence[Condition]], Mapping[str, str]] = _titles
     history_page: str | None = None
     queue: Callable[[Collection[Condition]], ProblemImpact] = lambda _: ProblemImpact("", ())
     aftermath: Callable[[Interruption], Aftermath] = lambda interruption: Aftermath(unwatched=interruption.nodes)
@@ -93,13 +83,16 @@ class Ending(Enum):
     NARROWED = auto()
     REPLACED = auto()
     PARTLY = auto()
+    UPGRADED = auto()
 
 
-def items_of(name: str, alert: Alert, now: Now) -> tuple[Item, ...]:
-    """Return the item of an alert. By the rules of 0.6, those of the alerts that it replaced follow."""
+def item_of(name: str, alert: Alert, now: Now) -> Item:
+    """Return an alert as its last message had it, or as its first one will."""
+    if alert.items:
+        return alert.items[0]
     added = min((route.added for route in now.routes.values()), default=0)  # two clusters can have one name
     key = hashlib.sha256(f"{now.cluster}\n{added}\n{name}".encode()).hexdigest()[:32]
-    return alert.items or (Item(key, name, alert.kind, alert.severity, alert.title, alert.nodes),)
+    return Item(key, name, alert.kind, alert.severity, alert.title, alert.nodes)
 
 
 def unknown_for(kind: str, now: Now) -> frozenset[str]:
@@ -142,8 +135,6 @@ def remainders(alert: Alert, now: Now) -> list[Condition]:
 
     The id of such a cause has its first LUN and its place, so a partial repair can change it.
     """
-    if now.has_older_member or now.is_mixed:  # all releases must agree on which ends share a message
-        return []
     return [condition for item in alert.items[:1] for condition in now.conditions if _is_remainder(condition, item)]
 
 
@@ -162,13 +153,20 @@ def ending_of(alert: Alert, now: Now) -> Ending:
         return Ending.NOT_REPEATED
     if alert.kind == POOL_NEARLY_FULL:
         return Ending.NO_NOTICE
+    if alert.is_inherited:
+        return Ending.UPGRADED
     if _may_end_by_removal(alert, now):
         return Ending.REMOVED if all(map(now.is_removed, alert.nodes)) else Ending.UNSURE
     if alert.kind == "last-report-failed" and _has_unusable_luns(alert.nodes, now):
         return Ending.STILL_FAILED
     # error counters need no I/O, but latency does
-    if alert.is_about_latency and any(now.is_unmeasured(item.id) for item in alert.items[:1]):
+    if alert.is_slow and any(now.is_unmeasured(item.id) for item in alert.items[:1]):
         return Ending.UNMEASURED
+    return _ending_by_expectations(alert, now)
+
+
+def _ending_by_expectations(alert: Alert, now: Now) -> Ending:
+    """Return whether what an alert missed is back, or is no longer expected."""
     fell = given_up(alert, now)
     if fell and all(fell):
         return Ending.GIVEN_UP

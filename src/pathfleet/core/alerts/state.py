@@ -1,4 +1,4 @@
-"""The state of an alert, and its transitions. The file has a state as the times that releases read."""
+"""The state of an alert, and its transitions. The record has no field for it, only times."""
 
 from __future__ import annotations
 

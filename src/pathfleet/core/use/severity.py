@@ -18,21 +18,15 @@ An outage is as bad as the worst of its LUNs on any of its nodes:
 | has or had the LUN | it is `unused`, even if the allowlist has it          | warning  |
 | never had the LUN  | a guest or fstab there waits for it, or may do so     | error    |
 | never had the LUN  | at most a storage or a setting expects it on the node | warning  |
-
-Beside a node of an earlier release, each outage is an error, or the two would raise and lower its alert in turn.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from typing import Final
 
-from pathfleet.core.doctor.io_errors.unchecked_users import has_older_member
 from pathfleet.core.use.states import Evidence, may_miss_any
 from pathfleet.core.wire.reasons import ErrorIf
 from pathfleet.core.wire.wire import Severity
-
-_FIRST_RELEASE: Final = (0, 7)
 
 
 def severity_of(harm: ErrorIf | None, cells: Iterable[tuple[str, Collection[str]]], evidence: Evidence) -> Severity:
@@ -41,9 +35,4 @@ def severity_of(harm: ErrorIf | None, cells: Iterable[tuple[str, Collection[str]
         return "warning"
     if harm != "outage":
         return "error"
-    return "error" if may_miss_any(cells, evidence) or keeps_former_severities(evidence) else "warning"
-
-
-def keeps_former_severities(evidence: Evidence) -> bool:
-    """Return whether a node has a release in which an error needs no harm."""
-    return has_older_member(evidence.columns.values(), _FIRST_RELEASE)
+    return "error" if may_miss_any(cells, evidence) else "warning"

@@ -144,10 +144,9 @@ def _events(message: Message) -> list[Message]:
         return [replace(message, key=message.key or (message.about or message.id).strip("<>"))]
     cluster = f"[{message.cluster}] " if message.cluster else ""
     paragraphs = message.text.split("\n\n")
-    places = message.paragraph_numbers
-    link = [last for last in paragraphs[-1:] if last.startswith(("http://", "https://"))]
-    own = {key: paragraph for key, place in places.items() for paragraph in paragraphs[place : place + 1]}
     outline = message.outline or Outline()
+    link = [last for last in paragraphs[-1:] if last.startswith(("http://", "https://"))]
+    own = {key: paragraph for key, place in outline.places.items() for paragraph in paragraphs[place : place + 1]}
     if outline.summary and message.key in own:  # it describes the first alert
         own[message.key] = "\n\n".join((*paragraphs[: outline.summary], own[message.key]))
     subjects = {item.key: item.title for item in message.alerts} | outline.subjects
@@ -158,7 +157,7 @@ def _events(message: Message) -> list[Message]:
             severity=item.severity,
             title=f"{cluster}{'resolved' if message.event == 'end' else item.severity}: {subjects[item.key]}",
             text="\n\n".join((own.get(item.key, f"{item.title}."), *link)),
-            outline=message.outline and Outline(checks=outline.checks if item.kind == "io-failed" else ()),
+            outline=Outline(checks=outline.checks if item.kind == "io-failed" else ()),
         )
         for item in message.alerts
     ]

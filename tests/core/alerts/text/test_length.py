@@ -21,11 +21,10 @@ def test_a_line_is_cut_only_if_it_is_too_long(length, line):
     assert cut("no path", length) == line
 
 
-@pytest.mark.parametrize("outline", [Outline(1), None], ids=["this release", "an older release"])
-def test_details_go_first_then_the_milder_causes_and_harm(outline):
+def test_details_go_first_then_the_milder_causes_and_harm():
     forms = [TEXT]
     for _ in range(6):
-        forms.append(within(len(forms[-1]) - 1, TEXT, outline))
+        forms.append(within(len(forms[-1]) - 1, TEXT, Outline(1)))
     assert forms[1:] == [
         f"{SUMMARY}\n\nDetails:\n\n{SWITCH}\n\n{NOTE}\n{LINK}",
         f"{SUMMARY}\n{NOTE}\n{LINK}",

@@ -78,10 +78,6 @@ def test_an_unmapped_lun_and_its_lost_paths_are_one_incident():
     assert len(failed_io(cluster(LOST, failure("gold", "lun-unmapped")))) == 1
 
 
-def test_failures_stay_one_problem_beside_release_0_6():
-    assert [problem.luns for problem in failed_io(cluster(BOTH, release="0.6.0"))] == [("bulk", "gold")]
-
-
 def test_the_alert_has_the_open_errors_with_the_newest_first():
     examined = cluster(BOTH, failure("logs", "write-protected", ago=2000))
     lost, full, warning = failed_io(examined)

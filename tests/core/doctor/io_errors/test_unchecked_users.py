@@ -11,9 +11,8 @@ from pathfleet.core.doctor.io_errors.unchecked_users import (
     without_explained_groups,
 )
 from pathfleet.core.report.failed_io import FailedIo, Unchecked
-from pathfleet.core.report.node import Versions
 from pathfleet.core.report.users import GROUP, GUEST, MOUNT, RESUMED, User, Users
-from tests.core.examined import column, info
+from tests.core.examined import column
 
 V, W = frozenset("v"), frozenset("w")
 ERP, DATA, VG = User(GUEST, "VM 104 (erp)", W, "first"), User(MOUNT, "/data", W, "first"), User(GROUP, "vg", W)
@@ -29,19 +28,16 @@ def unchecked(*users, closed=False):
 
 
 @pytest.mark.parametrize(
-    ("value", "release", "alerts"),
+    ("value", "alerts"),
     [
-        pytest.param(unchecked(ERP), "0.6.0", True, id="first release that knows it"),
-        pytest.param(unchecked(ERP), "0.5.9", False, id="older member"),
-        pytest.param(unchecked(ERP), None, True, id="unknown release"),
-        pytest.param(unchecked(ERP, closed=True), "0.6.0", False, id="closed by an older member"),
-        pytest.param(failure(ERP), "0.6.0", False, id="all are checked"),
-        pytest.param(None, "0.6.0", False, id="no failure"),
+        pytest.param(unchecked(ERP), True, id="an unchecked user"),
+        pytest.param(unchecked(ERP, closed=True), False, id="closed before an upgrade"),
+        pytest.param(failure(ERP), False, id="all are checked"),
+        pytest.param(None, False, id="no failure"),
     ],
 )
-def test_unchecked_users_alert_unless_an_older_release_ends_the_alert(value, release, alerts):
-    other = column("b", info=replace(info(), versions=Versions(release)))
-    assert may_alert({"a": column(failed_io=value, info=None), "b": other}) is alerts
+def test_unchecked_users_alert_unless_their_alert_was_closed(value, alerts):
+    assert may_alert({"a": column(failed_io=value, info=None)}) is alerts
 
 
 @pytest.mark.parametrize(

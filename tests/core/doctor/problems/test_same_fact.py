@@ -9,7 +9,7 @@ from pathfleet.core.doctor import local
 from pathfleet.core.doctor.diagnosis import advice, problems
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.facts.node_facts import Lvm, LvmDevice
-from tests.core.doctor.clusters import alerts, beside_older_release, cluster, on_a
+from tests.core.doctor.clusters import alerts, cluster, on_a
 from tests.core.examined import NOW, SIZE, disk, facts, healthy, map_
 
 THE_MAP, SNAPSHOT = LvmDevice("dm-0", "uuid-1", "vg"), LvmDevice("dm-9", "uuid-1", "vg", duplicate=True)
@@ -56,7 +56,6 @@ def test_a_mute_of_one_code_does_not_silence_the_other():
     assert [row.code for row in problems(examined) if row.mute is None] == ["duplicate-pv"]
 
 
-def test_both_alerts_stay_beside_an_older_release():
+def test_one_fact_is_one_alert():
     examined = on_a(lvm=Lvm(USED_PATH))
     assert alerts(examined).keys() == {"lvm-on-component-device"}
-    assert alerts(beside_older_release(examined)).keys() == {"lvm-on-component-device", "duplicate-pv"}

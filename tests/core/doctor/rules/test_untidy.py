@@ -10,10 +10,9 @@ from pathfleet.core.alerts.conditions import of_problems
 from pathfleet.core.doctor import local, mutes
 from pathfleet.core.doctor.diagnosis import advice, problems
 from pathfleet.core.facts.node_facts import ConfFile
-from pathfleet.core.report.examination import Examination, LocalMatch
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.report.users import GROUP, GUEST, MOUNT, User, Users
-from tests.core.doctor.clusters import alerts, beside_older_release, on_a
+from tests.core.doctor.clusters import alerts, on_a
 from tests.core.examined import NOW, OTHER, SIZE, WWID, column, disk, facts, healthy, info, map_
 
 
@@ -83,23 +82,14 @@ def test_a_damaged_file_is_an_error(file):
     assert rows(healthy(damaged=(file,))) == [("store-file-damaged", "CRITICAL")]
 
 
-def test_alerts_about_names_stay_until_the_last_node_is_upgraded():
+def test_swapped_names_send_no_alert():
     examined = named(("mpatha", "mpathb"), ("mpathb", "mpatha"))
-    assert alerts(beside_older_release(examined)) == {"alias-conflict": "error", "alias-differs": "warning"}
     assert alerts(examined) == {}
 
 
-def test_a_former_error_keeps_its_alert_and_its_check_beside_an_older_release():
+def test_another_size_is_a_warning():
     examined = on_a(maps=(map_(size=2 * SIZE),), disks=())
-    mixed = beside_older_release(examined)
-    assert rows(mixed) == rows(examined) == [("size-differs", "WARNING")]
-    assert (alerts(mixed), alerts(examined)) == ({"size-differs": "error"}, {"size-differs": "warning"})
-
-
-def test_an_error_that_an_older_release_published_does_not_make_the_check_critical():
-    published = Examination(1, (LocalMatch("config-lint", "error", "node", "b", "line 2"),))
-    mixed = beside_older_release(healthy(facts={}), examination=published)
-    assert (rows(mixed), alerts(mixed)) == ([("config-lint", "WARNING")], {"config-lint": "error"})
+    assert (rows(examined), alerts(examined)) == ([("size-differs", "WARNING")], {"size-differs": "warning"})
 
 
 @pytest.mark.parametrize(

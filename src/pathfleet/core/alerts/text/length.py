@@ -7,8 +7,6 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.alerts import older
-
 _SHORTENED: Final = "Shortened; see `pathfleet status`."
 #: Lines are cut to these lengths before any is left out.
 _WIDTHS: Final = (400, 200, 140, 100)
@@ -34,7 +32,7 @@ def cut(line: str, length: int) -> str:
 
 def shortened_to(text: str, fits: Callable[[str], bool], outline: Outline | None = None) -> str:
     """Return the longest form of a text that `fits`, or else the shortest one."""
-    return next(filter(fits, _forms(text, outline or Outline(*older.outline(text)))), "…")
+    return next(filter(fits, _forms(text, outline or Outline())), "…")
 
 
 def _forms(text: str, outline: Outline) -> Iterator[str]:

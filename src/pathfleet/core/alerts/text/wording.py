@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import failed_io_timing
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert, Event, Failover, Item, Message
-from pathfleet.core.alerts.situation import Ending, Now, ending_of, items_of, remainders
+from pathfleet.core.alerts.situation import Ending, Now, ending_of, item_of, remainders
 from pathfleet.core.alerts.state import NO_ERROR, entered, state_of
 from pathfleet.core.alerts.text import outcome, page
 from pathfleet.core.alerts.text.length import Outline
@@ -55,6 +55,10 @@ _ENDINGS: Final = {
         "{title}.\nThe nodes that report again do not show this so far. The fault on the others has its own alert",
     ),
     Ending.PARTLY: ("Closed: ", "{title}.\nOnly a part of this is over. This goes on: {remainders}"),
+    Ending.UPGRADED: (
+        "Closed: ",
+        "{title}.\nThis alert is from before an upgrade. `pathfleet status` shows whether its problem goes on",
+    ),
     Ending.NO_NOTICE: (
         failed_io_timing.PREFIX,
         "{title}.\nUnless you have added space, the pool is still nearly full",
@@ -182,12 +186,12 @@ def message_id(event: str, *about: str) -> str:
     return f"<{digest[:40]}@alerts.pathfleet>"
 
 
-#: The `message` of an error that only an update has named. Releases up to 0.5 keep this field.
+#: The `message` of an error that only an update has named.
 UNPAGED: Final = message_id("unpaged")
 
 
 def _id_parts(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iterator[str]:
-    """Yield what tells a message from others about the same alerts. All releases must agree on it exactly.
+    """Yield what tells a message from others about the same alerts. All nodes must agree on it exactly.
 
     `occasion`: the time and routes of a reminder, whose alerts are the same each time.
     """
@@ -197,7 +201,7 @@ def _id_parts(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iter
     if event == "begin":
         yield from _reasons_to_announce_again(rows)
     yield from (f"eased {row.eased}" for row in rows if row.eased)
-    if event == "end":  # by the rules of 0.6, a flapping part can end more than once with the same start
+    if event == "end":
         yield from (f"narrowed {row.over}" for row in rows if row.is_narrowed)
     was_announced_before = any(row.message for row in rows)
     if event == "begin" and was_announced_before:
@@ -215,7 +219,7 @@ def _reasons_to_announce_again(rows: Collection[Alert]) -> Iterator[str]:
 def _message(event: Event, alerts: Mapping[str, Alert], topic: str, parts: list[str], now: Now) -> Message:
     """Return a message without routes. `parts`: its paragraphs."""
     first = next(iter(alerts.values()))
-    items = tuple(items_of(name, alert, now)[0] for name, alert in alerts.items())
+    items = tuple(item_of(name, alert, now) for name, alert in alerts.items())
     if len(alerts) > _SHOWN:
         parts = [*parts, f"And {len(alerts) - _SHOWN} more."]
     if link := _link(items[0], first, now):
@@ -279,8 +283,8 @@ def _end(alert: Alert, now: Now) -> str:
         if any(mode_of(item.id) is Mode.STALLED for item in alert.items[:1]):
             return f"{alert.title}.\nThe component still fails. No stall has been seen since {time}."
         return f"{alert.title}.\nThis goes on, but has not been an error since {time}."
-    if ending is Ending.REPAIRED and alert.part_down:
-        text = f"{alert.part_down} works again"
+    if ending is Ending.REPAIRED and alert.down:
+        text = f"{alert.down} works again"
     if alert.kind == "last-report-failed":
         text += ".\nI/O may have failed while the state was unknown. Check the guests and mounts on these LUNs"
     if alert.kind == _ASTRAY:

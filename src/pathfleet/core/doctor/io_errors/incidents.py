@@ -18,7 +18,6 @@ from pathfleet.core.doctor.io_errors.reasons import reasons_of
 from pathfleet.core.doctor.io_errors.unchecked_users import (
     IO_FAILED,
     RunningGuests,
-    has_older_member,
     node_mark,
     track_mark,
 )
@@ -26,8 +25,6 @@ from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo
 from pathfleet.core.text.typed_names import in_order
 
-#: Earlier releases have one problem, and all nodes must agree on whether its alert is muted.
-_FIRST_RELEASE: Final = (0, 7)
 #: Failures with a longer pause between them are two incidents, as they are two tracks on one node.
 _PAUSE_SECONDS: Final = SHOWN_SECONDS
 
@@ -90,24 +87,22 @@ def incidents(columns: Mapping[str, Column], find_arrays: Callable[[], _LunArray
     """Return the incidents with a recent failure or an unchecked user, the newest first."""
     if not any(column.published.failed_io for column in columns.values()):
         return ()
-    is_one = has_older_member(columns.values(), _FIRST_RELEASE)
-    tracks = list(_tracks(columns, now, as_wholes=is_one))
+    tracks = list(_tracks(columns, now))
     if not tracks:
         return ()
     lun_arrays = find_arrays()
-    groups = [tracks] if is_one else _grouped(tracks, lun_arrays, now)
+    groups = _grouped(tracks, lun_arrays, now)
     groups.sort(key=lambda group: -min(track.start for track in group))
     return tuple(_incident(group, lun_arrays) for group in groups)
 
 
-def _tracks(columns: Mapping[str, Column], now: int, *, as_wholes: bool) -> Iterator[NodeTrack]:
+def _tracks(columns: Mapping[str, Column], now: int) -> Iterator[NodeTrack]:
     guests = RunningGuests(columns)
     for node in in_order(columns):
         whole = columns[node].published.failed_io
         if whole is None:
             continue
-        values = [replace(whole, began=0, tracks=())] if as_wholes else whole.tracks or [whole]
-        for value in values:
+        for value in whole.tracks or [whole]:
             recent = replace(value, unchecked=None) if value.is_shown(now) else None
             unchecked = guests.unchecked(node, value)
             if recent or unchecked:

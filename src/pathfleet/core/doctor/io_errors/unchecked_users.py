@@ -12,7 +12,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.config.releases import releases
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.examination import mark
@@ -23,8 +22,6 @@ from pathfleet.core.use.reports import current_users
 IO_FAILED: Final = "io-failed"
 #: The id of the only incident of failed I/O, of all incidents together, and of their alert.
 ALL_FAILED_IO: Final = f"{IO_FAILED}:cluster"
-#: Earlier releases end failed I/O after its critical time, together with its alert and its acknowledgment.
-_FIRST_RELEASE: Final = (0, 6)
 
 
 def identity(user: User) -> str:
@@ -52,17 +49,8 @@ def is_covered(marks: Collection[str], mutes: Iterable[Mute]) -> bool:
     return not acknowledged_marks(mutes).isdisjoint(marks)
 
 
-def has_older_member(columns: Iterable[Column], than: tuple[int, int] = _FIRST_RELEASE) -> bool:
-    """Return whether a node has an earlier release, by default one without unchecked users."""
-    infos = (column.published.info for column in columns)
-    oldest, _ = releases({info.versions.pathfleet or "" for info in infos if info})
-    return oldest is not None and oldest < than
-
-
 def may_alert(columns: Mapping[str, Column]) -> bool:
-    """Return whether the warning has an alert. An older node would end it, and its upgrade must not bring it back."""
-    if has_older_member(columns.values()):
-        return False
+    """Return whether the warning has an alert. One that was closed before an upgrade must not come back."""
     values = (column.published.failed_io for column in columns.values())
     return any(not value.unchecked.is_alert_closed for value in values if value and value.unchecked)
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.doctor import traits
 from pathfleet.core.doctor.broken_luns import READ_ONLY_IN_USE, SUSPENDED, Broken, Effects, broken, effects
-from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO, has_older_member
+from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.doctor.mutes import OF_CAUSES, Affected, Mute
 from pathfleet.core.fabric.maintenance.window_status import Planned
 from pathfleet.core.fabric.model.graph import Weakness
@@ -235,13 +235,6 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         return not self.is_audit and (self.by_proxmox or not self.configuration.empty)
 
     @cached_property
-    def keeps_former_alerts(self) -> bool:
-        """Whether a node has a release that alerts without harm, and would begin again each alert that others end."""
-        from pathfleet.core.use.severity import keeps_former_severities  # noqa: PLC0415 - as in `last_users`
-
-        return keeps_former_severities(self.evidence_of_use)
-
-    @cached_property
     def lun_arrays(self) -> Mapping[str, tuple[str, str]]:
         """By WWID, the id and the name of the array of each LUN whose paths are known."""
         return self.find_arrays()
@@ -439,26 +432,20 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     def suspended_in_use(self) -> set[tuple[str, str]]:
         """The node and WWID of each map that has paths, but whose lasting suspension is an error."""
         suspended = [(cell.node, cell.wwid) for cell in self.broken if cell.code == SUSPENDED and cell.paths]
-        # a capture shows no duration, and releases before 0.6 would turn the alert back into a warning
-        if not suspended or self.is_audit or has_older_member(self.columns.values()):
+        if not suspended or self.is_audit:  # a capture shows no duration
             return set()
-        from pathfleet.core.use.severity import keeps_former_severities  # noqa: PLC0415 - as in `last_users`
-
         columns = self.columns
         lasting = [(node, wwid) for node, wwid in suspended if node in columns and wwid in columns[node].suspended]
-        if keeps_former_severities(self.evidence_of_use):
-            return {(node, wwid) for node, wwid in lasting if suspension_blocks_user(columns[node], wwid)}
         return {(node, wwid) for node, wwid in lasting if self.is_error("outage", [(node, [wwid])])}
 
     def writers(self, node: str, wwid: str) -> list[User]:
-        """Return the users that write to a LUN on a node. Releases before 0.6 do not tell them from readers."""
+        """Return the users that write to a LUN on a node."""
         if self.captures and node in self.captures:
             return [user for user in self.captures[node].users if user.writes(wwid)]
         column = self.columns.get(node)
         if column is None or column.published.users is None:
             return []
-        writers = [user for user in column.published.users.users if user.writes(wwid)]
-        return [] if writers and has_older_member([column]) else writers
+        return [user for user in column.published.users.users if user.writes(wwid)]
 
     @cached_property
     def lost_everywhere(self) -> set[str]:

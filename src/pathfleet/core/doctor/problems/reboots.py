@@ -24,7 +24,6 @@ from pathfleet.core.report.boot import AWAY_SECONDS, BOOT_SECONDS
 from pathfleet.core.report.users import CRASHED
 from pathfleet.core.use import fstab, libvirt
 from pathfleet.core.use.reports import last_reported
-from pathfleet.core.use.severity import keeps_former_severities
 from pathfleet.core.use.states import use_of
 
 _GROUPS: Final = frozenset((REBOOT, PATHS, REDUNDANCY))
@@ -42,8 +41,6 @@ def is_explained(problem: Problem, examined: Examined, luns: Collection[str] = (
     if not examined.rebooting.issuperset(_nodes(problem)):
         return False
     if problem.code not in _CODES and _GROUPS.isdisjoint(rule_of(problem.code).groups):
-        return False
-    if keeps_former_severities(examined.evidence_of_use):  # an older node sends the alert anyway
         return False
     has_lost_disks = any(cause.disks for cause in examined.causes if cause.id == problem.cause)
     lost: dict[str, set[str]] = {}

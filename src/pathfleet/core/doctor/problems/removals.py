@@ -20,8 +20,6 @@ def is_explained(problem: Problem, examined: Examined, luns: Collection[str] = (
     """Return whether a problem, or its share in these `luns`, is only about removed LUNs."""
     if problem.severity != "warning" or not problem.nodes or not examined.detaching.issuperset(problem.nodes):
         return False
-    if examined.keeps_former_alerts:  # an older node sends the alert anyway
-        return False
     if any(cause.disks for cause in examined.causes if cause.id == problem.cause):
         return False
     for node in problem.nodes:

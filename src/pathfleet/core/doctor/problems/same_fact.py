@@ -63,8 +63,7 @@ def one_row_per_fact(found: Iterable[_Found], examined: Examined) -> list[_Found
     matches = list(found)
     codes = {rule.code for rule, _ in matches}
     pairs = [pair for pair in _PAIRS if codes.issuperset(pair.codes)]
-    # An audit has no findings besides its rows. An earlier release would begin again each alert that this ends.
-    if not pairs or examined.is_audit or examined.keeps_former_alerts:
+    if not pairs or examined.is_audit:  # an audit has no findings besides its rows
         return matches
     for pair in pairs:
         matches = list(_joined(pair, matches))

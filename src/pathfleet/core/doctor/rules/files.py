@@ -315,7 +315,7 @@ def storage_names_unknown_node(examined: Examined) -> Iterator[Match]:
         strangers = sorted((storage.nodes or frozenset()) - {*examined.columns})
         if concerns_us and strangers:
             seen = f"unknown nodes: {listed(strangers)}"
-            yield Match("storage", storage.id, seen, is_advice=not examined.keeps_former_alerts)
+            yield Match("storage", storage.id, seen, is_advice=True)
 
 
 @rule(

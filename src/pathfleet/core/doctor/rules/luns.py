@@ -75,7 +75,7 @@ def lun_not_configured(examined: Examined) -> Iterator[Match]:
 def lun_names_unknown_node(examined: Examined) -> Iterator[Match]:
     for wwid, expected in examined.expectations.items() if examined.columns and not examined.is_store_unread else ():
         if strangers := sorted(expected.named.difference(examined.columns)):
-            yield Match("lun", wwid, f"unknown nodes: {listed(strangers)}", is_advice=not examined.keeps_former_alerts)
+            yield Match("lun", wwid, f"unknown nodes: {listed(strangers)}", is_advice=True)
 
 
 @rule(

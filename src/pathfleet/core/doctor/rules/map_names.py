@@ -87,8 +87,6 @@ def alias_conflict(examined: Examined) -> Iterator[Match]:
         match = of_lun(wwids[0], maps, f"{shortened(name, 128)!r} is the name of {listed(wwids)}")
         if any(_is_opened_by_name(map_, examined) for map_ in maps):
             yield replace(match, seen=f"{match.seen}, and a guest or a storage uses it")
-        elif examined.keeps_former_alerts:
-            yield replace(match, severity="warning")
         elif nodes := [map_.node for map_ in maps if _may_be_opened_by_name(map_, examined)]:
             check = f"check in the configurations of the guests on {listed(nodes)} that no disk has this name"
             yield replace(match, severity="warning", seen=f"{match.seen}; {check}")
@@ -131,7 +129,7 @@ def alias_differs(examined: Examined) -> Iterator[Match]:
         opened = {map_.name for map_ in maps if _is_opened_by_name(map_, examined)}
         is_first_alias = len(aliases) == 1  # each rollout of one passes through this state
         has_other_row = any(alias in shared or FRIENDLY.fullmatch(alias) for alias in aliases)
-        if not is_first_alias and (opened.difference(shared) or examined.keeps_former_alerts):
+        if not is_first_alias and opened.difference(shared):
             yield match
         elif not has_other_row:
             yield replace(match, is_advice=True, severity="info" if is_first_alias and examined.is_audit else None)

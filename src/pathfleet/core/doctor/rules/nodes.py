@@ -9,7 +9,6 @@ from msgspec.structs import replace
 from pathfleet.core.config import render
 from pathfleet.core.config.releases import release, releases
 from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, listed, on_node, rule
-from pathfleet.core.doctor.io_errors.unchecked_users import has_older_member
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.matrix import proxmox_warnings
@@ -232,8 +231,7 @@ def certificate_expires(examined: Examined) -> Iterator[Match]:
             yield replace(match, steps=(step(f"On NODE, {RENEW}."),))
         elif of_api:
             may_renew_itself = (info.api_certificate_end or 0) - examined.now >= _RENEWAL_SECONDS
-            is_advice = may_renew_itself and not examined.keeps_former_alerts
-            yield replace(on_node(node, f"it {of_api}"), is_advice=is_advice)
+            yield replace(on_node(node, f"it {of_api}"), is_advice=may_renew_itself)
 
 
 @rule(
@@ -306,14 +304,14 @@ def executor_not_running(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
         if node not in behind and _reports_config(column) and executor_has_stopped(column):
             found = on_node(node, f"its agent reports, but its executor has not for more than {STALE} s")
-            is_needed = examined.digest or _lacks_its_journal(column, examined)
+            is_needed = examined.digest or _lacks_its_journal(column)
             yield replace(found, severity=None if is_needed else "info")
 
 
-def _lacks_its_journal(column: Column, examined: Examined) -> bool:
-    """Return whether an agent misses its executor's events. An older release would end the alert about that."""
+def _lacks_its_journal(column: Column) -> bool:
+    """Return whether an agent misses its executor's events."""
     log = column.published.log
-    return log is not None and log.lacks_executor and not has_older_member(examined.columns.values())
+    return log is not None and log.lacks_executor
 
 
 @rule(

@@ -109,7 +109,7 @@ def _of_different_arrays(examined: Examined) -> Iterator[Match]:
         arrays = {column.array_of(match.subject) or "" for column in columns}
         # a node with several products of one vendor publishes only the vendor
         is_one_model = all(max(arrays, key=len).startswith(array) for array in arrays)
-        if not is_one_model or examined.keeps_former_alerts:
+        if not is_one_model:
             yield match
 
 

@@ -27,7 +27,7 @@ _RESIZE = (
     without_agent=_RESIZE,
 )
 def size_differs(examined: Examined) -> Iterator[Match]:
-    duplicates = {match.subject for match in of_different_maps(examined) if not examined.keeps_former_alerts}
+    duplicates = {match.subject for match in of_different_maps(examined)}
     for wwid, maps in by_lun(map_ for map_ in examined.disputed_maps() if map_.size is not None).items():
         sizes: dict[int, list[str]] = {}
         for map_ in maps:

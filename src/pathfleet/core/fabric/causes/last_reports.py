@@ -27,7 +27,7 @@ _OUTLASTED_SECONDS: Final = 60
 def is_cleared(graph: Graph, candidate: Suspect) -> bool:
     """Return whether a node that is silent now still used a part well after all failures that it would explain."""
     unreported = candidate.part.through & ~graph.current & ~graph.last_down
-    if not graph.uses_last_reports or not unreported:
+    if not unreported:
         return False
     lasting = [outage for outage in graph.outages if outage.end == math.inf and outage.over & candidate.covers]
     undated = candidate.covers & ~union(outage.over for outage in lasting)
@@ -43,7 +43,7 @@ def widened(
     graph: Graph, explanations: Iterable[Explanation], candidates: Iterable[Suspect], evidence: Evidence
 ) -> Iterable[Explanation]:
     """Return the explanations. A culprit gives way to a candidate that also explains the losses of silent nodes."""
-    if not graph.uses_last_reports or not graph.last_down:
+    if not graph.last_down:
         return explanations
     shared = [candidate for candidate in candidates if candidate.part.through & graph.last_down]
     by_id: dict[str, Explanation] = {}

@@ -57,8 +57,6 @@ def culprits(
 
 def are_own_links(graph: Graph, failed: ConnectionSet, evidence: Evidence) -> bool:
     """Return whether connections all lost their link on one node, and are not known to be cables to the array."""
-    if not graph.knows_own_links:
-        return False
     direct_cables = graph.parts.get(DIRECT_CABLES)
     if direct_cables and failed & direct_cables.through:
         return False

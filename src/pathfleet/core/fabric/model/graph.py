@@ -181,12 +181,8 @@ class Graph(Struct, frozen=True, dict=True):
     reusable: Reusable = Reusable()
     #: The LUNs that a node finds standing still over working connections, each with these connections.
     stuck: tuple[tuple[str, ConnectionSet], ...] = ()
-    #: Releases up to 0.5 can blame an array for the links that one node has lost.
-    knows_own_links: bool = True
     #: The disks without a map whose I/O stands still, each as its node and its name.
     waiting_disks: frozenset[tuple[str, str]] = frozenset()
-    #: Releases up to 0.5 choose a cause without the last reports of silent nodes.
-    uses_last_reports: bool = True
     #: By the number of a connection, the age of its stall in seconds when its agent restarted.
     resumed: Mapping[int, int] = {}
     #: The connections whose failed or gone paths have all been replaced by newer ones.

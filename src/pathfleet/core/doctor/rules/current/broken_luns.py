@@ -481,13 +481,13 @@ luns_non_optimal = _lun_rule(
     "luns-non-optimal",
     "warning",
     "I/O uses a path group with a lower priority, although a better one works. With `failback manual`, that lasts "
-    "after a controller returns. No path is lost, so it is only advice once all nodes have 0.7.",
+    "after a controller returns. No path is lost, so it is only advice.",
     "On NODE, run `multipath -r`, which reloads each map with its best path group. Or set `failback immediate`.",
     if_managed="On NODE, run `multipath -r`, which reloads each map with its best path group. Or set `failback "
     "immediate` for this array in `pathfleet config overrides edit`.",
     title="{luns} {are} not on the best paths on {nodes}",
     action="switch to the best path group",
-    adjust=lambda examined, match: replace(match, is_advice=not examined.keeps_former_alerts),
+    adjust=lambda _, match: replace(match, is_advice=True),
     delay=3600,
     groups=(REDUNDANCY,),
 )
@@ -501,7 +501,7 @@ luns_mixed_priorities = _lun_rule(
     if_managed="In `pathfleet config overrides edit`, set `path_grouping_policy group_by_prio` for this array.",
     title="{luns} {have} mixed priorities in a path group on {nodes}",
     action="group the paths by priority",
-    adjust=lambda examined, match: replace(match, is_advice=not (examined.is_audit or examined.keeps_former_alerts)),
+    adjust=lambda examined, match: replace(match, is_advice=not examined.is_audit),
     delay=3600,
     groups=(REDUNDANCY,),
 )

@@ -8,7 +8,6 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.acknowledged_guests import luns_of_further_guests
 from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
-from pathfleet.core.doctor.io_errors.unchecked_users import has_older_member
 from pathfleet.core.doctor.mutes import OF_CAUSES, is_of_luns
 from pathfleet.core.doctor.problems.examined import suspension_blocks_user
 from pathfleet.core.fabric.model.graph import Testimony, set_of
@@ -157,20 +156,18 @@ def _unusable(column: Column) -> set[str]:
 
 
 def _read_only_in_use(column: Column) -> set[str]:
-    """Return the LUNs that were read-only under a writer. Releases before 0.6 do not tell writers from readers."""
+    """Return the LUNs that were read-only under a writer."""
     report = column.published.users
     read_only = [wwid for wwid, detail in column.details.items() if Flag.READ_ONLY in detail.flags]
     if column.published.fabric:
         read_only += _wwids(set(split(column.published.fabric.protected)), column.dm.had)
-    if report is None or not read_only or has_older_member([column]):
+    if report is None or not read_only:
         return set()
     return {wwid for wwid in read_only if any(user.writes(wwid) for user in report.users)}
 
 
 def _suspended_in_use(column: Column) -> set[str]:
-    """Return the maps whose lasting suspension blocked a user. Before release 0.6, that is only a warning."""
-    if not column.suspended or has_older_member([column]):
-        return set()
+    """Return the maps whose lasting suspension blocked a user."""
     return {wwid for wwid in column.suspended if suspension_blocks_user(column, wwid)}
 
 
