@@ -4,7 +4,7 @@ import sys
 _RACE = """
 import sys, msgspec
 from concurrent.futures import ThreadPoolExecutor
-from pathfleet.decoding import decoded
+import msgspec
 
 sys.setswitchinterval(1e-6)
 text = msgspec.json.encode({f"f{n}": {"a": ["x"]} for n in range(10)})

@@ -17,7 +17,6 @@ from typing import NamedTuple, Self, TypeVar
 
 import msgspec
 
-from pathfleet.decoding import decoded
 from pathfleet.errors import PathfleetError
 
 _REASONS = {
@@ -224,7 +223,7 @@ def read_json(directory: Path, name: str, kind: type[T], disk: Disk, *, remedy: 
     with Directory(directory, disk, private=True) as opened:
         text = opened.read(name)
     try:
-        return None if text is None else decoded(text, kind)
+        return None if text is None else msgspec.json.decode(text, type=kind)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise DiskTrouble(f"{directory / name} is invalid: {error}; {remedy}") from error
 

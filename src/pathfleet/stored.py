@@ -13,7 +13,6 @@ from typing import Final, Generic, TypeVar
 import msgspec
 from msgspec import Struct
 
-from pathfleet.decoding import decoded
 from pathfleet.errors import Malformed, StoreError
 
 _T = TypeVar("_T")
@@ -53,7 +52,7 @@ class Form(Struct, Generic[_T], frozen=True):
             return None
         if self.is_later(content):
             with suppress(*_INVALID):
-                if self.content in decoded(content, dict[str, msgspec.Raw]):
+                if self.content in msgspec.json.decode(content, type=dict[str, msgspec.Raw]):
                     return self.decode(content)
             raise LaterRelease(
                 f"cannot read {self.name}, so {self.effect}: a later release wrote it; upgrade pathfleet on this node"
@@ -81,7 +80,7 @@ class Form(Struct, Generic[_T], frozen=True):
     def is_later(self, content: bytes | None) -> bool:
         """Return whether a later release wrote the file."""
         try:
-            return decoded(content or b"{}", _Head).version > self.version
+            return msgspec.json.decode(content or b"{}", type=_Head).version > self.version
         except _INVALID:
             return False
 

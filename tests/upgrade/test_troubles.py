@@ -6,6 +6,7 @@ import sqlite3
 import zlib
 from contextlib import closing
 
+import msgspec
 import pytest
 
 from pathfleet.agent.fabric import sessions
@@ -20,7 +21,6 @@ from pathfleet.core.fabric.observation import Memory
 from pathfleet.core.history.faults import Outage, Wanted
 from pathfleet.core.matrix import published
 from pathfleet.core.report import etcd
-from pathfleet.decoding import decoded
 from pathfleet.lab.fabric import san_file
 from pathfleet.store import open_store
 from pathfleet.system.maps.dropins import Files
@@ -99,7 +99,7 @@ def test_outages_keep_their_harm(since_0_5):
 
     with closing(sqlite3.connect(since_0_5 / "pve1/history.db")) as db:
         for row, brief, whole in db.execute("SELECT rowid, brief, whole FROM episode_1").fetchall():
-            assert_whole(decoded(brief, Outage), json.loads(brief))
+            assert_whole(msgspec.json.decode(brief, type=Outage), json.loads(brief))
             assert_whole(faults._whole(db, row), json.loads(zlib.decompress(whole), object_hook=in_order))
         watched = db.execute("SELECT start, end FROM watched_1 ORDER BY start").fetchall()
         assert faults.watched(db) == watched

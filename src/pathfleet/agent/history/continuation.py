@@ -5,10 +5,11 @@ from __future__ import annotations
 from sqlite3 import Connection
 from typing import Final
 
+import msgspec
+
 from pathfleet.agent.history import faults, tables
 from pathfleet.core.history.changes import Change, CopiedEntry, Copy, Present
 from pathfleet.core.history.faults import within
-from pathfleet.decoding import decoded
 
 #: A page ends with the second in which its entries reach this number of names.
 _NAMES: Final = 50_000
@@ -32,8 +33,8 @@ def page(db: Connection, after: int, now: int | None) -> Copy:
                 episodes=faults.ending(db, after, until),
                 watched=[*within(faults.watched(db), after, until)],
             )
-        about = [[texts[name] for name in names] for names in decoded(concerned, list[list[int]])]
-        entries.append(CopiedEntry(time, decoded(change, Change), about))
+        about = [[texts[name] for name in names] for names in msgspec.json.decode(concerned, type=list[list[int]])]
+        entries.append(CopiedEntry(time, msgspec.json.decode(change, type=Change), about))
         count += 1 + sum(map(len, about))
     nodes: dict[tuple[bytes, str], list[str]] = {}
     for node, facts, luns in db.execute("SELECT node, facts, group_concat(lun) FROM present GROUP BY node, facts"):

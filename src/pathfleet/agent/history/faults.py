@@ -31,7 +31,6 @@ from pathfleet.core.history.faults import (
     uncovered,
 )
 from pathfleet.core.history.folding import whole_causes
-from pathfleet.decoding import decoded
 
 _SCHEMA: Final = (
     # `brief` is the episode as an outage, so that a list need not read each LUN and guest
@@ -173,7 +172,7 @@ def _rows(db: Connection, since: int) -> list[_Row]:
 def _whole(db: Connection, number: int) -> Episode:
     (packed,) = db.execute("SELECT CAST(whole AS BLOB) FROM episode_1 WHERE rowid = ?", (number,)).fetchone()
     try:
-        return decoded(zlib.decompress(packed or b""), Episode)
+        return msgspec.json.decode(zlib.decompress(packed or b""), type=Episode)
     except (zlib.error, *_UNDECODABLE):
         return _salvaged(db, number)
 
@@ -182,7 +181,7 @@ def _brief(db: Connection, number: int) -> Outage | None:
     """Return the short form of an episode, None if it is damaged."""
     (brief,) = db.execute("SELECT CAST(brief AS BLOB) FROM episode_1 WHERE rowid = ?", (number,)).fetchone()
     try:
-        return decoded(brief or b"", Outage)
+        return msgspec.json.decode(brief or b"", type=Outage)
     except _UNDECODABLE:
         return None
 

@@ -31,7 +31,6 @@ from pathfleet.core.history.changes import (
 )
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.text import typed_names
-from pathfleet.decoding import decoded
 
 VERSION: Final = 1
 SCHEMA: Final = (
@@ -84,7 +83,7 @@ class Ids(dict[str, int]):
         if new := [name for name in dict.fromkeys(names) if name not in self and "\0" not in name]:
             self.db.execute("INSERT OR IGNORE INTO name (text) SELECT value FROM json_each(?)", (_json(new),))
             query = "SELECT json_group_object(text, name.id) FROM json_each(?) CROSS JOIN name ON text = value"
-            self.update(decoded(self.db.execute(query, (_json(new),)).fetchone()[0], dict[str, int]))
+            self.update(msgspec.json.decode(self.db.execute(query, (_json(new),)).fetchone()[0], type=dict[str, int]))
 
     def get_known(self, name: str) -> int | None:
         """Return the id of a name, None for an unknown one."""
@@ -132,7 +131,7 @@ def jump(db: Connection, now: int, seconds: int) -> None:
         ahead = db.execute("SELECT * FROM entry WHERE id >= ? ORDER BY id", (leap,)).fetchall()
         _delete(db, [(number, concerned) for number, _, concerned in ahead])
         for number, text, concerned in ahead:
-            change = decoded(text, Change)
+            change = msgspec.json.decode(text, type=Change)
             if number == leap:  # the time that the clock skipped never passed
                 change = replace(change, missed=max((change.missed or 0) + seconds, 0))
             _insert(db, min((number >> _NUMBERS) + seconds, now), change, concerned)
@@ -256,7 +255,7 @@ def record_causes(
     `unresolved` returns that field of its end.
     """
     query = "SELECT text, facts FROM present JOIN name ON id = lun WHERE node = 0"
-    known = {name: decoded(facts, Change) for name, facts in db.execute(query).fetchall()}
+    known = {name: msgspec.json.decode(facts, type=Change) for name, facts in db.execute(query).fetchall()}
     ids = Ids(db)
     for cause in causes:
         before = known.pop(cause.id, None)
@@ -307,7 +306,7 @@ def _insert(db: Connection, time: int, change: Change, concerned: str) -> None:
 
 
 def _ids_in(concerned: str) -> set[int]:
-    return {name for names in decoded(concerned, list[list[int]]) for name in names}
+    return {name for names in msgspec.json.decode(concerned, type=list[list[int]]) for name in names}
 
 
 def trim(db: Connection, now: int, *, size_limit: int) -> int:
@@ -370,8 +369,11 @@ def cause_entries(db: Connection, cause: str, first: int, last: int) -> dict[int
 def _with_names(db: Connection, rows: Iterable[tuple[int, str, str]]) -> dict[int, CopiedEntry]:
     texts, entries = _Texts(db), {}
     for number, change, concerned in rows:
-        about = [[texts[name] if name else "" for name in names] for names in decoded(concerned, list[list[int]])]
-        entries[number] = CopiedEntry(number >> _NUMBERS, decoded(change, Change), about)
+        about = [
+            [texts[name] if name else "" for name in names]
+            for names in msgspec.json.decode(concerned, type=list[list[int]])
+        ]
+        entries[number] = CopiedEntry(number >> _NUMBERS, msgspec.json.decode(change, type=Change), about)
     return entries
 
 
@@ -422,8 +424,8 @@ def find(db: Connection, query: Query, now: int) -> tuple[tuple[Entry, ...], int
     ids, same = Ids(db), dict[object, list[_Row]]()
     asked = {ids.get_known(name) for name in query.names}
     for number, text, concerned in rows:
-        nodes, luns, *_ = (_only(asked, names) for names in decoded(concerned, list[list[int]]))
-        change = decoded(text, Change)
+        nodes, luns, *_ = (_only(asked, names) for names in msgspec.json.decode(concerned, type=list[list[int]]))
+        change = msgspec.json.decode(text, type=Change)
         # paths of one failure can be lost in several steps, each with other LUNs
         is_step = change.kind == "lun" and change.before != change.after and change.tag != SIMULATED
         key = (change.before, change.after, tuple(nodes)) if is_step else (replace(change, missed=None), concerned)
@@ -443,7 +445,7 @@ def extent(db: Connection) -> tuple[int | None, int]:
 def gaps(db: Connection, since: int) -> Iterator[tuple[int, int]]:
     """Yield the start and the end of each gap that ended after a time."""
     for number, text, _ in _rows(db, (_GAP,), since << _NUMBERS, _LAST):
-        gap, end = decoded(text, Change), number >> _NUMBERS
+        gap, end = msgspec.json.decode(text, type=Change), number >> _NUMBERS
         yield end - gap.gap_seconds, end
 
 
@@ -453,8 +455,8 @@ def causes(db: Connection, since: int) -> list[Entry]:
 
     @cache
     def entry(text: str, nodes: str) -> Entry:
-        names = tuple(typed_names.in_order(texts[node] for node in decoded(nodes, list[int])))
-        return Entry(**asdict(decoded(text, Change)), time=0, first=0, nodes=names)
+        names = tuple(typed_names.in_order(texts[node] for node in msgspec.json.decode(nodes, type=list[int])))
+        return Entry(**asdict(msgspec.json.decode(text, type=Change)), time=0, first=0, nodes=names)
 
     later = (
         "SELECT id, change, substr(about, 2, instr(about, ']') - 1) FROM entry"

@@ -14,7 +14,6 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet.api.client.own_agent import check_listener
-from pathfleet.decoding import decoded
 from pathfleet.errors import Malformed, Unreachable
 from pathfleet.network.handshake import closing_trace
 
@@ -120,8 +119,8 @@ class Agent(Struct, frozen=True):
     def _decoded(self, status: int, body: bytes, kind: type[T]) -> T | Failure:
         try:
             if status != 200:
-                return decoded(body, Failure)
-            reply: _Reply[T] = decoded(body, _Reply[kind], strict=False)  # type: ignore[valid-type]
+                return msgspec.json.decode(body, type=Failure)
+            reply: _Reply[T] = msgspec.json.decode(body, type=_Reply[kind], strict=False)  # type: ignore[valid-type]
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise Malformed(f"{self.name} returned invalid data (status {status}): {error}") from error
         if self.warn:

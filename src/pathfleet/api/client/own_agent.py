@@ -19,7 +19,6 @@ from urllib.parse import quote, urlencode
 import msgspec
 from msgspec import Struct
 
-from pathfleet.decoding import decoded
 from pathfleet.errors import Unreachable
 from pathfleet.settings import Settings
 from pathfleet.system.process.unix_socket import peer_user
@@ -108,7 +107,7 @@ class OwnAgent:
         try:
             target = "/".join(("/api2/json", *(quote(part, safe="") for part in path)))
             if body := self._body(f"{target}?{urlencode(query, doseq=True)}", seconds):
-                return decoded(decoded(body, _Reply).data, kind, strict=False)
+                return msgspec.json.decode(msgspec.json.decode(body, type=_Reply).data, type=kind, strict=False)
         except TimeoutError:
             self.waited += seconds
         except (OSError, ValueError, RecursionError, msgspec.DecodeError, Unreachable):

@@ -20,7 +20,6 @@ from pathfleet.__about__ import __version__
 from pathfleet.capture.bundle.model import CAPTURES_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture, paths
 from pathfleet.core.maps.maps import PathGroup
 from pathfleet.core.maps.nvme import NvmePath
-from pathfleet.decoding import decoded
 from pathfleet.errors import CannotTell, PathfleetError
 
 START: Final = b'{"pathfleet-bundle":'
@@ -70,14 +69,14 @@ def read(first: bytes, stream: io.BufferedIOBase) -> Iterator[Capture]:
     """Yield the captures after the `first` line, and read no further. Raises CannotTell and errors of the stream."""
     number = 1
     try:
-        head = decoded(first, _Head)
+        head = msgspec.json.decode(first, type=_Head)
         if head.pathfleet_bundle != VERSION:
             raise CannotTell(f"the bundle has version {head.pathfleet_bundle}; upgrade pathfleet to read it")
         if not 0 < head.captures <= CAPTURES_LIMIT:
             raise CannotTell(f"a bundle must have 1 to {CAPTURES_LIMIT} captures")
         for line in _checked(stream, head.captures):
             number += 1
-            yield _typed(decoded(line, Capture))
+            yield _typed(msgspec.json.decode(line, type=Capture))
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise CannotTell(f"line {number}: the bundle is cut off or damaged: {error}") from error
 

@@ -16,7 +16,6 @@ from pathfleet.capture.outputs.wrapped_search import PAGER, Pasted, omission, ru
 from pathfleet.capture.sysfs.tree import Tree
 from pathfleet.core.maps import nvme
 from pathfleet.core.maps.maps import Map, PathGroup
-from pathfleet.decoding import decoded
 from pathfleet.errors import CannotTell
 
 #: The list names no namespaces, so a subsystem stands for them. Its WWID is this and its NQN.
@@ -189,7 +188,7 @@ def _json(output: Output) -> list[_Listed]:
     start, end = re.search(r'(?:\[\s*+)?\{\s*+"', output.text), re.match(r"(?s:.*)[\]}]\s*+[\]}]", output.text)
     text = output.text[start.start() : end.end()] if start and end else output.text.strip()
     try:
-        hosts = decoded(text if text[:1] == "[" else f"[{text}]", list[_Host])
+        hosts = msgspec.json.decode(text if text[:1] == "[" else f"[{text}]", type=list[_Host])
     except (msgspec.DecodeError, RecursionError) as error:
         raise CannotTell(output.at(output.line, f"the JSON of `nvme list-subsys` is invalid: {error}")) from error
     if start and end and re.search(r'" ?:', output.text[: start.start()] + output.text[end.end() :]):

@@ -9,7 +9,6 @@ from typing import Final, Self
 import msgspec
 from msgspec import Struct
 
-from pathfleet.decoding import decoded
 from pathfleet.errors import SettingsError
 
 _LIMIT: Final = 64 * 1024
@@ -39,7 +38,7 @@ class Token(Struct, frozen=True):
         line = text.strip()[:_LIMIT]
         try:
             content = base64.b64decode(line + "=" * (-len(line) % 4), altchars=b"-_", validate=True)
-            token = decoded(content, cls)
+            token = msgspec.json.decode(content, type=cls)
             if not re.fullmatch(r"[0-9]{1,20}", token.ident) or not token.endpoints:
                 raise ValueError  # noqa: TRY301
         except (ValueError, msgspec.MsgspecError) as error:

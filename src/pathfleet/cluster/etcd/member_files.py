@@ -17,7 +17,6 @@ from msgspec import Struct
 from pathfleet.atomic_files import replace_file
 from pathfleet.cluster.etcd.join_token import CLIENT
 from pathfleet.cluster.etcd.members import Cluster, Member, at
-from pathfleet.decoding import decoded
 from pathfleet.errors import StoreError
 from pathfleet.store.etcd.url import PREFIX, Address, parse
 from pathfleet.system.process.certificates import Authority, Pair
@@ -88,7 +87,7 @@ class Machine(Struct, frozen=True):
     def record(self) -> Record | None:
         """Return the record, or None if this node is not a member. Raises StoreError."""
         try:
-            return decoded((self.directory / "node.json").read_bytes(), Record)
+            return msgspec.json.decode((self.directory / "node.json").read_bytes(), type=Record)
         except FileNotFoundError:
             return None
         except (OSError, msgspec.DecodeError) as error:

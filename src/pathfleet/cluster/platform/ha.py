@@ -26,7 +26,6 @@ from pathfleet.core.fabric.ha.plan import Plan
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric.model.ids import node_id, nodes_among
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.decoding import decoded
 from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.store import File, Store, change_file
 from pathfleet.stored import Form
@@ -52,7 +51,9 @@ class Claim(Struct, frozen=True):
         return latest if latest and (latest.id, latest.start) == (self.window, self.start) else None
 
 
-_FORM: Final = Form(_FILE, lambda content: decoded(content, Claim), "the owner of HA's maintenance mode is unknown")
+_FORM: Final = Form(
+    _FILE, lambda content: msgspec.json.decode(content, type=Claim), "the owner of HA's maintenance mode is unknown"
+)
 
 
 async def manager(store: Store) -> Manager:

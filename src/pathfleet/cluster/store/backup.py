@@ -16,7 +16,6 @@ from pathfleet.cluster.store import losses, store_files
 from pathfleet.core.config import configuration, record
 from pathfleet.core.report import notes
 from pathfleet.core.wire.wire import Time
-from pathfleet.decoding import decoded
 from pathfleet.errors import Busy, Malformed
 from pathfleet.store import Store
 
@@ -94,10 +93,10 @@ def encode(backup: Backup) -> bytes:
 def decode(text: str, name: str) -> Backup:
     """Return the backup in the file `name`. Raises Malformed."""
     try:
-        version = decoded(text, _Head).version
+        version = msgspec.json.decode(text, type=_Head).version
         if version > VERSION:
             raise Malformed(f"{name} is a backup of version {version}, which needs a later release; upgrade pathfleet")
-        backup = decoded(text, Backup)
+        backup = msgspec.json.decode(text, type=Backup)
     except (msgspec.DecodeError, RecursionError) as error:
         raise Malformed(f"{name} is damaged, or not a file of `pathfleet store backup`: {error}") from error
     if backup.sha256 != _checksum(backup):

@@ -16,7 +16,6 @@ from msgspec.structs import replace
 from pathfleet.core.config import configuration, proxmox
 from pathfleet.core.text.words import and_more
 from pathfleet.core.wire.wire import Time
-from pathfleet.decoding import decoded
 from pathfleet.errors import Refused
 from pathfleet.stored import Form
 
@@ -126,7 +125,7 @@ def salvaged(content: bytes) -> Record:
     found: dict[int, Change] = {}
     for entry in _ENTRY.findall(content):
         with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            change = decoded(entry, Change)
+            change = msgspec.json.decode(entry, type=Change)
             found[change.id] = change
     return Record(tuple(found[number] for number in sorted(found)))
 

@@ -14,7 +14,6 @@ from pathfleet.core.fabric.model.ids import nodes_among
 from pathfleet.core.fabric.outage_log import KEPT_SECONDS
 from pathfleet.core.fabric.window_outages import WindowOutage
 from pathfleet.core.wire.wire import Time
-from pathfleet.decoding import decoded
 from pathfleet.errors import ValueTooBig
 from pathfleet.stored import Form
 
@@ -101,7 +100,7 @@ class _File(Struct, frozen=True):
 
 
 def _decoded(content: bytes) -> tuple[Window, ...]:
-    found = decoded(content, _File).windows
+    found = msgspec.json.decode(content, type=_File).windows
     return _unpacked(found) if isinstance(found, bytes) else found
 
 
@@ -117,7 +116,7 @@ def decode(content: bytes | None, *, to_change: bool = False) -> tuple[Window, .
 
 def _unpacked(packed: bytes) -> tuple[Window, ...]:
     text = lzma.LZMADecompressor(lzma.FORMAT_XZ, _JSON_LIMIT).decompress(packed, _JSON_LIMIT)
-    return decoded(text, tuple[Window, ...])
+    return msgspec.json.decode(text, type=tuple[Window, ...])
 
 
 def encode(windows: Iterable[Window], now: float) -> bytes:

@@ -9,6 +9,7 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+import msgspec
 from msgspec import Raw, Struct
 from msgspec.structs import astuple, force_setattr, replace
 
@@ -21,7 +22,6 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.maps.nvme import SubsystemFacts
 from pathfleet.core.wire.reasons import Unread
 from pathfleet.core.wire.wire import Bytes, Count, Time
-from pathfleet.decoding import decoded
 
 #: The `uuid` of a holder that is a ZFS pool. Its `device` is the name of the pool.
 ZFS = "ZFS-"
@@ -262,9 +262,9 @@ def decode(document: bytes | Raw) -> NodeFacts:
 
     Decodes one disk after the other and shares their texts, because a process keeps most memory that it once needed.
     """
-    pieces = decoded(document, _Pieces)
+    pieces = msgspec.json.decode(document, type=_Pieces)
     share: Callable[[Any, Any], Any] = {}.setdefault
-    fields = (astuple(decoded(each, Disk)) for each in pieces.disks or ())
+    fields = (astuple(msgspec.json.decode(each, type=Disk)) for each in pieces.disks or ())
     disks = tuple(Disk(*map(share, each, each)) for each in fields)
     return replace(NodeFacts(*astuple(pieces)), disks=None if pieces.disks is None else disks)
 

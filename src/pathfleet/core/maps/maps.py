@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
 import msgspec
 from msgspec import Struct
 
-from pathfleet.decoding import decoded
 from pathfleet.errors import CannotTell, CutShort
 
 #: What multipathd prints for an unknown value.
@@ -186,7 +185,7 @@ class Replies:
                 self._learn(_first_maps(reply))
         if self._of_words and b"\\" not in reply:
             with suppress(*_UNDECODABLE):
-                return cast("_ManyMaps", decoded(reply, self._of_words)).maps
+                return cast("_ManyMaps", msgspec.json.decode(reply, type=self._of_words)).maps
         maps, self._of_words = decode(reply), None
         self._learn(maps)
         return maps

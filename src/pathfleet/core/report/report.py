@@ -22,7 +22,6 @@ from msgspec import Meta, Struct
 from pathfleet.core.maps.health import Health, Verdict, rank
 from pathfleet.core.wire import wire
 from pathfleet.core.wire.wire import Bytes, Content, Count, Time
-from pathfleet.decoding import decoded
 from pathfleet.errors import Malformed, Torn
 
 #: The key of the report. Its further chunks are `multipath.1`, ...
@@ -184,7 +183,7 @@ def unpack(packed: bytes) -> dict[str, MapReport]:
     """Return the maps of a packed form. Raises Malformed."""
     try:
         stream = zlib.decompressobj()
-        columns = decoded(stream.decompress(packed, _UNPACKED_LIMIT), _Columns)
+        columns = msgspec.json.decode(stream.decompress(packed, _UNPACKED_LIMIT), type=_Columns)
         if not stream.eof:
             raise Malformed(_TOO_LARGE if stream.unconsumed_tail else "the packed report does not end")
         if sum(count for *_, count in columns.wwid) > MAPS_LIMIT or len(columns.state) > MAPS_LIMIT:

@@ -16,7 +16,6 @@ from pathfleet.core.storage.log_task import ReadLog
 from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask
 from pathfleet.core.storage.store_tasks import AnyStoreTask
 from pathfleet.core.storage.tasks import AnyTask, Task
-from pathfleet.decoding import converted
 from pathfleet.errors import BadRequest, BadValue, Malformed, PathfleetError
 
 R = TypeVar("R")
@@ -114,6 +113,6 @@ def answer_in(reply: Reply, task: Task[R], where: str | None) -> R:
         kind = _KINDS.get(reply.error.code, PathfleetError)
         raise kind(begin + reply.error.message[:_MESSAGE_LIMIT])
     try:
-        return converted(reply.answer, task.result(), strict=False)
+        return msgspec.convert(reply.answer, task.result(), strict=False)
     except (msgspec.ValidationError, RecursionError) as error:
         raise Malformed(f"{begin}the executor returned an invalid result: {error}") from error

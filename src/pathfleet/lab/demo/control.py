@@ -15,7 +15,6 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet.core.text import typed_names
-from pathfleet.decoding import decoded
 from pathfleet.errors import PathfleetError, SettingsError
 from pathfleet.lab.fabric import timeline
 from pathfleet.lab.fabric.faults import inflict, relieve
@@ -103,7 +102,7 @@ class Control:
     def answer(self, line: bytes) -> Answer:
         """Return the answer to a line. An invalid question gets an error, not an exception."""
         try:
-            return self.do(decoded(line, Question))
+            return self.do(msgspec.json.decode(line, type=Question))
         except (PathfleetError, ValueError, RecursionError) as error:
             return Answer(error=str(error))
 
@@ -184,7 +183,7 @@ def ask(address: Path, question: Question) -> Answer:
                 raise SettingsError(f"the lab at {address} belongs to user {user}; name your own with --directory")
             connection.sendall(line)
             with connection.makefile("rb") as reader:
-                answer = decoded(reader.readline(), Answer)
+                answer = msgspec.json.decode(reader.readline(), type=Answer)
     except (OSError, msgspec.DecodeError) as error:
         raise SettingsError(
             f"no lab responds at {address} ({error}); start one with `pathfleet demo`, or name it with --directory"

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Final, Literal
 
 import httpx2
+import msgspec
 from msgspec import Struct
 
 from pathfleet.core.wire.etcd.upkeep import CORRUPT, MAKE_ROOM, NOSPACE, REPAIR
-from pathfleet.decoding import decoded
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store.etcd.url import Address
 
@@ -97,7 +97,7 @@ def unreadable(address: Address, what: str, file: Path | None, error: Exception)
 def refusal(address: Address, status: int, content: bytes | bytearray) -> Exception:
     """Return the error for a response other than 200."""
     try:
-        error = decoded(content, _Error)
+        error = msgspec.json.decode(content, type=_Error)
     except ValueError:
         return Trouble(no_gateway(status, content), rounds=1 if status < 500 else math.inf)
     if isinstance(nested := error.error, _Error):

@@ -20,7 +20,6 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet import saved
-from pathfleet.decoding import decoded
 from pathfleet.errors import StoreError, StoreUnavailable
 from pathfleet.network.handshake import closing_trace
 from pathfleet.store.etcd.errors import (
@@ -266,10 +265,10 @@ class Gateway:
                     continue
                 *lines, rest = rest.split(b"\n")
                 for line in filter(None, lines):
-                    piece = decoded(line, _Line)
+                    piece = msgspec.json.decode(line, type=_Line)
                     if piece.error is not None:
                         raise Trouble(f"{piece.error.message[:200]!r}")  # noqa: TRY301
-                    yield decoded(piece.result, kind, strict=False)
+                    yield msgspec.json.decode(piece.result, type=kind, strict=False)
         except Trouble as error:
             trouble = error
         except CONNECTION_ERRORS as error:
@@ -330,7 +329,7 @@ class Gateway:
         if response.status_code != 200:
             raise refusal(self._address, response.status_code, answer)
         try:
-            return decoded(answer, kind, strict=False)
+            return msgspec.json.decode(answer, type=kind, strict=False)
         except ValueError as error:
             raise Trouble(no_gateway(200, answer), rounds=1) from error
 

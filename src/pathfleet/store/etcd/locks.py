@@ -14,7 +14,6 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from pathfleet.decoding import decoded
 from pathfleet.errors import LockBusy, StoreError
 from pathfleet.store.common.contract import within_lease
 from pathfleet.store.common.processes import is_abandoned, scope
@@ -177,7 +176,7 @@ class Locks:
 
 def _who(holder: KeyValue) -> _Holder:
     try:
-        return decoded(holder.value, _Holder)
+        return msgspec.json.decode(holder.value, type=_Holder)
     except ValueError:
         return _Holder()
 

@@ -7,9 +7,8 @@ from __future__ import annotations
 
 from typing import Any, Self
 
+import msgspec
 from msgspec import Struct, field
-
-from pathfleet.decoding import decoded
 
 
 class Header(Struct, frozen=True):
@@ -66,7 +65,7 @@ class Wrote(Struct, frozen=True):
     def read(cls, kv: KeyValue) -> Self:
         """Return the record at a key, or an empty one if another program wrote the key."""
         try:
-            return decoded(kv.value, cls)
+            return msgspec.json.decode(kv.value, type=cls)
         except ValueError:
             return cls()
 

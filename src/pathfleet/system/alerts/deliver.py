@@ -20,7 +20,6 @@ from msgspec import Struct
 from pathfleet.core.alerts.record import Message
 from pathfleet.core.alerts.routes import PROXMOX, Route
 from pathfleet.core.alerts.text.length import cut, shortened_to
-from pathfleet.decoding import decoded
 from pathfleet.errors import PathfleetError, Refused
 from pathfleet.system.alerts.standby import Standby
 from pathfleet.system.process.program import NotDone, ended
@@ -139,7 +138,7 @@ async def _run(
         began = time.monotonic()
         try:
             if result := await standby.exchange(letter, deadline_seconds):
-                return decoded(result, Result)
+                return msgspec.json.decode(result, type=Result)
         except (TimeoutError, msgspec.DecodeError):
             return Result(TOO_BUSY)
         deadline_seconds -= time.monotonic() - began
@@ -151,7 +150,7 @@ async def _run(
             environment=_environment(),
             given=letter,
         )
-        return decoded(done.out, Result)
+        return msgspec.json.decode(done.out, type=Result)
     except NotDone as error:  # the child reports a service that hangs before this deadline
         return Result(str(error) if time.monotonic() < until else TOO_BUSY)
     except msgspec.DecodeError:  # the output of the child can contain the URL

@@ -30,7 +30,6 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.record import Message
 from pathfleet.core.alerts.routes import LOCAL_ROOT
-from pathfleet.decoding import decoded
 from pathfleet.system.alerts.deliver import TOO_BUSY, Letter
 from pathfleet.system.alerts.progress import Progress
 
@@ -52,7 +51,7 @@ _OWN_HEADERS: Final = re.compile(
 def main() -> None:
     """Deliver the letter on the standard input, and write the result to the standard output."""
     gc.disable()  # the process is short, and collections slow the import of Apprise
-    letter = decoded(sys.stdin.buffer.read(), Letter)
+    letter = msgspec.json.decode(sys.stdin.buffer.read(), type=Letter)
     progress = Progress(letter.message)
     work = ThreadPoolExecutor(1).submit(_tried, letter, progress)
     try:

@@ -17,7 +17,8 @@ from contextlib import suppress
 from importlib import import_module
 from typing import Final, NoReturn
 
-from pathfleet.decoding import decoded
+import msgspec
+
 from pathfleet.system.alerts import delivery_process
 from pathfleet.system.alerts.deliver import Letter
 
@@ -31,7 +32,7 @@ def main() -> None:
     gc.disable()  # collections slow the import of Apprise
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # the kernel reaps the forks
     with socket.socket(fileno=os.dup(sys.stdin.fileno())) as control:
-        _load(decoded(sys.stdin.buffer.readline(), list[str]))
+        _load(msgspec.json.decode(sys.stdin.buffer.readline(), type=list[str]))
         gc.freeze()  # so that a fork collects only its own objects
         control.sendall(b".")
         while True:

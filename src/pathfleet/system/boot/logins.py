@@ -12,7 +12,6 @@ from msgspec.structs import replace
 
 from pathfleet.core.facts.boot.facts import ENTRIES, ISCSI, ONE_RECORD, Login, Session, ip_of
 from pathfleet.core.facts.boot.outlook import ISCSID_CONF
-from pathfleet.decoding import decoded
 from pathfleet.system.boot.files import CONFIG, DATABASES, DISCOVERY, FABRICS
 
 #: `TARGET/ADDRESS,PORT,TPGT/IFACE`, or the old `TARGET/ADDRESS,PORT` (open-iscsi, usr/idbm.c).
@@ -124,7 +123,7 @@ def entries(texts: Mapping[str, str], unread: dict[str, str]) -> Iterator[Login]
     lines = _lines(texts.get(DISCOVERY, ""))
     found = [(DISCOVERY, f"line {number} of {DISCOVERY}", options) for number, options in lines]
     try:
-        hosts = decoded(texts.get(CONFIG, "").strip().encode() or b"[]", tuple[_Host, ...])
+        hosts = msgspec.json.decode(texts.get(CONFIG, "").strip().encode() or b"[]", type=tuple[_Host, ...])
     except (msgspec.DecodeError, UnicodeError):
         unread.setdefault(ENTRIES, f"{CONFIG} is not understood")
         hosts = ()

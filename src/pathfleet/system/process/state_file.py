@@ -15,7 +15,6 @@ from typing import Final, Generic, TypeVar
 import msgspec
 
 from pathfleet.atomic_files import Directory, Disk, DiskTrouble
-from pathfleet.decoding import decoded
 from pathfleet.errors import SettingsError
 from pathfleet.system.process.deadlines import waited
 
@@ -75,7 +74,7 @@ class StateFile(Generic[T]):
             ) from error
 
     def _decode(self, text: bytes) -> T:
-        return decoded(text, self._kind)
+        return msgspec.json.decode(text, type=self._kind)
 
     def _read(self, directory: Directory) -> T | None:
         try:

@@ -15,7 +15,6 @@ from pathfleet.core.facts import node_facts
 from pathfleet.core.storage import messages
 from pathfleet.core.storage.messages import Reply
 from pathfleet.core.storage.tasks import Task
-from pathfleet.decoding import decoded
 from pathfleet.errors import Malformed, Unreachable
 from pathfleet.system.process.unix_socket import peer_user
 
@@ -58,10 +57,10 @@ class Executor:
         document = await self._document(task)
         with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             # directly, because the facts of many disks take megabytes as dictionaries
-            if (reply := decoded(document, _Unread)).error is None:
+            if (reply := msgspec.json.decode(document, type=_Unread)).error is None:
                 if task.result() is node_facts.NodeFacts:
                     return cast("R", node_facts.decode(reply.answer))
-                return decoded(reply.answer, task.result(), strict=False)
+                return msgspec.json.decode(reply.answer, type=task.result(), strict=False)
         return messages.answer_in(self._reply(document), task, None)
 
     def do_in_thread(self, task: Task[R]) -> R:
@@ -90,7 +89,7 @@ class Executor:
 
     def _reply(self, document: bytes) -> Reply:
         try:
-            return decoded(document, Reply)
+            return msgspec.json.decode(document, type=Reply)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise Malformed(f"invalid reply from the executor at {self._socket}: {error}") from error
 

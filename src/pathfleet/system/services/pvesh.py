@@ -9,7 +9,6 @@ import msgspec
 from msgspec.structs import replace
 
 from pathfleet.core.storage.proxmox_tasks import PATHS, SETTABLE, ChangeProxmox
-from pathfleet.decoding import decoded
 from pathfleet.errors import BadRequest, Busy, Conflict, Malformed, NotFound, PathfleetError, Refused
 from pathfleet.system.process import program
 from pathfleet.system.process.program import Ended, Runner
@@ -59,7 +58,7 @@ class Pvesh:
         if found.code != 0:
             raise _error(task, found)
         try:
-            return decoded(found.out, dict[str, object]).get("type")
+            return msgspec.json.decode(found.out, type=dict[str, object]).get("type")
         except msgspec.DecodeError as error:
             raise Malformed(f"`pvesh get {path}` printed no JSON object: {error}") from error
 

@@ -13,7 +13,6 @@ from msgspec import Struct
 from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.wire import sections
-from pathfleet.decoding import decoded
 
 _QUEUE: Final = "ha/crm_commands"
 _STATUS: Final = "ha/manager_status"
@@ -65,7 +64,7 @@ class Manager:
 
     def __init__(self, files: Mapping[str, bytes]) -> None:
         try:
-            status, self.is_readable = decoded(files.get(_STATUS, b""), _Status, strict=False), True
+            status, self.is_readable = msgspec.json.decode(files.get(_STATUS, b""), type=_Status, strict=False), True
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             status, self.is_readable = _Status(), False
         self._status, self.timestamp, self.nodes = status, status.timestamp, status.node_status
