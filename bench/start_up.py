@@ -14,7 +14,7 @@ from pathlib import Path
 
 from bench.row import Row
 from bench.timing import Contender, take_turns
-from pathfleet.api.client.own_agent import OwnAgent
+from pathfleet.api.client.ask import Asker
 from pathfleet.core.fabric.answers.messages import Summary
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.clock import Clock
@@ -63,7 +63,7 @@ async def _agent(stack: AsyncExitStack) -> dict[str, str]:
 
 
 def _is_well(environment: Mapping[str, str]) -> bool:
-    found = OwnAgent(load(environment=environment)).get(("cluster", "multipath", "summary"), Summary)
+    found = Asker(load(environment=environment)).of_agent("summary", Summary)
     if found is None or found.state == "UNKNOWN":  # a node is online before its first report
         return False
     return f" optimal={_LUNS};" in found.performance and f" online={_NODES};" in found.performance

@@ -7,12 +7,12 @@ import tomllib
 from pathlib import Path
 
 import pathfleet
-from pathfleet.api.client.client import Client
 from pathfleet.core.view.view import Status
 from pathfleet.errors import PathfleetError
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file
 from tests.capture.hosts import UP, cells, listing
+from tests.cli.api import AsyncClient
 from tests.cli.commands import run_beside
 from tests.patience import until
 
@@ -27,7 +27,7 @@ async def test_the_examples_run_and_a_bundle_has_what_the_agent_reads(tmp_path, 
         async with Demo.prepared(san_file.find("demo"), Path(directory, "lab")).running(), asyncio.timeout(120):
             monkeypatch.setenv("PATHFLEET_CONFIG", settings := f"{directory}/lab/pve1.toml")
             # not `read_cluster`: without an agent it reads the store, which can be ahead of the agent's view
-            agent = Client(Path(tomllib.loads(await asyncio.to_thread(Path(settings).read_text))["api-socket"]))
+            agent = AsyncClient(Path(tomllib.loads(await asyncio.to_thread(Path(settings).read_text))["api-socket"]))
             live = await until(
                 lambda: agent.get(("cluster", "multipath", "status"), Status),
                 lambda status: [each.maps_known for each in status.nodes] == [True] * 4,

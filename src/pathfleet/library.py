@@ -13,13 +13,13 @@ from msgspec.structs import replace
 
 from pathfleet.agent.maps.own_maps import collector as collector  # noqa: PLC0414 - also a name of this module
 from pathfleet.api.client.ask import Asker
-from pathfleet.api.client.client import Client
-from pathfleet.api.client.own_agent import AGENT_SECONDS
+from pathfleet.api.client.client import AGENT_SECONDS, Client
 from pathfleet.core.maps.listing import Answer, with_io_errors, with_other_luns, with_stalls
 from pathfleet.core.matrix.column import UNREAD_STATE
 from pathfleet.core.view.view import Status
 from pathfleet.errors import BadRequest, PathfleetError
 from pathfleet.settings import Settings, load
+from pathfleet.system.process.deadlines import begun
 
 if TYPE_CHECKING:
     from pathfleet.capture.audit.audit import Audit
@@ -91,7 +91,7 @@ async def maps_of(current: Settings, paths_expected: Mapping[str, int] | None = 
     if found.maps and os.path.exists(current.api_socket_file):  # noqa: PTH110, ASYNC240 - Path raises without access
         client = Client(current.api_socket_file, deadline_seconds=AGENT_SECONDS)
         try:
-            rows = await client.get(("nodes", current.node, "disks", "multipath"), list[_Examined])
+            rows = await begun(lambda: client.get(("nodes", current.node, "disks", "multipath"), list[_Examined]))
             found = with_other_luns(found, {row.wwid for row in rows if row.other_lun}.__contains__)
             found = with_io_errors(found, frozenset(row.wwid for row in rows if row.io_errors))
             found = with_stalls(found, {row.wwid for row in rows if row.stalled})

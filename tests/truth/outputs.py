@@ -90,10 +90,10 @@ class Recorded(WatchedHistory):
         if self._cluster.agents:
             await self._run_commands()
 
-    async def _post(self, path, *_, **__):
+    def _get(self, path, *_):
         if path[-1] != "alerts":
             raise Unreachable("no agent runs here")
-        return await self._reader.overview()
+        return asyncio.run(self._reader.overview())
 
     async def _facts(self, node):
         if node not in self._cluster.agents:
@@ -109,7 +109,7 @@ class Recorded(WatchedHistory):
             first.write_bytes(now.read_bytes())
         with pytest.MonkeyPatch.context() as patch, without_threads():
             patch.setattr(Peers, "facts", staticmethod(self._facts))
-            patch.setattr(Client, "post", staticmethod(self._post))
+            patch.setattr(Client, "get", staticmethod(self._get))
             async with Shell(self._cluster, self._directory).running() as shell:
                 for command in islice(self._commands, _COMMANDS_PER_STEP):
                     line = command.format(now=now, first=first, partial=partial, lun=self._san.topology.luns[0].wwid)

@@ -12,9 +12,9 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
-from pathfleet.api.client.client import Client
 from pathfleet.errors import PathfleetError
 from pathfleet.lab.demo.demo import Demo
+from tests.cli.api import AsyncClient
 from tests.cli.commands import Ran, run
 from tests.truth.timelapse import beside
 
@@ -113,7 +113,7 @@ async def _matrix(socket: Path, node: str, cells: list[tuple[str, str]]) -> Read
     """Read the data of a node's web UI."""
     reader = f"API and web UI of {node}"
     try:
-        status: Any = await Client(socket).get(("cluster", "multipath", "status"), dict)
+        status: Any = await AsyncClient(socket).get(("cluster", "multipath", "status"), dict)
     except PathfleetError as error:
         return Reading(reader, None, healthy=False, text=str(error))
     return of_matrix(reader, status, cells)
@@ -134,7 +134,7 @@ async def _luns(socket: Path, cells: list[tuple[str, str]]) -> Reading:
     on: dict[tuple[str, str], Any] = {}
     for wwid in {wwid for _, wwid in cells}:
         try:
-            lun: Any = await Client(socket).get(("cluster", "multipath", "lun"), dict, {"name": wwid})
+            lun: Any = await AsyncClient(socket).get(("cluster", "multipath", "lun"), dict, {"name": wwid})
         except PathfleetError as error:
             if str(error).startswith("no node reports a LUN"):
                 continue

@@ -14,9 +14,10 @@ from functools import cached_property
 
 import pytest
 
-from pathfleet.api.client.client import Client
+from pathfleet.api.client.client import Client, Success
 from pathfleet.cli.client.peers import Peers
 from pathfleet.cluster.config import drift
+from pathfleet.errors import Unreachable
 from pathfleet.lab.host.node import facts_of
 from pathfleet.lab.storage import executor
 from pathfleet.settings import Settings
@@ -64,13 +65,16 @@ class Desk:
     async def _effective(self, node):
         return await drift.effective(Multipathd(self._san.nodes[node].multipathd_socket))
 
-    async def _post(self, path, *_, **__):
-        """Reply as the API of an agent does."""
-        if path[-1] == "alerts":
-            return await self._reader.overview()
+    def _get(self, path, *_):
+        """Reply as the API of an agent does, but only about alerts."""
+        if path[-1] != "alerts":
+            raise Unreachable("no agent runs here")
+        return asyncio.run(self._reader.overview())
+
+    def _post(self, path, *_):
         *_, group, name, action = path
         assert (group, action) == ("routes", "test"), path
-        return await self._reader.test(name)
+        return Success(asyncio.run(self._reader.test(name)))
 
     @asynccontextmanager
     async def _shell(self):
@@ -79,6 +83,7 @@ class Desk:
         with pytest.MonkeyPatch.context() as patch, without_threads():
             for name, call in calls.items():
                 patch.setattr(Peers, name, staticmethod(call))
+            patch.setattr(Client, "get", staticmethod(self._get))
             patch.setattr(Client, "post", staticmethod(self._post))
             async with Shell(self._cluster, self._directory).running() as shell, asyncio.TaskGroup() as tasks:
                 followers = [

@@ -13,7 +13,6 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.agent.maps.device_names import DeviceNames, _current
-from pathfleet.api.client.client import Client
 from pathfleet.cli.lookup.describe import show
 from pathfleet.core.logs.binding import device_number
 from pathfleet.core.lookup.answer import NameMatch, NameMatches, NodeDevice
@@ -31,6 +30,7 @@ from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric.faults import inflict
 from pathfleet.lab.storage.lvm import Tools
 from pathfleet.system.maps.sysfs import Sysfs
+from tests.cli.api import AsyncClient
 from tests.cli.commands import run
 from tests.truth import timelapse
 from tests.truth.site import FC, ISCSI, NVME, topology
@@ -128,7 +128,7 @@ async def output(demo, line, code=0, **settings):
 
 
 def api(demo):
-    return Client(demo.settings_file("pve1").with_name("pve1.api"))
+    return AsyncClient(demo.settings_file("pve1").with_name("pve1.api"))
 
 
 async def search(demo, name):

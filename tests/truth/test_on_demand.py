@@ -6,11 +6,11 @@ import time
 
 import pytest
 
-from pathfleet.api.client.client import Client
 from pathfleet.core.fabric.answers.components import FabricDocument
 from pathfleet.core.report import notes
 from pathfleet.core.report.users import GUEST, User, Users
 from pathfleet.lab.fabric.faults import inflict
+from tests.cli.api import AsyncClient
 from tests.truth.admin import ISCSI, NVME, rehearse, site
 from tests.truth.site import in_lab
 from tests.truth.storages import SECOND, missing, write
@@ -53,7 +53,7 @@ async def test_a_declaration_ends_the_error_of_an_unused_lun_until_it_is_undone(
 @on_san(ISCSI, NVME)
 async def test_a_declaration_covers_only_its_array_and_no_lun_that_a_file_expects(admin):
     await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n\tnodes pve1,pve2\n")
-    found = await Client(admin.directory / "pve1.api").get(("cluster", "multipath", "fabric"), FabricDocument)
+    found = await AsyncClient(admin.directory / "pve1.api").get(("cluster", "multipath", "fabric"), FabricDocument)
     (first,) = {each.array for each in found.array_ports if "array1" in each.name or "array1" in each.array}
     await admin.types(f"fabric on-demand {first}")
     for lun in ("spare", "other", "vm1"):

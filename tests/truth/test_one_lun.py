@@ -13,7 +13,6 @@ from pathlib import Path
 import pytest
 from msgspec.structs import asdict
 
-from pathfleet.api.client.client import Client
 from pathfleet.cluster.alerts.conditions import Conditions
 from pathfleet.cluster.view.live import look
 from pathfleet.core.doctor.rules import BY_CODE
@@ -25,6 +24,7 @@ from pathfleet.errors import BadRequest, NotFound
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.store import open_store
+from tests.cli.api import AsyncClient
 from tests.cli.commands import run
 from tests.truth import timelapse
 from tests.truth.admin import rehearse
@@ -214,7 +214,7 @@ async def _commands(demo):
         assert page.partition("\nNODE")[2].count(" down ") == 2
         told, read = [json.loads(await output("status fast -o json", **how)) for how in ({}, {"api_socket": "/no"})]
         assert [each["paths"] for each in told["nodes"]] == [each["paths"] for each in read["nodes"]]
-        api = Client(demo.settings_file("pve1").with_name("pve1.api"))
+        api = AsyncClient(demo.settings_file("pve1").with_name("pve1.api"))
         assert (await api.get(("nodes", "pve2", "disks", "multipath", "fast"), dict))["name"] == "fast"
         for line in "status", "node pve2", "impact pve2", "maps":
             assert "fast" in await output(line), line

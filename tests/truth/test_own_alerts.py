@@ -8,10 +8,10 @@ import pytest
 
 from pathfleet.agent.report.loop import Agent
 from pathfleet.agent.report.publish import Publisher
-from pathfleet.api.client.client import Client
 from pathfleet.core.alerts import record
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store.sqlite.engine import SQLiteStore
+from tests.cli.api import AsyncClient
 from tests.truth.admin import rehearse, site
 from tests.truth.receivers import CHAT, PAGER, add_pager
 
@@ -59,7 +59,7 @@ def test_an_outage_without_the_store_is_shown_and_sent_and_ended(receivers):
         assert "pve2 has no path to 3 LUNs" in (await admin.types("status", on="pve2", code=69)).out
         await admin.types("status --one-line", on="pve2", code=2)
         await admin.types("status --one-line", on="pve1", code=3)
-        status = await Client(admin.directory / "pve2.api").get(("cluster", "multipath", "status"), dict)
+        status = await AsyncClient(admin.directory / "pve2.api").get(("cluster", "multipath", "status"), dict)
         assert {lun["nodes"]["pve2"]["state"] for lun in status["luns"]} == {"failed"}
         assert 'pathfleet_alert{id="own-paths:pve2"' in await metrics(admin, "pve2")
         assert 'pathfleet_alert_reported{id="own-paths:pve2"' in await metrics(admin, "pve2")
@@ -109,7 +109,7 @@ def test_an_agent_that_starts_without_the_store_sends_once_although_a_route_hang
         (page,) = receivers.pages()
         assert "VM 102 (mail)" in page.text
         await admin.types("status --one-line", on="pve2", code=2)
-        status = await Client(admin.directory / "pve2.api").get(("cluster", "multipath", "status"), dict)
+        status = await AsyncClient(admin.directory / "pve2.api").get(("cluster", "multipath", "status"), dict)
         assert {lun["cluster-state"] for lun in status["luns"]} == {"failed"}
         assert 'pathfleet_alert{id="own-paths:pve2"' in await metrics(admin, "pve2")
         receivers.hanging.clear()

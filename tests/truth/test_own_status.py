@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pathfleet.api.client.client import Client
+from tests.cli.api import AsyncClient
 from tests.truth.admin import rehearse, site
 
 pytestmark = pytest.mark.quick
@@ -29,7 +29,7 @@ def test_a_node_without_the_store_speaks_only_of_itself_and_explains_its_problem
         assert "Map it to the nodes again" in details.out
         assert (await admin.types("status nothing", on="pve2", code=69)).out == ""
 
-        last_read = await Client(admin.directory / "pve2.api").get(("cluster", "multipath", "status"), dict)
+        last_read = await AsyncClient(admin.directory / "pve2.api").get(("cluster", "multipath", "status"), dict)
         assert [each["code"] for each in last_read["problems"]] == ["store-unavailable", "lun-not-served"]
 
     rehearse(site(hosts=2), work)

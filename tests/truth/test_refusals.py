@@ -13,14 +13,13 @@ from pathfleet.core.history.changes import Copy
 from pathfleet.core.history.episodes import Episodes
 from pathfleet.core.history.faults import Wanted
 from pathfleet.lab.fabric.faults import inflict
-from pathfleet.library import maps_of
-from pathfleet.settings import load
+from pathfleet.library import read_node
 from tests.agent.outages import empty
 from tests.truth import admin
 from tests.truth.deadlines.impacts import DEADLINE_SECONDS
 from tests.truth.deadlines.store import Failure
 from tests.truth.site import ISCSI, in_lab
-from tests.truth.timelapse import in_simulated_time
+from tests.truth.timelapse import beside, in_simulated_time
 from tests.truth.two_hosts import messages_about, output, running
 from tests.upgrade import released
 
@@ -108,7 +107,7 @@ async def test_no_command_reassures_about_a_lun_whose_io_fails_or_stalls(tmp_pat
         await fleet.admin.breaks("array1-ct0-p0", "drop", wait=45)
         assert IS_FULL in (await fleet.admin.types("causes", code=2)).out
         assert "(stalled, degraded)" in await output(fleet, "status dm-0")
-        rows = {row.wwid: row for row in (await maps_of(load(fleet.settings_file("pve1")))).maps}
+        rows = {row.wwid: row for row in (await beside(lambda: read_node(fleet.settings_file("pve1")))).maps}
         assert (rows[fleet.admin.wwid("db")].io_errors, rows[fleet.admin.wwid("vm1")].stalled) == (True, True)
         for lun, mark in (("db", "I/O errors"), ("vm1", "stalled")):
             wwid = fleet.admin.wwid(lun)

@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 
 from pathfleet import core
-from pathfleet.api.client.client import Client
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.store import open_store
+from tests.cli.api import AsyncClient
 from tests.patience import until
 from tests.proxmox import demo as proxmox
 from tests.remedies.printed import name_of
@@ -109,7 +109,10 @@ async def _retirement_that_failed_halfway(admin):
 @case("work-unfinished", "storage grow")
 async def _agent_that_stopped_during_a_request(admin):
     await admin.breaks("vm1", "resize", "20G", wait=1)
-    map_, client = admin.demo.san.node("pve1").kernel.maps[admin.wwid("vm1")], Client(admin.directory / "pve2.api")
+    map_, client = (
+        admin.demo.san.node("pve1").kernel.maps[admin.wwid("vm1")],
+        AsyncClient(admin.directory / "pve2.api"),
+    )
     async with (
         open_store(f"sqlite://{admin.directory}/store/cluster.db", node="pve1") as store,
         store.lock("storage-vm1"),

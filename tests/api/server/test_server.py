@@ -383,7 +383,7 @@ async def test_a_request_that_is_canceled_in_its_handshake_closes_its_connection
     loop = asyncio.get_running_loop()
     with socket.create_server(("127.0.0.1", 0)) as hanging:
         hanging.setblocking(False)
-        agent = exchange.Agent("node pve7", "", 1000, f"https://127.0.0.1:{hanging.getsockname()[1]}")
+        agent = exchange.Agent("node pve7", "", 1000, f"https://127.0.0.1:{hanging.getsockname()[1]}", tls=False)
         request = asyncio.create_task(agent.ask(("version",), str, deadline_seconds=60))
         connection, _ = await loop.sock_accept(hanging)
         with connection:

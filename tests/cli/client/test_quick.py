@@ -13,9 +13,8 @@ import msgspec
 import pytest
 
 from pathfleet import library
-from pathfleet.api.client import ask, own_agent
-from pathfleet.api.client.client import Client
-from pathfleet.api.client.own_agent import SETTINGS_HEADER, OwnAgent, settings_mark
+from pathfleet.api.client import ask
+from pathfleet.api.client.client import SETTINGS_HEADER, Client, settings_mark
 from pathfleet.api.server.server import OPERATIONS
 from pathfleet.api.view import answers
 from pathfleet.api.view.matrix import ready
@@ -29,7 +28,6 @@ from pathfleet.core.wire import wire
 from pathfleet.errors import StoreError, Unreachable
 from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.settings import Settings
-from pathfleet.store import open_store
 from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.api.site import Speech, site
 from tests.cli.api import answering
@@ -42,7 +40,6 @@ pytestmark = pytest.mark.system
 
 WELL = Speech({"x": ("optimal", 2, 2), "y": ("optimal", 2, 2)})
 BROKEN = Speech({"x": ("degraded", 1, 2), "y": ("failed", 0, 2)})
-SUMMARY = ("cluster", "multipath", "summary")
 NOBODY = 65534
 
 
@@ -155,22 +152,10 @@ async def test_an_agent_without_the_summary_gives_its_status(tmp_path, monkeypat
 
 
 async def test_a_hung_agent_is_waited_for_once(tmp_path, monkeypatch, failed):
-    for module in (own_agent, ask):
-        monkeypatch.setattr(module, "AGENT_SECONDS", 0.2)
+    monkeypatch.setattr(ask, "AGENT_SECONDS", 0.2)
     async with answering(tmp_path / "api.sock", b"", hangs=True) as asked:
         assert (await run_beside("status", "--one-line", **failed)).code == 2
     assert len(asked) == 1
-
-
-async def test_the_functions_of_releases_do_not_wait_again_for_an_agent_that_was_tried(tmp_path, failed):
-    current = Settings(**failed)
-    tried = OwnAgent(current)
-    tried.waited = own_agent.AGENT_SECONDS
-    async with answering(tmp_path / "api.sock", b"", hangs=True) as asked, open_store(current.store_url) as store:
-        status = await library.seen(current, "status", Status, live.Live.document, tried=tried)
-        assert [lun.wwid for lun in status.luns] == ["y"]
-        assert [*(await library.look(store, current, tried=tried)).columns] == ["a"]
-    assert not asked
 
 
 @asynccontextmanager
@@ -232,10 +217,10 @@ async def test_another_user_is_the_agent_only_in_their_own_directory(tmp_path, f
     async with server:
         assert (await run_beside("status", "--one-line", **failed)).code == 2
         with pytest.raises(Unreachable, match=f"a process of user {NOBODY} listens"):
-            await Client(Path(failed["api_socket"])).get(("version",), dict)
+            await asyncio.to_thread(Client(Path(failed["api_socket"])).get, ("version",), dict)
         assert not any(asked)
         os.chown(tmp_path, NOBODY, -1)
-        await asyncio.to_thread(OwnAgent(Settings(**failed)).get, SUMMARY, Summary)
+        await asyncio.to_thread(ask.Asker(Settings(**failed)).of_agent, "summary", Summary)
         assert any(asked)
 
 

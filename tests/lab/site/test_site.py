@@ -6,13 +6,13 @@ import time
 import pytest
 
 from pathfleet.agent.traffic.recorder import IoRecorder
-from pathfleet.api.client.client import Client
 from pathfleet.cli.terminal import render
 from pathfleet.core.maps.listing import MapRow
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.fabric import Fabric
 from pathfleet.lab.site import story
+from tests.cli.api import AsyncClient
 from tests.lab.demos import furnished
 from tests.truth import timelapse
 from tests.truth.admin import Admin, without_threads
@@ -68,7 +68,7 @@ def test_every_node_has_the_past_once_and_it_leaves_the_present_alone(tmp_path, 
             assert admin.wwid("backup2") in (await admin.types(f"status {name}")).out
             assert "archive-01" in (await admin.types(f"history --lun {name}")).out
             assert admin.wwid("backup2") in (await admin.types(f"maps {name}")).out
-            row = await Client(tmp_path / "pve1.api").get(("nodes", "pve2", "disks", "multipath", name), MapRow)
+            row = await AsyncClient(tmp_path / "pve1.api").get(("nodes", "pve2", "disks", "multipath", name), MapRow)
             assert row.name == "archive-01"
         await admin.types(f"name set {admin.wwid('vm3')} scratch")
         await admin.types("name set array:0x204479a8f1459dc0 array1")

@@ -8,7 +8,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.api.client.exchange import Agent, Failure
+from pathfleet.api.client.client import Failure
+from pathfleet.api.client.exchange import Agent
 from pathfleet.api.client.forward import ANSWER_LIMIT, ROLE_HEADER, Peers, trusted
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.cluster.store.tokens import NODE, Role

@@ -6,12 +6,11 @@ The answer of an agent needs neither asyncio nor the store, so they are imported
 
 from __future__ import annotations
 
-import os
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from pathfleet.api.client.own_agent import AGENT_SECONDS, OwnAgent
+from pathfleet.api.client.client import AGENT_SECONDS, Client, NoAnswerInTime, OtherSettings, QueryValue, settings_mark
 from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
 
@@ -22,7 +21,6 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 _U = TypeVar("_U")
-_Value = str | int | Sequence[str]
 
 #: An agent may need `AGENT_SECONDS` for this number of nodes.
 _NODES: Final = 100
@@ -35,15 +33,20 @@ class Asker:
     """
 
     def __init__(self, current: Settings, opens: Callable[[], Store] | None = None) -> None:
-        self._current, self._opens = current, opens
-        self._agent, self._has_asked = OwnAgent(current), False
+        self._current = current
+        self._opens = opens
+        self._has_asked = False
+        #: An agent listens, but it has another node or store.
+        self._is_foreign = False
+        #: The time that was lost to an agent that hangs.
+        self._lost_seconds = 0.0
 
     def ask(
         self,
         route: str,
         kind: type[_T],
         of_store: Callable[[Store], Awaitable[_U]],
-        query: Mapping[str, _Value] = {},
+        query: Mapping[str, QueryValue] = {},
         *,
         more_seconds: float = 0,
     ) -> _T | _U:
@@ -64,11 +67,32 @@ class Asker:
         return asyncio.run(computed())
 
     def of_agent(
-        self, route: str, kind: type[_T], query: Mapping[str, _Value] = {}, *, more_seconds: float = 0
+        self, route: str, kind: type[_T], query: Mapping[str, QueryValue] = {}, *, more_seconds: float = 0
     ) -> _T | None:
-        """Return the answer of the agent, None unless it vouches for one in time."""
+        """Return the answer of the agent, None unless it vouches for one in time.
+
+        Only an agent that shows a sign of life gets `more_seconds`.
+        """
+        if more_seconds and self._vouched(("version",), dict[str, str], {}, AGENT_SECONDS) is None:
+            return None
+        return self._vouched(_path(route), kind, query, AGENT_SECONDS + more_seconds)
+
+    def _vouched(
+        self, path: Sequence[str], kind: type[_T], query: Mapping[str, QueryValue], seconds: float
+    ) -> _T | None:
+        if self._lost_seconds:
+            return None
         self._has_asked = True
-        return None if self._agent.waited else self._agent.get(_path(route), kind, query, more_seconds=more_seconds)
+        client = Client(self._current.api_socket_file, deadline_seconds=seconds, mark=settings_mark(self._current))
+        try:
+            return client.get(path, kind, query)
+        except NoAnswerInTime:
+            self._lost_seconds = seconds
+        except OtherSettings:
+            self._is_foreign = True
+        except (PathfleetError, UnicodeEncodeError):  # a name can have any bytes, which no request carries
+            pass
+        return None
 
     async def view(self, store: Store) -> Live:
         """Return all reports from the store, with what only the agent knows. Raises StoreError."""
@@ -82,12 +106,10 @@ class Asker:
 
     async def status(self, store: Store) -> Status:
         """Return the `document` of the status."""
-        import asyncio
-
         from pathfleet.core.view.view import Status
+        from pathfleet.system.process.deadlines import begun
 
-        own = None if self._agent.waited else await asyncio.to_thread(self.own_status)
-        if own:
+        if own := await begun(self.own_status):
             await store.members()  # a store that cannot be read stays an error
             return await self.unvouched("status", Status, AGENT_SECONDS) or own
         return await self.document("status", Status, lambda view: view.document(), store)
@@ -96,10 +118,10 @@ class Asker:
         """Return the status of only this node, if its agent has lost LUNs that it cannot report through the store."""
         from pathfleet.core.view.status import Status
 
-        return self._agent.get(_path("own-status"), Status)
+        return self.of_agent("own-status", Status)
 
     async def document(self, route: str, kind: type[_T], of_view: Callable[[Live], _T], store: Store) -> _T:
-        """Return a document that older agents serve too: theirs while the store works. Raises StoreError.
+        """Return the document of a slow agent while the store works, else one from the store. Raises StoreError.
 
         Only an agent knows since when there is a cause, and whether the store accepts reports.
         """
@@ -111,17 +133,16 @@ class Asker:
         return told or of_view(await live.look(store, node=self._current.node))
 
     async def unvouched(self, route: str, kind: type[_T], seconds: float) -> _T | None:
-        """Return the answer of an agent with our settings, even if it is older, slow, or has lost the store."""
-        import asyncio
-
-        from pathfleet.api.client.client import Client
+        """Return the answer of an agent with our settings, even if it is slow or has lost the store."""
+        from pathfleet.system.process.deadlines import begun
 
         if not self._has_asked:  # the reply shows whether its settings are ours
-            await asyncio.to_thread(self.of_agent, "summary", dict[str, object])
-        file = self._current.api_socket_file
-        if not self._agent.is_foreign and seconds > self._agent.waited and os.access(file, os.W_OK):
-            with suppress(PathfleetError):
-                return await Client(file, deadline_seconds=seconds).get(_path(route), kind)
+            await begun(lambda: self.of_agent("summary", dict[str, object]))
+        if self._is_foreign or seconds <= self._lost_seconds:
+            return None
+        client = Client(self._current.api_socket_file, deadline_seconds=seconds)
+        with suppress(PathfleetError):
+            return await begun(lambda: client.get(_path(route), kind))
         return None
 
 

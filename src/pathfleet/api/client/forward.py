@@ -15,7 +15,8 @@ from typing import Final, TypeVar
 
 from msgspec.structs import replace
 
-from pathfleet.api.client.exchange import Agent, Failure
+from pathfleet.api.client.client import Failure
+from pathfleet.api.client.exchange import Agent
 from pathfleet.cluster.store.tokens import Role, digest, secret_for
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.report.node import PublishedNodeInfo, is_first_release

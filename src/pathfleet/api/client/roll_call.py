@@ -10,7 +10,8 @@ from typing import Final, Literal
 
 from msgspec.structs import replace
 
-from pathfleet.api.client.exchange import Agent, NoAnswerInTime
+from pathfleet.api.client.client import NoAnswerInTime
+from pathfleet.api.client.exchange import Agent
 from pathfleet.api.client.forward import trusted
 from pathfleet.cluster.fabric.window_start import RollCall
 from pathfleet.cluster.view.live import Live

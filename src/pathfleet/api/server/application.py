@@ -14,7 +14,7 @@ from starlette.responses import Response
 from starlette.routing import Route, Router
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from pathfleet.api.client.own_agent import SETTINGS_HEADER
+from pathfleet.api.client.client import SETTINGS_HEADER
 from pathfleet.api.client.relay import NotHolder, Relay
 from pathfleet.api.server import envelope, parameters
 from pathfleet.api.server.auth import Authenticator

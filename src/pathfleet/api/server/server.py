@@ -22,7 +22,7 @@ from pathfleet import web
 from pathfleet.api.alerts import operations as alerts
 from pathfleet.api.alerts import without_store
 from pathfleet.api.client import tasks
-from pathfleet.api.client.own_agent import settings_mark
+from pathfleet.api.client.client import settings_mark
 from pathfleet.api.config import reading
 from pathfleet.api.doctor import accept, findings
 from pathfleet.api.fabric import maintenance, san

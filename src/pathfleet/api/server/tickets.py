@@ -16,7 +16,8 @@ from urllib.parse import quote, unquote_to_bytes
 from msgspec import Struct
 from starlette.requests import Request
 
-from pathfleet.api.client.exchange import Agent, Failure
+from pathfleet.api.client.client import Failure
+from pathfleet.api.client.exchange import Agent
 from pathfleet.api.client.forward import pinned
 from pathfleet.cluster.store.tokens import Principal, Role, digest
 from pathfleet.errors import Forbidden, PathfleetError, TooMany, Unauthorized, Unreachable

@@ -10,7 +10,7 @@ from weakref import WeakKeyDictionary
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from pathfleet.api.client.own_agent import OTHER_SETTINGS, sources_mark
+from pathfleet.api.client.client import OtherSettings, sources_mark
 from pathfleet.api.client.roll_call import with_refusing_agents
 from pathfleet.api.client.tasks import Executors
 from pathfleet.api.server.operation import Call, operation
@@ -29,7 +29,7 @@ from pathfleet.core.load.path_names import named_map
 from pathfleet.core.maps.listing import Answer
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.view.summary import summary_of
-from pathfleet.errors import CannotTell, Refused, StoreUnavailable
+from pathfleet.errors import CannotTell, StoreUnavailable
 from pathfleet.store.common.extras import extras
 
 #: Less than a command waits, so that it soon turns to the store itself.
@@ -41,10 +41,6 @@ _UPDATE_SECONDS: Final = 12.0
 
 #: The summaries of each view, with and without known problems, and the event up to which they are valid.
 _summaries: WeakKeyDictionary[Live, tuple[str, dict[bool, Summary]]] = WeakKeyDictionary()
-
-
-class OtherSettings(Refused, code="other-settings", status=OTHER_SETTINGS):
-    """The command has other settings than this agent."""
 
 
 class SummaryQuery(Struct, frozen=True, rename="kebab"):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import sys
 import time
 from collections.abc import Iterator, Sequence
@@ -78,12 +77,11 @@ def test_(ctx: click.Context, name: str | None) -> None:
     Exit code: 0 the server accepted every message; 69 one was not accepted, or not for all receivers.
     """
     names = [name] if name else [route.name for route in _routes(ctx)]
-    client = Client(this_node.settings(ctx).api_socket_file)
+    client = Client(this_node.settings(ctx).api_socket_file, deadline_seconds=DEADLINE_SECONDS + 5.0)
     failed = not names
     for each in names:
         try:
-            path = (*_PATH, "routes", each, "test")
-            sent = asyncio.run(client.post(path, Sent, b"", deadline_seconds=DEADLINE_SECONDS + 5.0))
+            sent = client.post((*_PATH, "routes", each, "test"), Sent).data
             render.say(f"{each}: {_outcome(sent)}")
             _name_waiting(ctx, each)
         except PathfleetError as error:
@@ -201,7 +199,7 @@ def remove_(ctx: click.Context, name: str, *, consent: Asking) -> None:
 
 
 def _overview(ctx: click.Context) -> Overview:
-    return asyncio.run(Client(this_node.settings(ctx).api_socket_file).get(_PATH, Overview))
+    return Client(this_node.settings(ctx).api_socket_file).get(_PATH, Overview)
 
 
 def _routes(ctx: click.Context) -> Sequence[RouteEntry]:
@@ -219,7 +217,7 @@ def _problems(ctx: click.Context, found: Overview) -> Sequence[Problem]:
     if found.alerts:
         with suppress(PathfleetError):
             client = Client(this_node.settings(ctx).api_socket_file)
-            return asyncio.run(client.get(("cluster", "multipath", "status"), Status)).problems
+            return client.get(("cluster", "multipath", "status"), Status).problems
     return ()
 
 

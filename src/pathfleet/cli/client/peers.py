@@ -12,7 +12,7 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from pathfleet.api.client.client import Client
+from pathfleet.api.client.client import DEADLINE_SECONDS, Client, Success
 from pathfleet.cluster.config import drift, progress
 from pathfleet.cluster.storage import lun_list
 from pathfleet.core.config.drift import Effective
@@ -25,6 +25,7 @@ from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.system.facts.examine import LIMIT_SECONDS, SYSFS, examine
 from pathfleet.system.maps.multipathd import Multipathd
+from pathfleet.system.process.deadlines import begun
 from pathfleet.system.services.executor import Executor, with_executor
 
 R = TypeVar("R")
@@ -33,6 +34,7 @@ R = TypeVar("R")
 _WAY_SECONDS: Final = 30.0
 #: How long the doctor waits for an examination that is only for `status`.
 _NUDGE_SECONDS: Final = 5.0
+_FACTS: Final = ("doctor", "facts")
 
 
 class Peers:
@@ -40,7 +42,6 @@ class Peers:
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
-        self._client = Client(settings.api_socket_file)
 
     async def do(self, node: str, task: Task[R]) -> R:
         """Run a task on a node's executor. Raises Unreachable if it gives no reply."""
@@ -51,63 +52,67 @@ class Peers:
             return await Executor(Path(self._settings.executor_socket)).do(task)
         seconds = task.deadline_seconds + _WAY_SECONDS
         try:
-            reply = await self._client.post(
-                ("nodes", node, "work"), Reply, messages.request(task), deadline_seconds=seconds
-            )
+            reply = await self._post(node, ("work",), Reply, messages.request(task), seconds)
         except Unreachable:
             raise
         except PathfleetError as error:  # an agent on the way refused the task
             raise Unreachable(str(error)) from error
-        return messages.answer_in(reply, task, f"node {node}")
+        return messages.answer_in(reply.data, task, f"node {node}")
 
     async def accept(self, node: str, wwid: str) -> tuple[ExpectedLun, ...]:
         """Accept the state of a LUN on a node. Return the LUN if the node expected it."""
         return await self.accept_luns(node, [wwid])
 
     async def accept_luns(
-        self, node: str, wwids: Collection[str] | None, warn: Callable[[str], object] | None = None
+        self, node: str, wwids: Collection[str] | None, warn: Callable[[str], object] = lambda _: None
     ) -> tuple[ExpectedLun, ...]:
         """Accept the state of LUNs, or of all LUNs, on a node. Its agent does it, because it owns the files."""
-        return await self._client.post(
-            ("nodes", node, "multipath", "expected", "accept"),
-            tuple[ExpectedLun, ...],
-            msgspec.json.encode({"wwids": wwids}),
-            deadline_seconds=_WAY_SECONDS,
-            warn=warn,
-        )
+        path = ("multipath", "expected", "accept")
+        content = msgspec.json.encode({"wwids": wwids})
+        reply = await self._post(node, path, tuple[ExpectedLun, ...], content, _WAY_SECONDS)
+        for warning in reply.warnings:
+            warn(warning)
+        return reply.data
 
     async def effective(self, node: str) -> Effective:
         """Return the effective configuration of a node's multipathd."""
         if node == self._settings.node:
             return await drift.effective(Multipathd(self._settings.multipathd_socket))
-        return await self._client.get(("nodes", node, "multipath", "effective"), Effective)
+        return await self._get(node, ("multipath", "effective"), Effective)
 
     async def disks(self, node: str) -> tuple[Disk, ...]:
         """Return the disks of a node that have a WWID."""
         if node == self._settings.node:
             return await lun_list.of_this_node(Path(self._settings.sysfs))
-        return await self._client.get(("nodes", node, "disks", "luns"), tuple[Disk, ...])
+        return await self._get(node, ("disks", "luns"), tuple[Disk, ...])
 
     async def facts(self, node: str) -> NodeFacts:
         """Examine a node for the doctor."""
         current = self._settings
         if node != current.node:
-            return await self._of_agent(node, LIMIT_SECONDS + 5.0)
+            return await self._get(node, _FACTS, NodeFacts, LIMIT_SECONDS + 5.0)
         own = partial(examine, node, multipathd=Multipathd(current.multipathd_socket), sysfs=Path(current.sysfs))
         # the agent publishes what it finds, so that `status` has it too; root does not rely on its reply
         if os.geteuid() == 0 and Path(current.sysfs) == SYSFS:
             facts, _ = await asyncio.gather(own(), self._nudge(node))
             return with_executor(facts, current.executor_socket)
         with suppress(PathfleetError):
-            return await self._of_agent(node, LIMIT_SECONDS + 5.0)
+            return await self._get(node, _FACTS, NodeFacts, LIMIT_SECONDS + 5.0)
         with suppress(PathfleetError):  # only the executor can ask these disks
             return await self.do(node, Examine())
         return await own()
 
-    async def _of_agent(self, node: str, seconds: float) -> NodeFacts:
+    async def _get(self, node: str, path: tuple[str, ...], kind: type[R], seconds: float = DEADLINE_SECONDS) -> R:
+        """Return the data at a path below a node. Each request has a thread, so that nodes are asked in parallel."""
         client = Client(self._settings.api_socket_file, deadline_seconds=seconds)
-        return await client.get(("nodes", node, "doctor", "facts"), NodeFacts)
+        return await begun(lambda: client.get(("nodes", node, *path), kind))
+
+    async def _post(
+        self, node: str, path: tuple[str, ...], kind: type[R], content: bytes, seconds: float
+    ) -> Success[R]:
+        client = Client(self._settings.api_socket_file, deadline_seconds=seconds)
+        return await begun(lambda: client.post(("nodes", node, *path), kind, content))
 
     async def _nudge(self, node: str) -> None:
         with suppress(PathfleetError):
-            await self._of_agent(node, _NUDGE_SECONDS)
+            await self._get(node, _FACTS, NodeFacts, _NUDGE_SECONDS)

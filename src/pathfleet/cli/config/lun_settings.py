@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from typing import Final
 
 import click
@@ -21,7 +20,7 @@ def show_lun(ctx: click.Context, name: str, node: str | None, output: str) -> No
     """Print the settings, and exit with 3 if those of a node are unknown. Raises PathfleetError."""
     client = Client(this_node.settings(ctx).api_socket_file, deadline_seconds=_DEADLINE_SECONDS)
     query = {"name": name} | ({"node": node} if node else {})
-    lun = asyncio.run(client.get(("cluster", "multipath", "lun", "settings"), LunSettings, query))
+    lun = client.get(("cluster", "multipath", "lun", "settings"), LunSettings, query)
     render.show(lun, output, lambda: _print(lun))
     ctx.exit(3 if lun.unknown or not lun.groups else 0)
 

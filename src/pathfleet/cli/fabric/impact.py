@@ -16,7 +16,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from pathfleet.api.client.ask import Asker
-from pathfleet.api.client.own_agent import CURRENT_SECONDS
+from pathfleet.api.client.client import CURRENT_SECONDS
 from pathfleet.cli.client import this_node
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.arguments import Duration

@@ -10,7 +10,7 @@ from typing import Final, TypeVar
 import click
 
 from pathfleet.api.client.ask import Asker
-from pathfleet.api.client.own_agent import CURRENT_SECONDS
+from pathfleet.api.client.client import CURRENT_SECONDS
 from pathfleet.cli.client import this_node
 from pathfleet.cli.fabric import impact
 from pathfleet.cli.fabric.maintenance_terminal import say, tell, warn, window_argument

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -22,15 +23,15 @@ _WIDE: Final = 120
 _STYLES: Final = {"up": "usable", "down": "down", "no-login": "down", "unknown": "unknown"}
 
 
-async def ask_ports(current: Settings, node: str, known: NodeKnown, *, is_reachable: bool) -> NodePorts:
+def ask_ports(current: Settings, node: str, known: NodeKnown, *, is_reachable: bool) -> NodePorts:
     """Return the ports of a node through the agent, or else those of its last report."""
     if not is_reachable:
         return NodePorts(known.last_ports, "only the last report is available")
     try:
-        return await Client(current.api_socket_file).get(("nodes", node, "multipath", "ports"), NodePorts)
+        return Client(current.api_socket_file).get(("nodes", node, "multipath", "ports"), NodePorts)
     except PathfleetError as error:
         if node == current.node and known.last_ports:
-            return await _read_here(current, known.last_ports)
+            return asyncio.run(_read_here(current, known.last_ports))
         return NodePorts(known.last_ports, str(error))
 
 

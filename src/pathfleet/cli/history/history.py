@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import csv
 import io
 import re
@@ -147,12 +146,12 @@ def history(
     is_folded = output == "table" and not each
     has_limit = ctx.get_parameter_source("limit") is not ParameterSource.DEFAULT
     if outages:
-        past = asyncio.run(client.get((*_PATH, "outages"), Outages, query))
+        past = client.get((*_PATH, "outages"), Outages, query)
         found = History(entries=(), since=since, trouble=past.trouble, unknown=past.unknown, unseen=past.unseen)
     else:
         form = {"each": "1"} if each else {"incidents": "1"} if incidents or is_folded else {}
         is_whole = output == "csv" and not has_limit
-        found = asyncio.run(
+        found = (
             _whole_range(client, query | form, since, until) if is_whole else client.get(_PATH, History, query | form)
         )
         found, past = _with_faults(client, query, found) if is_folded else (found, Outages(since, since))
@@ -176,16 +175,16 @@ def _check_range(since: int, until: int | None) -> None:
         raise click.UsageError("--until is before --since, whose default is 1d")
 
 
-async def _whole_range(client: Client, query: dict[str, str], since: int, until: int | None) -> History:
+def _whole_range(client: Client, query: dict[str, str], since: int, until: int | None) -> History:
     """Return all changes of a range. A long one is read in parts, each of which folds only its own changes."""
     query = query | {"limit": str(_MOST_CHANGES)}
     entries: list[Entry] = []
     while True:
-        newest = await client.get(_PATH, History, query | {"each": "1", "incidents": "0"})
+        newest = client.get(_PATH, History, query | {"each": "1", "incidents": "0"})
         start = since
         if len(newest.entries) >= _MOST_CHANGES:  # the limit can have cut its oldest second
             start = newest.since if newest.since == until else newest.since + 1
-        part = await client.get(_PATH, History, query | {"since": str(start)})
+        part = client.get(_PATH, History, query | {"since": str(start)})
         known = set(entries)  # a maintenance window can reach into two parts
         entries += [entry for entry in part.entries if entry not in known]
         if start <= since:
@@ -201,7 +200,7 @@ def _earlier_left_out(found: History) -> str:
 def _with_faults(client: Client, query: dict[str, str], found: History) -> tuple[History, Outages]:
     """Return the changes with the faults of their range, or with the reason why these are missing."""
     try:
-        return found, asyncio.run(client.get((*_PATH, "outages"), Outages, query))
+        return found, client.get((*_PATH, "outages"), Outages, query)
     except PathfleetError as error:  # for example, from an agent or a holder before release 0.5
         missing = f"problems, their impact and alerts are not in this list: {error}"
         return replace(found, unseen=(*found.unseen, missing)), Outages(found.since, found.since)

@@ -63,19 +63,19 @@ def baseline() -> None:
 @click.pass_context
 def show(ctx: click.Context, node: str | None, output: str) -> None:
     """Show the LUNs and paths expected on a node."""
-    found = asyncio.run(_expected(ctx, node))
+    found = _expected(ctx, node)
     paths = {lun.wwid: lun.paths_expected for lun in found}
     render.show({"luns": found, "paths": paths}, output, lambda: _print(found))
-    for text in asyncio.run(_unread(this_node.settings(ctx), node)):
+    for text in _unread(this_node.settings(ctx), node):
         render.say(f"pathfleet: {text}", err=True)
 
 
-async def _unread(current: Settings, node: str | None) -> list[str]:
+def _unread(current: Settings, node: str | None) -> list[str]:
     """Return the errors of the files in which a node keeps what it had."""
     with suppress(PathfleetError):  # the list of LUNs does not need the store
         if _is_without_agent(current, node):
-            return [f"{UNREAD_STATE}: {why}" for why in (await _read_here(current))[1].unread_state]
-        rows = {row.node: row for row in await Client(current.api_socket_file).get(("nodes",), list[NodeRow])}
+            return [f"{UNREAD_STATE}: {why}" for why in asyncio.run(_read_here(current))[1].unread_state]
+        rows = {row.node: row for row in Client(current.api_socket_file).get(("nodes",), list[NodeRow])}
         if row := rows.get(typed_names.node(node or current.node, rows)):
             return [*row.state_file_warnings]
     return []
@@ -84,7 +84,7 @@ async def _unread(current: Settings, node: str | None) -> list[str]:
 def _complete(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
     """Complete WWIDs and names."""
     try:
-        found = asyncio.run(_expected(ctx, None, deadline_seconds=_COMPLETION_SECONDS))
+        found = _expected(ctx, None, deadline_seconds=_COMPLETION_SECONDS)
     except PathfleetError:
         return []
     return render.completions({name: None for lun in found for name in (lun.wwid, lun.name) if name}, incomplete)
@@ -112,7 +112,7 @@ def accept(
     """
     if luns and everything:
         raise click.UsageError("name LUNs or use --all, not both")
-    found = asyncio.run(_expected(ctx, node))
+    found = _expected(ctx, node)
     chosen = _named(found, luns) if luns else [lun for lun in found if lun.differs]
     current = this_node.settings(ctx)
     is_asked = bool(luns) or everything
@@ -132,7 +132,7 @@ def accept(
             if not warnings and any(lun.is_thinned for lun in chosen):
                 render.say(f"also acknowledged: {FOLLOWS}", err=True)
         elif not chosen:
-            unread = "; ".join(asyncio.run(_unread(this_node.settings(ctx), node)))
+            unread = "; ".join(_unread(this_node.settings(ctx), node))
             why = f", but {unread}" if unread else ": no expected LUN or path is gone"
             render.say(f"nothing to accept{why}", err=True)
         elif not is_asked:
@@ -153,15 +153,15 @@ def _accept(
     return accepted
 
 
-async def _expected(
+def _expected(
     ctx: click.Context, node: str | None, *, deadline_seconds: float = DEADLINE_SECONDS
 ) -> tuple[ExpectedLun, ...]:
     current = this_node.settings(ctx)
     if _is_without_agent(current, node):
-        collector, snapshot = await _read_here(current)
+        collector, snapshot = asyncio.run(_read_here(current))
         return collector.expected(snapshot)
     client = Client(current.api_socket_file, deadline_seconds=deadline_seconds)
-    return await client.get(("nodes", node or current.node, "multipath", "expected"), tuple[ExpectedLun, ...])
+    return client.get(("nodes", node or current.node, "multipath", "expected"), tuple[ExpectedLun, ...])
 
 
 def _is_without_agent(current: Settings, node: str | None) -> bool:

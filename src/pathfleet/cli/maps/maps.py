@@ -15,7 +15,7 @@ import click
 from click.shell_completion import CompletionItem
 from msgspec.structs import replace
 
-from pathfleet.api.client.own_agent import OwnAgent, sources_mark
+from pathfleet.api.client.client import AGENT_SECONDS, Client, settings_mark, sources_mark
 from pathfleet.cli.client import this_node
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.cells import IO_ERRORS, flags_cell, io_marks, lun_cell, port_cell
@@ -120,8 +120,9 @@ def _shows_disk(found: Answer, name: str, current: Settings, output: str) -> boo
 
 def _current(current: Settings) -> tuple[Answer, bool]:
     """Return the maps of this node, and whether there are any that no agent watches."""
-    if told := OwnAgent(current).get(("multipath", "maps"), Answer, {"sources": sources_mark(current)}):
-        return told, False
+    client = Client(current.api_socket_file, deadline_seconds=AGENT_SECONDS, mark=settings_mark(current))
+    with suppress(PathfleetError):
+        return client.get(("multipath", "maps"), Answer, {"sources": sources_mark(current)}), False
     import asyncio
 
     from pathfleet import library

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections.abc import Sequence
 from typing import Final
@@ -23,16 +22,16 @@ def print_latency(current: Settings, ports: Sequence[MatchPort]) -> None:
     client = Client(current.api_socket_file, deadline_seconds=_DEADLINE_SECONDS)
     for port in ports:
         try:
-            text = asyncio.run(_latency_text(client, port))
+            text = _latency_text(client, port)
         except PathfleetError as error:
             text = f"unknown: {error}"
         print_fact("latency", f"{port.address}: {text}" if ports[1:] else text)
 
 
-async def _latency_text(client: Client, port: MatchPort) -> str:
+def _latency_text(client: Client, port: MatchPort) -> str:
     for span in SCALES:
         query = {"component": port.id, "span": span}
-        history = await client.get(("cluster", "multipath", "io", "history"), IoHistory, query)
+        history = client.get(("cluster", "multipath", "io", "history"), IoHistory, query)
         if sample := last_latency(history, port.id):
             measured_at, latency_ms = sample
             text = f"{latency_ms:.2f} ms at {time.strftime('%Y-%m-%d %H:%M:%S', time.localtime(measured_at))}"

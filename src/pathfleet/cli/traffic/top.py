@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import shutil
 import sys
 import time
@@ -99,11 +98,11 @@ def top(
 
 def _read_io(client: Client, components: Sequence[str], *, with_luns: bool) -> ClusterIo:
     query = {"component": tuple(components), "luns": str(int(with_luns))}
-    return asyncio.run(client.get(("cluster", "multipath", "io"), ClusterIo, query))
+    return client.get(("cluster", "multipath", "io"), ClusterIo, query)
 
 
 def _read_load(client: Client, names: Sequence[str]) -> ClusterLoad:
-    return asyncio.run(client.get(("cluster", "multipath", "load"), ClusterLoad, {"name": names[0]} if names else {}))
+    return client.get(("cluster", "multipath", "load"), ClusterLoad, {"name": names[0]} if names else {})
 
 
 def _of_other_name(read: Callable[[], ClusterLoad], names: Sequence[str], no_component: NotFound) -> ClusterLoad:

@@ -109,16 +109,16 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
         known = asker.ask("node", NodeKnown, of_store, {"name": name})
     except StoreError as error:
         trouble = str(error)
-    found = replace(asyncio.run(_found(current, name, known, trouble)), advice=known.advice, problems=known.problems)
+    found = replace(_found(current, name, known, trouble), advice=known.advice, problems=known.problems)
     name = found.node.node if found.node else name
-    found = replace(found, hardware=asyncio.run(ask_ports(current, name, known, is_reachable=found.source != "store")))
+    found = replace(found, hardware=ask_ports(current, name, known, is_reachable=found.source != "store"))
     render.show(found, output, lambda: _print(name, found, known, paths=paths))
 
 
-async def _found(current: Settings, name: str, known: NodeKnown, trouble: str | None) -> NodeAnswer:
+def _found(current: Settings, name: str, known: NodeKnown, trouble: str | None) -> NodeAnswer:
     name = typed_names.node(name, (current.node, *known.nodes))
     if name == current.node:
-        answer = known.marked(await library.maps_of(current, known.paths_expected))
+        answer = known.marked(asyncio.run(library.maps_of(current, known.paths_expected)))
         labels = {row.wwid: row.label for row in known.reported if row.label}
         answer = replace(answer, maps=[named_map(row, name, known.notes, labels) for row in answer.maps])
         if known.row is None and answer.answer not in ("maps", "no-maps"):
@@ -127,7 +127,7 @@ async def _found(current: Settings, name: str, known: NodeKnown, trouble: str | 
     if trouble is None and known.row is None:
         raise connections.unknown_node(name, known.nodes)
     try:
-        maps = await Client(current.api_socket_file).get(("nodes", name, "disks", "multipath"), list[MapRow])
+        maps = Client(current.api_socket_file).get(("nodes", name, "disks", "multipath"), list[MapRow])
     except PathfleetError as error:
         if trouble is not None:
             raise StoreError(f"{trouble}; and {error}") from error
