@@ -10,31 +10,32 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts import by_proxmox
 from pathfleet.core.alerts.failed_io_condition import details_of, further_lines, short_ids_of, with_failed_io_as_one
-from pathfleet.core.alerts.impact import Impact, Impacts
+from pathfleet.core.alerts.impact import Impact, awaits_use, impact_of
 from pathfleet.core.alerts.record import Expected, Item
 from pathfleet.core.doctor.diagnosis import Concerned, Problem, in_use, records, title
 from pathfleet.core.doctor.findings import PATHS, Examined, Match, Severity
 from pathfleet.core.doctor.harm import Harm, harm
+from pathfleet.core.doctor.harmed import Harmed
 from pathfleet.core.doctor.problems import routine
 from pathfleet.core.doctor.problems.port_names import with_port_names
 from pathfleet.core.doctor.problems.record import ForAlerts
 from pathfleet.core.doctor.problems.same_fact import partners
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE, RULES
-from pathfleet.core.doctor.rules.current.last_report import lost_by_last_report
+from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED, lost_by_last_report
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.doctor.silent_guests import LAST_REPORT_FAILED, guests_sentence, probably_hit
 from pathfleet.core.fabric.maintenance.window_status import STOP_REMEDY
 from pathfleet.core.fabric.model.ids import LOGIN, CauseId, Mode, mode_of
 from pathfleet.core.matrix.causes import OF_UNKNOWN, CauseEntry
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.reason import shortened
-from pathfleet.core.report.cause_users import LISTED, affected_users
+from pathfleet.core.report.cause_users import LISTED, NodeUser, by_kind_and_node
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.fabric import DOWN, GONE
 from pathfleet.core.report.users import GUEST
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
-from pathfleet.core.use.reports import active_users, last_reported
+from pathfleet.core.use.reports import last_reported
+from pathfleet.core.use.texts import idle_sentence
 
 #: How long a cause must last before it is reported. Errors have settled, or are overdue.
 DELAYS: Final[Mapping[Severity, int]] = {"error": 0, "warning": 120, "info": 120}
@@ -236,15 +237,14 @@ def of_problems(
         more = {record.id: record.for_alerts() for record in records(examined)}
     problems = [_as_after_routine(problem, more.get(problem.id)) for problem in problems]
     separate, problems = problems, with_failed_io_as_one(problems, examined)
-    causes = {cause.id: cause for cause in examined.causes}
-    impacts, flapping_delay = Impacts(examined, earlier or {}), _flapping_delay(examined.causes)
+    flapping_delay = _flapping_delay(examined.causes)
     found: dict[str, Condition] = {}
     # of two problems of one LUN, the worse one that is not muted counts
     for problem in sorted(problems, key=lambda each: each.mute is not None):
         # `cluster/alerts/store_failure.py` reports a failed store, because it needs none
         if problem.severity == "info" or problem.advice or problem.code in OF_STORE:
             continue
-        cause, own = causes.get(problem.cause or ""), more.get(problem.id, ForAlerts(problem.detail))
+        cause, own = examined.cause_of(problem), more.get(problem.id, ForAlerts(problem.detail))
         kind = cause.kind if cause else problem.code
         whole = Condition(
             problem.id,
@@ -276,8 +276,8 @@ def of_problems(
         if problem.code == LAST_REPORT_FAILED:
             whole = replace(whole, luns=tuple(sorted(lost_by_last_report(examined.columns[problem.nodes[0]]))))
         for each in _lun_by_lun(whole, problem, own, examined) if problem.is_by_lun else [whole]:
-            named = _with_unsafe_work(_with_guests(each, problem, examined), examined)
-            named = _with_impact(named, problem, impacts, examined)
+            share = _of_luns(replace(problem, severity=each.severity), set(each.luns))
+            named = _with_victims(_with_unsafe_work(each, examined), Harmed(share, examined), examined, earlier or {})
             found.setdefault(each.id, _during_routine(named, problem, examined))
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())
@@ -323,44 +323,53 @@ def _with_unsafe_work(condition: Condition, examined: Examined) -> Condition:
     return replace(condition, remedy=f"Maintenance of {subjects} is not safe now. {STOP_REMEDY} {condition.remedy}")
 
 
-def _with_impact(condition: Condition, problem: Problem, impacts: Impacts, examined: Examined) -> Condition:
+def _with_victims(
+    condition: Condition, harmed: Harmed, examined: Examined, earlier: Mapping[str, Column]
+) -> Condition:
+    """Return a condition with the impact of its outage, and with the words for its guests."""
+    if harmed.problem.silent:
+        last = last_reported(examined.columns.get(condition.nodes[0]))
+        names = tuple(user.name for user in last.users if user.kind == GUEST)
+        return replace(condition, guests=_sentence("Guests in its last report", names), guest_names=names)
     if condition.severity != "error":
-        return condition
-    impact = impacts.of(problem, condition.luns)
-    if impacts.awaits_use(problem, condition.luns):  # its impact keeps the deadline
-        condition = replace(condition, settled=False)
-    if not condition.guests:
-        condition = replace(condition, guests=impacts.idle_sentence(problem, condition.luns))
-    if impact is None or not impact.guests:
-        return replace(condition, impact=impact)
-    is_past = problem.code == LAST_REPORT_FAILED
-    probable = "" if is_past else guests_sentence(problem, examined)
-    if not condition.marks:  # else it lists its guests without a path
-        silent = probably_hit(problem, examined) if probable else ()
-        guests = listed(impacts.guests(problem, condition.luns, besides=silent), LISTED)
-        label = "Last known guests on these LUNs" if is_past else "Guests on these LUNs"
-        condition = replace(condition, guests=f"{label}: {guests}. {probable}".strip() if guests else probable)
-    return replace(condition, impact=impact, guest_names=() if probable else tuple(in_order(impact.guests)))
+        return replace(condition, guests=_probable_guests(harmed)) if condition.kind == IO_FAILED else condition
+    impact = impact_of(harmed, examined, earlier)
+    settled = condition.settled and not awaits_use(harmed, examined)  # its impact keeps the deadline
+    condition = replace(condition, impact=impact, settled=settled)
+
+    is_past = condition.kind == LAST_REPORT_FAILED
+    probable = "" if is_past else _probable_guests(harmed)
+    if impact and not probable:
+        condition = replace(condition, guest_names=tuple(in_order(impact.guests)))
+    pathless = harmed.cut_off if condition.cause else harmed.everyone
+    if is_of_paths(condition) and (running := _located(by_kind_and_node(pathless.running))):
+        sentence = _sentence("Guests without a path", running)
+        condition = replace(condition, marks=tuple(map(mark, running[:LISTED])))
+    elif impact and impact.guests:
+        possible = harmed.cut_off.possible(earlier) | harmed.stalled.possible(earlier)
+        others = (user for user in possible if not (probable and user.node in harmed.silent.luns))
+        sentence = _sentence(
+            "Last known guests on these LUNs" if is_past else "Guests on these LUNs", _located(others)
+        )
+    elif probable or harmed.stalled.luns:  # guests matter more than what else needs the LUNs
+        sentence = ""
+    else:
+        sentence = idle_sentence(harmed.cut_off.luns.items(), examined.evidence_of_use, examined.label)
+    return replace(condition, guests=f"{sentence} {probable}".strip())
 
 
-def _with_guests(condition: Condition, problem: Problem, examined: Examined) -> Condition:
-    if problem.silent:
-        last = last_reported(examined.columns.get(problem.nodes[0]))
-        last_guests = tuple(user.name for user in last.users if user.kind == GUEST)
-        sentence = f"Guests in its last report: {listed(last_guests, LISTED)}." if last_guests else ""
-        return replace(condition, guests=sentence, guest_names=last_guests)
-    if condition.kind == IO_FAILED:
-        return replace(condition, guests=guests_sentence(problem, examined))
-    if condition.severity != "error" or not is_of_paths(condition):
-        return condition
-    luns = frozenset(condition.luns)
-    cells = [each for each in problem.cells if each.reason == "no-path" or not problem.cause]
-    known = active_users(examined.columns[node] for node in condition.nodes if node in examined.columns)
-    hit = affected_users((("no-path", node, luns.intersection(e.luns)) for e in cells for node in e.nodes), known)
-    names = [f"{each.name} on {each.node}" for each in hit if each.kind == GUEST]
-    text = f"Guests without a path: {listed(names, LISTED)}." if names else ""
-    text = f"{text} {guests_sentence(problem, examined)}".strip()
-    return replace(condition, guests=text, marks=tuple(map(mark, names[:LISTED])))
+def _probable_guests(harmed: Harmed) -> str:
+    label = "Probably also these last known guests of nodes in an unknown state"
+    return _sentence(label, _located(harmed.silent.last_known))
+
+
+def _located(users: Iterable[NodeUser]) -> list[str]:
+    """Return each guest among some users with its node."""
+    return [f"{user.name} on {user.node}" for user in users if user.kind == GUEST]
+
+
+def _sentence(label: str, names: Collection[str]) -> str:
+    return f"{label}: {listed(names, LISTED)}." if names else ""
 
 
 def _of_failed_io(condition: Condition, problem: Problem, examined: Examined) -> Condition:
@@ -399,7 +408,7 @@ def problems_of(conditions: Iterable[Condition], problems: Iterable[Problem]) ->
 
 def _of_luns(problem: Problem, luns: set[str]) -> Problem:
     cells = (replace(each, luns=tuple(luns.intersection(each.luns))) for each in problem.cells)
-    return replace(problem, cells=tuple(cells))
+    return replace(problem, cells=tuple(each for each in cells if each.luns))
 
 
 def _evidence(problem: Problem, detail: str) -> str:

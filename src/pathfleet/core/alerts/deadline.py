@@ -11,8 +11,8 @@ from pathfleet.core.alerts.conditions import Condition, is_of_paths
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message, Record
 from pathfleet.core.alerts.state import OVER_SECONDS, State, entered, is_dormant, state_of
 from pathfleet.core.alerts.text.wording import UNPAGED
+from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.doctor.silent_guests import LAST_REPORT_FAILED
 from pathfleet.core.fabric.model.ids import LOGIN, Mode, mode_of
 from pathfleet.core.report.examination import mark, split
 

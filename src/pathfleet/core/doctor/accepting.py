@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from pathfleet.core.doctor import acknowledged_guests
 from pathfleet.core.doctor.diagnosis import Concerned, Problem, acceptance, run, stands_for
 from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule
+from pathfleet.core.doctor.harmed import Victims
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Places, grouped
 from pathfleet.core.doctor.problems.examined import subject_of
@@ -19,7 +20,7 @@ from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, covered
 from pathfleet.core.fabric.answers import edits
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.matrix.causes import CauseEntry, Cells, without_io
+from pathfleet.core.matrix.causes import CauseEntry, luns_by_node, overlap, without_io
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report import notes
 from pathfleet.core.report.cause_users import by_name
@@ -29,7 +30,6 @@ from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count, listed
-from pathfleet.core.use.reports import active_users
 from pathfleet.core.wire.reasons import Unread
 from pathfleet.errors import Malformed, NotFound
 
@@ -130,7 +130,7 @@ def _acknowledgment(problem: Problem, examined: Examined, until: int | None, rea
     if cause and cause.severity == "error":  # a further outage cannot raise this severity
         mute = mute.limited_to_outage(without_io(cause.cells))
     if problem.severity == "error" and (cause or any(cell.code == problem.code for cell in examined.broken)):
-        outage = without_io(cause.cells) if cause else _places(problem.cells)
+        outage = without_io(cause.cells) if cause else luns_by_node(problem.cells)
         mute = replace(mute, evidence=acknowledged_guests.evidence(outage, examined.columns))
     return Plan(problem, "mute", steps, mute=mute, needs_date=needs_date)
 
@@ -172,9 +172,7 @@ def _decommission(problem: Problem, examined: Examined, san: Fabric) -> Plan | _
 
 
 def _cause_of(problem: Problem, examined: Examined) -> CauseEntry | None:
-    if problem.kind != "cause":
-        return None
-    return next((cause for cause in examined.causes if cause.id == problem.cause), None)
+    return examined.cause_of(problem) if problem.kind == "cause" else None
 
 
 def _ends_if_replaced(cause: CauseEntry, san: Fabric, now: int) -> bool:
@@ -186,18 +184,6 @@ def _ends_if_replaced(cause: CauseEntry, san: Fabric, now: int) -> bool:
     except (Malformed, NotFound):  # it cannot be marked, which must not prevent an acknowledgment
         return False
     return all(each.id != cause.id for each in after.under(san.windows, now).causes(now).causes)
-
-
-def _places(cells: Iterable[Concerned | Cells]) -> dict[str, frozenset[str]]:
-    found: dict[str, frozenset[str]] = {}
-    for each in cells:
-        luns = frozenset(each.luns)
-        found |= {node: found[node] | luns if node in found else luns for node in each.nodes}
-    return found
-
-
-def _overlap(one: Places, other: Places) -> bool:
-    return any(not luns.isdisjoint(other.get(node, ())) for node, luns in one.items())
 
 
 def _lacks_paths(column: Column, wwid: str) -> bool:
@@ -221,8 +207,8 @@ def _gone(problem: Problem, cause: CauseEntry | None, examined: Examined, san: F
     if accepted == "controller":
         return {node: lacking for node in problem.nodes if (lacking := _lacking_controllers(examined.columns[node]))}
     if cause is None:
-        return _places(problem.cells) if accepted == "baseline" else {}
-    luns = _places(cause.cells)
+        return luns_by_node(problem.cells) if accepted == "baseline" else {}
+    luns = luns_by_node(cause.cells)
     return luns if not cause.disks and _removed(cause, examined, san) == luns else {}
 
 
@@ -240,7 +226,7 @@ def _removed(cause: CauseEntry, examined: Examined, san: Fabric) -> Places:
 
     return {
         node: frozenset(wwid for wwid in luns if is_removed(examined.columns[node], wwid))
-        for node, luns in _places(cause.cells).items()
+        for node, luns in luns_by_node(cause.cells).items()
         if node in examined.columns
     }
 
@@ -262,7 +248,7 @@ def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) 
                 yield why.format(lun=f"LUN {examined.label(wwid)}", node=node)
     for other in examined.causes if rule_of(problem.code).accepted != "controller" else ():
         is_replaced = other.id in san.parts and san.is_replaced(san.parts[other.id])
-        if other.id != problem.cause and not is_replaced and _overlap(luns, _removed(other, examined, san)):
+        if other.id != problem.cause and not is_replaced and overlap(luns, _removed(other, examined, san)):
             yield f"another problem also takes paths of these LUNs: {other.title}"
 
 
@@ -292,11 +278,8 @@ def _lowering(problem: Problem, luns: Places, examined: Examined) -> Plan:
     for (now, before, named), nodes in alike.items():
         which = f"{count(len(named), 'LUN')} on {listed(nodes, 6)}: {listed(named, 6)}"
         steps.append(f"Expect {count(now, 'path')} instead of {before} for {which}." if now else f"Forget {which}.")
-    known = active_users(examined.columns[node] for node in in_order(luns))
-    forgotten = {node: of.difference(examined.columns[node].maps) for node, of in luns.items()}
-    if users := by_name(
-        (node, user) for node, of in known.items() for user in of.users if user.luns & forgotten[node]
-    ):
+    forgotten = {node: luns[node].difference(examined.columns[node].maps) for node in in_order(luns)}
+    if users := by_name(Victims(forgotten, examined).running):
         steps.append(f"No longer report that these guests and mounts have lost a LUN: {listed(users, 6)}.")
     thinned = {node: left for node, of in luns.items() if (left := of.intersection(examined.columns[node].maps))}
     if thinned:
@@ -333,7 +316,7 @@ def _joined(*several: Places) -> Places:
 
 def withdrawn(mute: Mute, problem: Problem) -> Mute | None:
     """Return what is left of an acceptance without one of its problems."""
-    return without(mute, _places(problem.cells)) if mute.subject == LOWERED else None
+    return without(mute, luns_by_node(problem.cells)) if mute.subject == LOWERED else None
 
 
 def accepted_as(name: str, mute: Mute) -> dict[str, Places]:
@@ -353,13 +336,14 @@ def accepted_as(name: str, mute: Mute) -> dict[str, Places]:
 
 def remaining(done: Plan, problems: Iterable[Problem], examined: Examined) -> list[str]:
     """Return what is neither over nor accepted after a plan was carried out, as sentences."""
-    before, places = done.problem, done.luns or _places(done.problem.cells)
+    before, places = done.problem, done.luns or luns_by_node(done.problem.cells)
     of_baseline = (rule.code for rule in RULES if rule.accepted in ("baseline", "controller", "follows"))
     codes = (before.code, *of_baseline) if done.luns else (before.code,)
     same = [
         each
         for each in problems
-        if each.id == before.id or (each.code in codes and not each.cause and _overlap(places, _places(each.cells)))
+        if each.id == before.id
+        or (each.code in codes and not each.cause and overlap(places, luns_by_node(each.cells)))
     ]
     if before.incidents:  # another incident of failed I/O can have the same LUNs
         same = [each for each in same if before.id == ALL_FAILED_IO or each.incidents == before.incidents]
@@ -382,19 +366,19 @@ def absent(mute: Mute, examined: Examined, san: Fabric) -> Places:
     is_watched = mute.code in BY_CODE and BY_CODE[mute.code].accepted != "unwatched"
     if failed or not is_watched or examined.store_trouble or not examined.quorate:
         return {}
-    present = _places(cell for _, match in matches for cell in _meant(mute, match, examined))
+    present = luns_by_node(cell for _, match in matches for cell in _meant(mute, match, examined))
     places = {node: left for node, luns in _whole(mute).items() if (left := luns.difference(present.get(node, ())))}
     is_known = not any(_is_unknown(examined, node, BY_CODE[mute.code]) for node in _whole(mute))
     if mute.code not in OF_CAUSES:
-        return places if is_known and not _overlap(places, _hidden(mute.code, examined)) else {}
+        return places if is_known and not overlap(places, _hidden(mute.code, examined)) else {}
     subject = mute.subject or ""
     if present:
-        is_alone = all(each.id == subject or not _overlap(places, _places(each.cells)) for each in examined.causes)
+        is_alone = all(each.id == subject or not overlap(places, luns_by_node(each.cells)) for each in examined.causes)
         return places if is_known and is_alone else {}
     # a part that works for one node is not down, whatever the others would report
     is_known = is_known or (mute.code == "part-down" and subject in san.parts)
     is_settled = all(cause.settled or places.keys().isdisjoint(cause.nodes) for cause in examined.causes)
-    is_wider = mute.code != "part-down" and _overlap(places, _hidden(mute.code, examined))
+    is_wider = mute.code != "part-down" and overlap(places, _hidden(mute.code, examined))
     return places if is_known and is_settled and not is_wider and san.successor(subject) is None else {}
 
 
@@ -434,7 +418,7 @@ def _hidden(code: str, examined: Examined) -> Places:
     explained = (*examined.planned.cells, *(each for cause in examined.causes for each in cause.cells))
     cells = (each for each in explained if each.effect in effects)
     broken = (Concerned((each.node,), (each.wwid,), "") for each in examined.broken if each.code in codes)
-    return _places((*cells, *broken))
+    return luns_by_node((*cells, *broken))
 
 
 def without(mute: Mute, places: Mapping[str, Collection[str]]) -> Mute | None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 
 from msgspec import Struct
@@ -15,7 +15,7 @@ from pathfleet.core.facts.node_facts import MapFacts, NodeFacts
 from pathfleet.core.maps.health import Flag, Health, corrected, health_of
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix import reason
-from pathfleet.core.matrix.causes import CauseEntry
+from pathfleet.core.matrix.causes import CauseEntry, LunsByNode, luns_by_node
 from pathfleet.core.matrix.cells import OTHER_LUN, STALLED, cells, common_reason
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expectations
@@ -48,9 +48,6 @@ _EFFECTS = {
     "luns-marginal": ("no-path", "fewer-paths", "marginal"),
 }
 
-#: WWIDs by node.
-Effects = Mapping[str, Collection[str]]
-
 
 class Broken(Struct, frozen=True):
     """A LUN on a node, with the code of its finding. LUNs with one problem have the same `common_reason`.
@@ -71,13 +68,9 @@ class Broken(Struct, frozen=True):
     left_out: NotLoggedIn | None = None
 
 
-def effects(causes: Sequence[CauseEntry | Planned], *kinds: str) -> Effects:
+def effects(causes: Sequence[CauseEntry | Planned], *kinds: str) -> LunsByNode:
     """Return the cells on which a cause has one of these effects."""
-    found: dict[str, set[str]] = {}
-    for each in (each for cause in causes for each in cause.cells if each.effect in kinds):
-        for node in each.nodes:
-            found.setdefault(node, set()).update(each.luns)
-    return found
+    return luns_by_node(block for cause in causes for block in cause.cells if block.effect in kinds)
 
 
 def broken(

@@ -1,20 +1,20 @@
-"""What the problems mean for LUNs and their users, stated once for all of them."""
+"""The harm of problems in words, stated once for all of them. `harmed.py` has the facts."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from functools import lru_cache
-from itertools import compress
-from typing import Final
+from functools import cache
+from itertools import product
+from typing import Final, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
+from pathfleet.core.doctor.harmed import KIND_OF, PROBABLY_HIT, UNUSED, Harmed, Victims, by_planned_work, harms
 from pathfleet.core.doctor.io_errors.unchecked_users import without
-from pathfleet.core.doctor.problems.outputs import Concerned, Problem
-from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules.failed_io import (
     IO_FAILED,
     NodeFailure,
@@ -23,23 +23,13 @@ from pathfleet.core.doctor.rules.failed_io import (
     period,
     users_in_short,
 )
-from pathfleet.core.doctor.silent_guests import LAST_REPORT_FAILED, PROBABLY_HIT, probably_hit
-from pathfleet.core.fabric.model.graph import Testimony, set_of
-from pathfleet.core.fabric.model.ids import Mode, mode_of
-from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.matrix import Cell, State
+from pathfleet.core.matrix.causes import LunsByNode, add_luns
 from pathfleet.core.matrix.reason import shortened
-from pathfleet.core.report.cause_users import AffectedUser, UsedDisk, incomplete, summary
-from pathfleet.core.report.examination import EMPTY
-from pathfleet.core.report.fabric import DOWN, GONE, NO_PATH, STANDBY, USABLE, FabricReport, Initiator
-from pathfleet.core.report.users import GROUP, GUEST, Users
+from pathfleet.core.report.cause_users import NodeUser, UsedDisk, guests_among, summary
+from pathfleet.core.report.users import GROUP, GUEST
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count, listed
-from pathfleet.core.use.reports import active_users
 
-#: The kind that stands for any of `_OUTAGES` if nothing uses or needs the LUNs.
-UNUSED: Final = "unused"
-_OUTAGES: Final = ("no-path", "no-map", "stalled")
 #: The kinds of harm, the worst first, with the words after one node and after several.
 _KINDS: Final[Mapping[str, tuple[Severity, str, str]]] = {
     "no-path": ("error", "has no path to {}", "have no path to {}"),
@@ -62,15 +52,6 @@ _KINDS: Final[Mapping[str, tuple[Severity, str, str]]] = {
 #: The kinds that can be errors or warnings.
 AS_THEIR_PROBLEM: Final = ("suspended", "one-path")
 _RANKS: Final = {kind: rank for rank, kind in enumerate(_KINDS)}
-#: The harm of each effect of a cause, and of each code. The cells tell what `fewer` leaves.
-_OF: Final = {
-    "no-path": "no-path",
-    "stalled": "stalled",
-    "fewer-paths": "fewer",
-    "marginal": "unreliable",
-    "unknown": "unknown",
-    **{rule.code: rule.harm for rule in RULES if rule.harm},
-}
 #: Why a harm is only an info. Of two problems with the same harm, the first of these counts.
 _EXCUSES: Final = ("", "muted", "acknowledged", "planned")
 _NODES_NAMED: Final = 2
@@ -141,23 +122,79 @@ class Headline(Struct, frozen=True):
     guests: str = ""
 
 
-#: A kind of harm, and one of `_EXCUSES`.
-_Line = tuple[str, str]
-_Luns = frozenset[str]
-_Group = tuple[str | None, str, Collection[str], Collection[str]]
+class _Line(NamedTuple):
+    """What LUNs share that are stated together. `excuse` is one of `_EXCUSES`."""
+
+    kind: str
+    excuse: str
 
 
-def harm(problems: Collection[Problem], examined: Examined, wwid: str | None = None) -> tuple[Harm, ...]:
-    """Return the harm of problems to all LUNs or to one, the worst first.
+def harm(
+    problems: Collection[Problem], examined: Examined, wwid: str | None = None, *, with_planned: bool = True
+) -> tuple[Harm, ...]:
+    """Return the harm of problems and of planned work to all LUNs or to one, the worst first.
 
     A LUN on a node and a user count only under their worst.
     """
-    return _harm(problems, _with_planned(problems, examined), examined, wwid)
+    harmed = [Harmed(problem, examined) for problem in problems]
+    lines = [*_disk_lines(harmed, wwid)]
+    named: set[NodeUser] = set()
+    for line, luns in _luns_by_line(harmed, examined, wwid, with_planned=with_planned).items():
+        lines.append(_lun_line(line, _severity(line.kind, problems), Victims(luns, examined), named, examined))
+    lines += _failed_io_lines(problems, examined, wwid)
+    lines.sort(key=lambda line: (line.kind, line.severity) == (PROBABLY_HIT, "error"))  # what is certain comes first
+    last_by_severity = {line.severity: place for place, line in enumerate(lines)}
+    for severity, last in last_by_severity.items():
+        below = (problem for problem in problems if severity == ("info" if problem.mute else problem.severity))
+        lines[last] = replace(lines[last], problems=tuple(problem.id for problem in below if harms(problem)))
+    return tuple(sorted(lines, key=lambda line: SEVERITIES.index(line.severity)))
 
 
-def own_harm(problem: Problem, examined: Examined, wwid: str | None) -> tuple[Harm, ...]:
-    """Return the harm of one problem, without that of planned work."""
-    return _harm([problem], _groups([problem], examined), examined, wwid)
+def _lun_line(line: _Line, severity: Severity, victims: Victims, named: set[NodeUser], examined: Examined) -> Harm:
+    """Return the line about some LUNs with the users that are not `named` yet, and add them there."""
+    text = brief = _sentence(line.kind, victims.luns, examined)
+    users = _once(victims.last_known if line.kind == PROBABLY_HIT else victims.running) - named
+    if line.kind == "unknown":
+        text = brief = text + _clause("last known there", guests_among(victims.last_known).keys() - named)
+        if faults := [fault for node in in_order(victims.luns) for fault in examined.last_faults.get(node, ())]:
+            text = brief = f"{text}; last reported as down: {listed(faults, _FAULTS_LISTED)}"
+    elif line.kind == PROBABLY_HIT:
+        text = brief = text + _clause("last known there", users)
+    else:
+        text, brief = _with_users(text, users, victims)
+    named |= users
+    clauses = ""
+    if line.kind in ("no-path", "no-map"):
+        clauses += _clause("last in use by", victims.ended)
+    doubt = ""
+    if line.kind in ("no-path", "no-map", "not-mapped"):
+        stopped = victims.stopped
+        for label, guests in (("cannot start", stopped.guests), ("also needed by", stopped.unsure)):
+            further = {NodeUser(guest.node, guest.kind, guest.name) for guest in guests} - named
+            clauses += _clause(label, further)
+            named |= further
+        doubt = "; not all stopped guests are known" if stopped.doubts else ""
+    guest_names = [user.name for user in users if user.kind == GUEST]
+    return _stated(line, severity, text + clauses + doubt, guest_names, brief=brief + clauses)
+
+
+def _once(users: Iterable[NodeUser]) -> set[NodeUser]:
+    """Return users with one entry for each volume group, because nodes share these."""
+    return {user._replace(node="") if user.kind == GROUP else user for user in users}
+
+
+def _clause(label: str, users: Collection[NodeUser]) -> str:
+    return f"; {label}: {summary(users)}" if users else ""
+
+
+def _with_users(sentence: str, users: Collection[NodeUser], victims: Victims) -> tuple[str, str]:
+    """Return a sentence with its users, in full and in brief."""
+    names = summary(users)
+    text = f"{sentence}: {names}" if names else sentence
+    is_partial = victims.incomplete_nodes or (names and victims.unreported_nodes)
+    if not is_partial:
+        return text, text
+    return f"{text}; not all guests and mounts are known", f"{sentence}: at least {names}" if names else sentence
 
 
 def needs_impact(problem: Problem) -> bool:
@@ -165,106 +202,45 @@ def needs_impact(problem: Problem) -> bool:
     return harms(problem) and not problem.advice and not _excuse(problem)
 
 
-def outage_cells(problem: Problem, wwid: str | None) -> list[Concerned]:
-    """Return the cells that a problem leaves without a path, of all LUNs or of one."""
-    lost = [cells for cells in problem.cells if _kind(problem, cells) == "no-path"]
-    return [replace(cells, luns=(wwid,)) for cells in lost if wwid in cells.luns] if wwid else lost
-
-
-def without_outages(problem: Problem, lost: Mapping[str, _Luns]) -> Problem:
-    """Return a problem without the outages of these LUNs, which are given by node."""
-    kept = []
-    for cells in problem.cells:
-        if _kind(problem, cells) != "no-path":
-            kept.append(cells)
-            continue
-        nodes_by_lost = defaultdict[_Luns, list[str]](list)
-        for node in cells.nodes:
-            nodes_by_lost[lost.get(node, _Luns())].append(node)
-        for luns, nodes in nodes_by_lost.items():
-            kept.append(Concerned(tuple(nodes), tuple(wwid for wwid in cells.luns if wwid not in luns), cells.reason))
-    return replace(problem, cells=tuple(kept))
-
-
-def _harm(
-    problems: Collection[Problem], groups: Iterable[_Group], examined: Examined, wwid: str | None
-) -> tuple[Harm, ...]:
-    hits = _hits(groups, examined, wwid)
-    known = active_users(examined.columns[node] for node in hits if node in examined.columns)
-    named = set[tuple[str, str, str]]()
-    found = [*_of_disks(problems, examined, wwid)]
-    for (kind, excuse), luns in _worst(hits).items():
-        text = brief = _sentence(kind, luns, examined)
-        if kind == "unknown":
-            users = _users(luns, known) - named
-            text = brief = text + _last_known(luns, examined, named)
-        elif kind == PROBABLY_HIT:
-            users = _users(luns, examined.last_users) - named
-            text = brief = f"{text}; last known there: {summary(users)}" if users else text
-        else:
-            users = _users(luns, known) - named
-            text, brief = _with_users(text, users, luns, known)
-        named |= users
-        if kind in ("no-path", "no-map"):
-            clause = _further("last in use by", _ended_users(luns, known), set())
-            text, brief = text + clause, brief + clause
-        if kind in ("no-path", "no-map", "not-mapped") and examined.blocking:
-            blocked = examined.blocking(luns.items())
-            clause = _further("cannot start", blocked.guests, named) + _further(
-                "also needed by", blocked.unsure, named
-            )
-            text += clause + ("; not all stopped guests are known" if blocked.doubts else "")
-            brief += clause
-        guests = tuple(in_order(name for _, of, name in users if of == GUEST))
-        line = _excused(_severity(kind, problems), text, excuse)
-        if brief != text:
-            line = replace(line, brief=_excused(line.severity, brief, excuse).text)
-        found.append(replace(line, kind=kind, guests=guests[:_GUESTS_LISTED], more=len(guests[_GUESTS_LISTED:])))
-    found += _of_failed_io(problems, examined, wwid)
-    found.sort(key=lambda line: (line.kind, line.severity) == (PROBABLY_HIT, "error"))  # what is certain comes first
-    for severity, last in {line.severity: place for place, line in enumerate(found)}.items():
-        below = (problem for problem in problems if severity == ("info" if problem.mute else problem.severity))
-        found[last] = replace(found[last], problems=tuple(problem.id for problem in below if harms(problem)))
-    return tuple(sorted(found, key=lambda each: SEVERITIES.index(each.severity)))
-
-
 def _severity(kind: str, problems: Iterable[Problem]) -> Severity:
     if kind not in AS_THEIR_PROBLEM:
         return _KINDS[kind][0]
     errors = (problem for problem in problems if problem.severity == "error" and not problem.mute)
-    return "error" if any(_OF.get(problem.code) == kind for problem in errors) else "warning"
+    return "error" if any(KIND_OF.get(problem.code) == kind for problem in errors) else "warning"
 
 
 def headline(problems: Collection[Problem], examined: Examined) -> Headline | None:
     """Return the worst harm of problems that is known and not excused."""
-    of_paths = (problem for problem in problems if problem.code != IO_FAILED)
-    lines = _worst(_hits(_with_planned(of_paths, examined), examined, None))
-    kind = next((kind for kind, excuse in lines if not excuse), "unknown")
-    disks = next((lost for lost in _of_disks(problems, examined, None) if lost.severity == "error"), None)
+    harmed = [Harmed(problem, examined) for problem in problems if problem.code != IO_FAILED]
+    lines = _luns_by_line(harmed, examined, None, with_planned=True)
+    victims = {line.kind: Victims(luns, examined) for line, luns in lines.items() if not line.excuse}
+    kind = next(iter(victims), "unknown")
+    disks = next((lost for lost in _disk_lines(harmed, None) if lost.severity == "error"), None)
     if disks and _KINDS[kind][0] != "error":
         return Headline(_RANKS["no-map"], "no-map", shortened(disks.text, 80))
     if kind == "unknown":
         return _headline_of_failed_io(problems, examined)
-    luns = lines[kind, ""]
     if kind == PROBABLY_HIT:
-        last_guests = [user for user in _users(luns, examined.last_users) if user[1] == GUEST]
-        return Headline(_RANKS[kind], kind, _sentence(kind, luns, examined), shortened(summary(last_guests), 80))
-    known = active_users(examined.columns[node] for node in luns if node in examined.columns)
-    names = [name for _, of, name in _users(luns, known) if of == GUEST]
-    guests = count(len(names), "guest") if names[1:] else shortened("".join(names), 40)
-    is_partial = names and (incomplete(luns, known) or luns.keys() - known.keys())
-    guests = "at least " * bool(is_partial) + guests
-    if silent := lines.get((PROBABLY_HIT, "")):
-        last_guests = [(node, of, name) for node, of, name in _users(silent, examined.last_users) if of == GUEST]
-        if last_guests:
-            probable = f"probably {shortened(summary(last_guests), 40)} on {_nodes(silent)}"
-            guests = f"{guests}, and {probable}" if guests else probable
-    return Headline(_RANKS[kind], kind, _sentence(kind, luns, examined), guests)
+        guests = shortened(summary(guests_among(victims[kind].last_known)), 80)
+    else:
+        guests = _guests_in_short(victims[kind], victims.get(PROBABLY_HIT))
+    return Headline(_RANKS[kind], kind, _sentence(kind, victims[kind].luns, examined), guests)
+
+
+def _guests_in_short(victims: Victims, silent: Victims | None) -> str:
+    """Return the name of the only running guest or their number, and then the probable ones on `silent` nodes."""
+    parts = []
+    if names := [guest.name for guest in guests_among(victims.running)]:
+        running = count(len(names), "guest") if len(names) > 1 else shortened(names[0], 40)
+        parts.append(f"at least {running}" if victims.incomplete_nodes or victims.unreported_nodes else running)
+    if silent and (probable := guests_among(silent.last_known)):
+        parts.append(f"probably {shortened(summary(probable), 40)} on {_nodes(silent.luns)}")
+    return ", and ".join(parts)
 
 
 def _headline_of_failed_io(problems: Iterable[Problem], examined: Examined) -> Headline | None:
     """Return the headline of the error. Only the title of a single loss of paths lacks the users."""
-    line = next((line for line in _of_failed_io(problems, examined, None) if line.severity == "error"), None)
+    line = next((line for line in _failed_io_lines(problems, examined, None) if line.severity == "error"), None)
     if line is None:
         return None
     is_logged = any(failure.is_recent and failure.io.events for failure in open_failures(examined))
@@ -274,284 +250,122 @@ def _headline_of_failed_io(problems: Iterable[Problem], examined: Examined) -> H
     return Headline(len(_RANKS), IO_FAILED, line.text, shortened(guests, 80))
 
 
-def _of_failed_io(problems: Iterable[Problem], examined: Examined, only: str | None) -> Iterator[Harm]:
+def _failed_io_lines(problems: Iterable[Problem], examined: Examined, only: str | None) -> Iterator[Harm]:
+    """Yield a line each for the recent, earlier and acknowledged failures of each problem about failed I/O."""
     for problem in problems:
-        if problem.code == IO_FAILED:
-            yield from _of_incident(problem, examined, only)
-
-
-def _of_incident(problem: Problem, examined: Examined, only: str | None) -> Iterator[Harm]:
-    """Yield a line each for the recent, earlier and acknowledged failures of a problem."""
-    by_line = defaultdict[tuple[Severity, str], list[NodeFailure]](list)
-    for failure in failures_of(examined.incidents_of(problem), examined):
-        severity: Severity = "error" if failure.is_recent else "warning"
-        excuse = _excuse(problem) or ("acknowledged" if failure.is_accepted else "")
-        for io in without([failure.io], lambda user: only is not None and only not in user.luns):
-            by_line[severity, excuse].append(replace(failure, io=io))
-    for (severity, excuse), failed in by_line.items():
-        nodes = _nodes({failure.node for failure in failed})
-        text = f"{nodes} had I/O errors {period(failed, examined.now)}: {users_in_short(failed)}"
-        guests = in_order({user.name for failure in failed for user in failure.io.users if user.kind == GUEST})
-        line = _excused(severity, text, excuse)
-        yield replace(line, kind=IO_FAILED, guests=tuple(guests[:_GUESTS_LISTED]), more=len(guests[_GUESTS_LISTED:]))
-
-
-def harmed(problem: Problem, examined: Examined) -> dict[str, dict[str, frozenset[str]]]:
-    """Return the LUNs that one problem harms, by kind of harm and by node. Half of the paths are `fewer`."""
-    found = defaultdict[str, dict[str, _Luns]](dict)
-    for node, hits in _hits(_groups([problem], examined), examined, None).items():
-        for (kind, _), luns in hits:
-            by_node = found["fewer" if kind == "half" else kind]
-            by_node[node] = by_node[node] | luns if node in by_node else luns
-    return found
-
-
-def harms(problem: Problem) -> bool:
-    """Return whether a problem is of a kind that `harm` states."""
-    is_of_luns = problem.code in (*_OF, LAST_REPORT_FAILED) or (
-        problem.code == "capture-unread" and bool(problem.cells)
-    )
-    return bool(problem.cause) or problem.code == IO_FAILED or (is_of_luns and problem.severity != "info")
+        if problem.code != IO_FAILED:
+            continue
+        by_line = defaultdict[tuple[Severity, str], list[NodeFailure]](list)
+        for failure in failures_of(examined.incidents_of(problem), examined):
+            severity: Severity = "error" if failure.is_recent else "warning"
+            excuse = _excuse(problem) or ("acknowledged" if failure.is_accepted else "")
+            for io in without([failure.io], lambda user: only is not None and only not in user.luns):
+                by_line[severity, excuse].append(replace(failure, io=io))
+        for (severity, excuse), failed in by_line.items():
+            nodes = _nodes({failure.node for failure in failed})
+            text = f"{nodes} had I/O errors {period(failed, examined.now)}: {users_in_short(failed)}"
+            guests = {user.name for failure in failed for user in failure.io.users if user.kind == GUEST}
+            yield _stated(_Line(IO_FAILED, excuse), severity, text, guests)
 
 
 def _excuse(problem: Problem) -> str:
     if problem.severity == "info":
         return "planned"
-    return "" if problem.mute is None else "acknowledged" if problem.mute.accepted else "muted"
+    if problem.mute is None:
+        return ""
+    return "acknowledged" if problem.mute.accepted else "muted"
 
 
-def _excused(severity: Severity, text: str, excuse: str) -> Harm:
-    return Harm("info", f"{excuse}: {text}") if excuse else Harm(severity, text)
+def _stated(line: _Line, severity: Severity, text: str, guests: Collection[str] = (), *, brief: str = "") -> Harm:
+    """Return a line for the output. An excuse begins its texts, and makes it an info."""
+    prefix = f"{line.excuse}: " if line.excuse else ""
+    return Harm(
+        severity="info" if line.excuse else severity,
+        text=prefix + text,
+        kind=line.kind,
+        guests=tuple(in_order(guests)[:_GUESTS_LISTED]),
+        more=max(0, len(guests) - _GUESTS_LISTED),
+        brief="" if brief in ("", text) else prefix + brief,
+    )
 
 
-def _kind(problem: Problem, cells: Concerned) -> str | None:
-    kind = _OF.get(cells.reason if problem.cause else problem.code)
-    return UNUSED if kind in _OUTAGES and problem.severity == "warning" else kind
-
-
-def _is_beside_harm(problem: Problem, cells: Concerned, examined: Examined) -> bool:
-    """Return whether some cells of an error are an outage that harms nothing, unlike its other cells."""
-    if problem.severity != "error" or len(problem.cells) == 1 or _kind(problem, cells) not in _OUTAGES:
-        return False
-    return not examined.is_error("outage", ((node, cells.luns) for node in cells.nodes))
-
-
-def _groups(problems: Iterable[Problem], examined: Examined) -> Iterator[_Group]:
-    """Yield a kind of harm, its excuse, nodes and LUNs."""
-    unsteady = {cause.id: cause for cause in examined.causes if cause.state == "unsteady"}
-    for problem in filter(harms, problems):
-        excuse = _excuse(problem)
-        for each in problem.cells:
-            kind = UNUSED if _is_beside_harm(problem, each, examined) else _kind(problem, each)
-            yield kind, excuse, each.nodes, each.luns
-        for node, luns in probably_hit(problem, examined).items():
-            yield PROBABLY_HIT, excuse, [node], luns
-        if cause := unsteady.get(problem.cause or ""):
-            yield "unreliable", excuse, cause.nodes, cause.luns
-
-
-def _with_planned(problems: Iterable[Problem], examined: Examined) -> Iterator[_Group]:
-    yield from _groups(problems, examined)
-    yield from ((_OF[cells.effect], "planned", cells.nodes, cells.luns) for cells in examined.planned.cells)
-
-
-def _hits(groups: Iterable[_Group], examined: Examined, only: str | None) -> dict[str, list[tuple[_Line, _Luns]]]:
-    """Return the harmed LUNs of each node."""
-    found = defaultdict[str, list[tuple[_Line, _Luns]]](list)
-    for kind, excuse, nodes, wwids in groups:
-        luns = frozenset(wwids if only is None else {only}.intersection(wwids))
-        for node in nodes if kind and luns else ():
-            parts = _by_paths_left(luns, node, examined) if kind == "fewer" else [(kind or "", luns)]
-            found[node] += [((left, excuse), of) for left, of in parts]
-    return found
-
-
-def _by_paths_left(luns: _Luns, node: str, examined: Examined) -> list[tuple[str, _Luns]]:
-    """Split LUNs that have lost paths by what they keep."""
-    parts = []
-    for kind, sizeless in _beside_size_zero(examined.columns[node]) if node in examined.columns else ():
-        if harmed_luns := luns & sizeless:
-            parts.append((kind, harmed_luns))
-            luns -= harmed_luns
-    return parts + _by_paths_counted(luns, node, examined) if luns else parts
-
-
-def _beside_size_zero(column: Column) -> tuple[tuple[str, _Luns], ...]:
-    """Return the LUNs whose cells count paths of size 0, by the harm that their other paths leave."""
-    report, examination = column.published.fabric, column.published.examination
-    if column.doubt or report is None or examination is None or EMPTY not in examination.traits:
-        return ()
-    # without their own ports and times, most nodes share a result
-    ports = (Initiator("", ""),) * len(report.initiators)
-    paths = FabricReport(0, ports, report.targets, report.nexuses, profiles=report.profiles, luns=report.luns)
-    return _harm_of_sized_paths(Testimony("", paths, column.counted_by(report), empty=examination.traits[EMPTY]))
-
-
-@lru_cache(maxsize=64)
-def _harm_of_sized_paths(testimony: Testimony) -> tuple[tuple[str, _Luns], ...]:
-    from pathfleet.core.fabric.model import path_states  # noqa: PLC0415 - `status` loads this module only to print
-    from pathfleet.core.fabric.model.lun_groups import lun_groups  # noqa: PLC0415
-
-    down = set_of(place for place, (_, _, session) in enumerate(testimony.report.nexuses) if session in (DOWN, GONE))
-    parts = []
-    for group in lun_groups(testimony, 0):
-        working = path_states.working_without(group, down)
-        if group.empty and working:
-            kind = _of_counts(working.bit_count(), group.paths.bit_count()) if working & ~group.standby else "standby"
-            parts.append((kind, frozenset(group.luns)))
-    return tuple(parts)
-
-
-def _by_paths_counted(luns: _Luns, node: str, examined: Examined) -> list[tuple[str, _Luns]]:
-    """Split LUNs that have lost paths. Equal cells are mostly one object, so no step here is for a single LUN."""
-    report = examined.columns[node].published.fabric if node in examined.columns else None
-    if report and (kind := _unnoticed(report.profiles, tuple(each[2] in (DOWN, GONE) for each in report.nexuses))):
-        return [(kind, luns)]
-    found = [*map(examined.troubled_cells(node).get, luns)]
-    if found.count(found[0]) == len(found):
-        return [(_left(found[0]), luns)]
-    kinds = {key: _left(cell) for key, cell in dict(zip(map(id, found), found, strict=True)).items()}
-    left = [*map(kinds.__getitem__, map(id, found))]
-    return [(kind, frozenset(compress(luns, map(kind.__eq__, left)))) for kind in {*kinds.values()}]
-
-
-@lru_cache(maxsize=64)
-def _unnoticed(profiles: tuple[str, ...], down: tuple[bool, ...]) -> str | None:
-    """Return the harm on a node whose cells still count paths over connections that are down, else None."""
-    left = [
-        [path for path, is_down in zip(each, down, strict=False) if path in USABLE and not is_down]
-        for each in profiles
-    ]
-    if sum(map(len, left)) == sum(path in USABLE for each in profiles for path in each):
-        return None
-    kinds = {
-        "standby" if {*works} == {STANDBY} else _of_counts(len(works), total)
-        for works, each in zip(left, profiles, strict=True)
-        if 0 < len(works) < (total := len(each) - each.count(NO_PATH))
-    }
-    return kinds.pop() if len(kinds) == 1 else "fewer"
-
-
-def _of_counts(usable: int, total: int | None) -> str:
-    return "last" if usable == 1 else "half" if usable * 2 == total else "fewer"
-
-
-def _left(cell: Cell | None) -> str:
-    if cell is None or not cell.paths_active:  # the path checker has not noticed yet, or another problem has it
-        return "fewer"
-    if cell.state is State.UNKNOWN:
-        return "unknown"
-    return _of_counts(cell.paths_active, cell.paths_total)
-
-
-def _order(line: _Line) -> tuple[int, int]:
-    return _RANKS[line[0]], _EXCUSES.index(line[1])
-
-
-def _worst(hits: Mapping[str, list[tuple[_Line, _Luns]]]) -> dict[_Line, dict[str, _Luns]]:
-    """Return the LUNs of each line by node, the worst line first."""
-    alike = defaultdict[frozenset[tuple[_Line, _Luns]], list[str]](list)
-    for node, of_node in hits.items():
-        alike[frozenset(of_node)].append(node)
-    lines = defaultdict[_Line, dict[str, _Luns]](dict)
-    for shared, nodes in alike.items():
-        counted, own = _Luns(), dict[_Line, _Luns]()
-        for line, luns in sorted(shared, key=lambda each: _order(each[0])):
-            if new := luns - counted:
-                own[line], counted = own.get(line, new) | new, counted | new
-        for line, luns in own.items():
-            lines[line] |= dict.fromkeys(nodes, luns)
+def _luns_by_line(
+    harmed: Iterable[Harmed], examined: Examined, only: str | None, *, with_planned: bool
+) -> dict[_Line, LunsByNode]:
+    """Return the LUNs of each line, the worst line first. A LUN on a node is only in its worst line."""
+    sources = [(_excuse(value.problem), value.by_kind(only)) for value in harmed]
+    if with_planned:
+        sources.append(("planned", by_planned_work(examined, only)))
+    hits_by_node = defaultdict[str, set[tuple[_Line, frozenset[str]]]](set)
+    for excuse, by_kind in sources:
+        for kind, by_node in by_kind.items():
+            for node, luns in by_node.items():
+                hits_by_node[node].add((_Line(kind, excuse), luns))
+    lines = defaultdict[_Line, dict[str, frozenset[str]]](dict)
+    worst_of = cache(_only_worst)  # most nodes of a large cluster have the same hits
+    for node, hits in hits_by_node.items():
+        for line, luns in worst_of(frozenset(hits)).items():
+            lines[line][node] = luns
     for excuse in _EXCUSES:  # half is also fewer
-        if (fewer := lines.get(("fewer", excuse))) is not None:
-            fewer |= {node: fewer.get(node, luns) | luns for node, luns in lines.pop(("half", excuse), {}).items()}
-    return {line: lines[line] for line in sorted(lines, key=_order)}
+        if fewer := lines.get(_Line("fewer", excuse)):
+            for node, luns in lines.pop(_Line("half", excuse), {}).items():
+                add_luns(fewer, node, luns)
+    return {line: lines[line] for line in sorted(lines, key=_rank)}
 
 
-def _sentence(kind: str, luns: Mapping[str, _Luns], examined: Examined) -> str:
-    _, one, several = _KINDS[kind]
-    words, sets, columns = several if len(luns) > 1 else one, {*luns.values()}, examined.columns
-    is_all = all(node in columns and len(of) == len(columns[node].maps) > 1 for node, of in luns.items())
-    sizes, first = {*map(len, sets)}, min(next(iter(sets)))
-    if len(sets) > 1:
-        which = f"{'up to ' * (len(sizes) > 1)}{count(max(sizes), 'LUN')} each"
-    else:
-        which = f"LUN {shortened(examined.label(first), 100)}" if sizes == {1} else count(max(sizes), "LUN")
+def _only_worst(hits: frozenset[tuple[_Line, frozenset[str]]]) -> dict[_Line, frozenset[str]]:
+    """Return the LUNs of one node by line, without those that a worse line has."""
+    by_line: dict[_Line, frozenset[str]] = {}
+    counted: frozenset[str] = frozenset()
+    for line, luns in sorted(hits, key=lambda hit: _rank(hit[0])):
+        if new := luns - counted:
+            by_line[line] = new.union(by_line.get(line, ()))
+            counted |= new
+    return by_line
+
+
+def _rank(line: _Line) -> tuple[int, int]:
+    return _RANKS[line.kind], _EXCUSES.index(line.excuse)
+
+
+def _sentence(kind: str, luns: LunsByNode, examined: Examined) -> str:
+    """Return a harm without its users, such as `pve3 has no path to 11 LUNs`."""
+    _, of_one_node, of_several = _KINDS[kind]
+    which = _which_luns(luns, examined)
     if kind in ("last", "fewer", "half"):
+        columns = examined.columns
+        is_all = all(node in columns and len(wwids) == len(columns[node].maps) > 1 for node, wwids in luns.items())
         which = "" if is_all else f" to {which}"
+    words = of_several if len(luns) > 1 else of_one_node
     return f"{_nodes(luns)} {words.format(which)}"
+
+
+def _which_luns(luns: LunsByNode, examined: Examined) -> str:
+    """Return the label of a single LUN, or else how many each node has."""
+    distinct = set(luns.values())
+    sizes = set(map(len, distinct))
+    most = count(max(sizes), "LUN")
+    if len(distinct) > 1:
+        return f"up to {most} each" if len(sizes) > 1 else f"{most} each"
+    return f"LUN {shortened(examined.label(min(distinct.pop())), 100)}" if sizes == {1} else most
 
 
 def _nodes(nodes: Collection[str]) -> str:
     return count(len(nodes), "node") if len(nodes) > _NODES_NAMED else listed(in_order(nodes))
 
 
-def _users(luns: Mapping[str, _Luns], known: Mapping[str, Users]) -> set[tuple[str, str, str]]:
-    """Return the node, kind and name of each user of these LUNs."""
-    return {
-        ("" if user.kind == GROUP else node, user.kind, user.name)  # nodes share volume groups
-        for node in luns.keys() & known.keys()
-        for user in known[node].users
-        if not user.luns.isdisjoint(luns[node])
-    }
-
-
-def _ended_users(luns: Mapping[str, _Luns], known: Mapping[str, Users]) -> Iterator[AffectedUser]:
-    for node in luns.keys() & known.keys():
-        for user in known[node].ended:
-            if not user.luns.isdisjoint(luns[node]):
-                yield AffectedUser(node, user.kind, user.name, "no-path")
-
-
-def _last_known(luns: Mapping[str, _Luns], examined: Examined, named: set[tuple[str, str, str]]) -> str:
-    """Return clauses with the last known guests of silent nodes that are not `named` yet, and their last faults."""
-    guests = {user for user in _users(luns, examined.last_users) if user[1] == GUEST} - named
-    faults = [fault for node in in_order(luns) for fault in examined.last_faults.get(node, ())]
-    text = f"; last known there: {summary(guests)}" if guests else ""
-    return f"{text}; last reported as down: {listed(faults, _FAULTS_LISTED)}" if faults else text
-
-
-def _with_users(
-    sentence: str, users: Collection[tuple[str, str, str]], luns: Mapping[str, _Luns], known: Mapping[str, Users]
-) -> tuple[str, str]:
-    """Return a sentence with its users, in full and in brief."""
-    names = summary(users)
-    text = f"{sentence}: {names}" if names else sentence
-    is_partial = incomplete(luns, known) or (names and luns.keys() - known.keys())
-    if not is_partial:
-        return text, text
-    return f"{text}; not all guests and mounts are known", f"{sentence}: at least {names}" if names else sentence
-
-
-def _further(label: str, guests: Iterable[AffectedUser], named: set[tuple[str, str, str]]) -> str:
-    """Return a clause with the guests that are not `named` yet, and add them there."""
-    new = {(guest.node, guest.kind, guest.name) for guest in guests} - named
-    named |= new
-    return f"; {label}: {summary(new)}" if new else ""
-
-
-def _of_disks(problems: Iterable[Problem], examined: Examined, only: str | None) -> Iterator[Harm]:
-    """Yield the harm to disks that are in use without a map, and whose connection is down or hangs."""
-    lost, stalled = {}, {}
-    for cause in examined.causes:
-        if mode_of(cause.id) is Mode.STALLED:
-            stalled[cause.id] = cause.disks
-        elif cause.state != "unsteady":
-            lost[cause.id] = cause.disks
-    problems = list(problems)
-    yield from _disk_harm(problems, lost, "lost", only)
-    yield from _disk_harm(problems, stalled, "stalled I/O to", only)
-
-
-def _disk_harm(
-    problems: Iterable[Problem], disks_by_cause: Mapping[str, Iterable[UsedDisk]], fate: str, only: str | None
-) -> Iterator[Harm]:
-    found = defaultdict[str, set[UsedDisk]](set)
-    for problem in problems:
-        used = (disk for disk in disks_by_cause.get(problem.cause or "", ()) if disk.users)
-        found[_excuse(problem)].update(disk for disk in used if only in (None, disk.wwid))
-    for excuse, disks in ((excuse, found[excuse]) for excuse in _EXCUSES if found[excuse]):
-        nodes, users = {disk.node for disk in disks}, sorted({user for disk in disks for user in disk.users})
-        text = (
-            f"{_nodes(nodes)} {'have' if len(nodes) > 1 else 'has'} {fate} {count(len(disks), 'disk')} without a map"
-        )
-        yield _excused("error", f"{text}: {listed(users)}", excuse)
+def _disk_lines(harmed: Iterable[Harmed], only: str | None) -> Iterator[Harm]:
+    """Yield the harm to disks that are in use without a map: the lost ones, and then the stalled ones."""
+    by_line = defaultdict[tuple[bool, str], set[UsedDisk]](set)
+    for value in harmed:
+        for disk in value.disks:
+            if disk.users and only in (None, disk.wwid):
+                by_line[value.are_disks_stalled, _excuse(value.problem)].add(disk)
+    for is_stalled, excuse in product((False, True), _EXCUSES):
+        if disks := by_line[is_stalled, excuse]:
+            nodes = {disk.node for disk in disks}
+            verb = "have" if len(nodes) > 1 else "has"
+            fate = "stalled I/O to" if is_stalled else "lost"
+            users = listed(sorted({user for disk in disks for user in disk.users}))
+            text = f"{_nodes(nodes)} {verb} {fate} {count(len(disks), 'disk')} without a map: {users}"
+            yield _stated(_Line("", excuse), "error", text)

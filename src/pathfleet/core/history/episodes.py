@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
@@ -11,23 +12,22 @@ from msgspec.structs import replace
 from pathfleet.core.alerts.conditions import delay_of
 from pathfleet.core.doctor.diagnosis import Problem
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity, listed
-from pathfleet.core.doctor.harm import UNUSED, harmed
+from pathfleet.core.doctor.harmed import PROBABLY_HIT, UNUSED, Harmed, Victims
 from pathfleet.core.doctor.io_errors.incidents import Incident
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.doctor.problems import reboots
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE
+from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, array_in_title, at_one_time
-from pathfleet.core.doctor.silent_guests import PROBABLY_HIT, probably_hit
 from pathfleet.core.history.hits import Hit
 from pathfleet.core.history.no_alert import Alerting, Routing
 from pathfleet.core.logs.kinds import STOPPED, as_evidence, kind_of, rank
-from pathfleet.core.report.cause_users import incomplete
+from pathfleet.core.matrix.causes import LunsByNode, add_luns
+from pathfleet.core.report.cause_users import UsedLuns, guests_among, users_on
 from pathfleet.core.report.failed_io import FailedIo
 from pathfleet.core.report.log_events import Event, LogEvent
-from pathfleet.core.report.users import GUEST, Users
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count
-from pathfleet.core.use.reports import UNNAMED, current_users, last_reported
 from pathfleet.core.wire.wire import Time
 
 #: The kinds of harm with their words, the worst first.
@@ -225,12 +225,13 @@ class Episodes:
 
     def look(self, problems: Iterable[Problem], examined: Examined, now: int) -> None:
         """Take all problems of a moment."""
-        before, users, current = {**self.current}, _Guests(examined), dict[str, Episode]()
+        before = dict(self.current)
+        current: dict[str, Episode] = {}
         for problem in sorted(problems, key=lambda problem: not problem.cause):
             if problem.code == IO_FAILED:
                 self.ended += self._new_failures(problem, examined, now)
             elif problem.cause or (problem.severity != "info" and problem.is_monitored):
-                new = self._with_alerting(_of_problem(problem, examined, users, now), problem, examined)
+                new = self._with_alerting(_of_problem(problem, examined, now), problem, examined)
                 if new.id in before and _only_seemed_in_use(before[new.id], new):
                     new = replace(new, start=before.pop(new.id).start)
                 goes_on = new.id in before and not _is_another_fault(before[new.id], new)
@@ -258,7 +259,8 @@ class Episodes:
 
     def _with_alerting(self, episode: Episode, problem: Problem, examined: Examined) -> Episode:
         has_alert = problem.severity != "info" and not problem.advice
-        has_window = any(cause.id == problem.cause and cause.maintenance is not None for cause in examined.causes)
+        cause = examined.cause_of(problem)
+        has_window = cause is not None and cause.maintenance is not None
         alerting = Alerting(
             delay=delay_of(problem) if has_alert else None,
             routing=self._routing(),
@@ -345,31 +347,18 @@ def _own_events(io: FailedIo) -> list[Event]:
     return [event for event in io.events if luns.intersection(event.luns) and (event.last or start) >= start]
 
 
-class _Guests(dict[str, Users]):
-    """The users by node. Those of a node that does not report are its last ones."""
-
-    def __init__(self, examined: Examined) -> None:
-        super().__init__(current_users(examined.columns.values()))
-        self._columns = examined.columns
-
-    def __missing__(self, node: str) -> Users:
-        last = last_reported(self._columns.get(node)).users
-        self[node] = Users(users=last, cut=sum(user.kind == UNNAMED for user in last))
-        return self[node]
-
-
 def _of_failure(problem: Problem, failed: Mapping[str, FailedIo], now: int) -> Episode:
-    users = {node: Users(users=io.users, cut=io.cut) for node, io in failed.items()}
-    luns = {node: frozenset[str]().union(*(user.luns for user in io.users)) for node, io in failed.items()}
+    luns = {node: io.luns for node, io in failed.items()}
+    users = users_on(luns, {node: io.users for node, io in failed.items()})
     start = max(min(now, *(io.start for io in failed.values())), now - _BACKDATED_SECONDS)
     ends = [min(max(start, io.end), now) for io in failed.values()]
     logged = [(node, event) for node, io in failed.items() for event in _own_events(io)]
     logged.sort(key=lambda pair: rank(pair[1]))
     events = _one_of_each_kind_first([_evidence(node, event, failed[node]) for node, event in logged])
     over = max([*ends, *(min(event.last or 0, now) for _, event in logged)])
-    hit = Hit.of(start, over, luns, _guests(luns, users))
+    hit = _hit(start, over, luns, users)
     found = Episode(ALL_FAILED_IO, False, "", problem.severity, ALL_FAILED_IO, start, now, hit.nodes)
-    unknown = frozenset(incomplete(users, users))
+    unknown = frozenset(node for node, io in failed.items() if io.cut)
     found = replace(found, luns=frozenset(hit.luns), hits={IO_FAILED: hit}, guests_unknown=unknown)
     return replace(found, muted=problem.mute is not None, over=over, first_over=min(ends), events=events)
 
@@ -382,30 +371,43 @@ def _evidence(node: str, event: Event, io: FailedIo) -> LogEvent:
 
 
 def _with_silent_guests(failure: Episode, problem: Problem, examined: Examined) -> Episode:
-    by_node = probably_hit(problem, examined)
+    by_node = Harmed(problem, examined).silent.luns
     silent = {node: luns & failure.luns for node, luns in by_node.items() if luns & failure.luns}
     if not silent:
         return failure
-    hit = Hit.of(failure.start, failure.over, silent, _guests(silent, examined.last_users))
+    hit = _hit(failure.start, failure.over, silent, Victims(silent, examined).last_known)
     return replace(failure, hits={**failure.hits, PROBABLY_HIT: hit})
 
 
-def _of_problem(problem: Problem, examined: Examined, users: Mapping[str, Users], now: int) -> Episode:
-    luns = harmed(problem, examined)
-    if problem.code == "last-report-failed":
-        columns = filter(None, map(examined.columns.get, problem.nodes))
-        if unread := {column.node: frozenset(column.unknown_luns) for column in columns if column.unknown_luns}:
-            luns["unknown"] = unread
-    down = (cause for cause in examined.causes if cause.id == problem.cause and cause.state != "unsteady")
-    if disks := [disk for cause in down for disk in cause.disks if disk.users]:
-        is_stall = problem.code == "io-stalled"
-        lost = luns.setdefault("stalled" if is_stall else "no-disk", {})
-        for disk in disks:
-            lost[disk.node] = lost.get(disk.node, frozenset()) | {disk.wwid or disk.device}
-    hits = {kind: Hit.of(now, None, by_node, _guests(by_node, users)) for kind, by_node in luns.items()}
-    if silent := luns.get(PROBABLY_HIT):  # without the guests that have moved
-        hits[PROBABLY_HIT] = Hit.of(now, None, silent, _guests(silent, examined.last_users))
-    unknown = incomplete((node for hit in hits.values() for node in hit.nodes), users)
+def _hit(start: int, end: int | None, luns: LunsByNode, users: UsedLuns) -> Hit:
+    return Hit.of(start, end, luns, {(guest.name, guest.node): own for guest, own in guests_among(users).items()})
+
+
+def _luns_by_kind(harmed: Harmed, examined: Examined) -> dict[str, LunsByNode]:
+    """Return the harmed LUNs by the kinds of `HARMS`. A disk without a map counts as a LUN."""
+    by_kind = defaultdict[str, dict[str, frozenset[str]]](dict)
+    for kind, by_node in harmed.by_kind().items():
+        for node, luns in by_node.items():
+            add_luns(by_kind["fewer" if kind == "half" else kind], node, luns)
+    if harmed.problem.code == LAST_REPORT_FAILED:
+        for node in harmed.problem.nodes:
+            if unknown := frozenset(examined.columns[node].unknown_luns):
+                by_kind["unknown"][node] = unknown
+    for disk in harmed.disks:
+        if disk.users:
+            kind = "stalled" if harmed.are_disks_stalled else "no-disk"
+            add_luns(by_kind[kind], disk.node, frozenset([disk.wwid or disk.device]))
+    return dict(by_kind)
+
+
+def _of_problem(problem: Problem, examined: Examined, now: int) -> Episode:
+    harmed = Harmed(problem, examined)
+    hits = {}
+    guests_unknown = {disk.node for disk in harmed.disks if disk.users}
+    for kind, luns in _luns_by_kind(harmed, examined).items():
+        victims = Victims(luns, examined)
+        hits[kind] = _hit(now, None, luns, victims.last_known if kind == PROBABLY_HIT else victims.guests)
+        guests_unknown |= victims.nodes_with_unknown_guests
     alert = problem.code if problem.is_by_lun and not problem.mute else problem.id
     return Episode(
         STORE if problem.code in OF_STORE else problem.id,
@@ -417,16 +419,7 @@ def _of_problem(problem: Problem, examined: Examined, users: Mapping[str, Users]
         nodes=frozenset(problem.nodes),
         luns=frozenset(() if problem.cause else problem.luns),
         hits=hits,
-        guests_unknown=frozenset((*unknown, *(disk.node for disk in disks))),
+        guests_unknown=frozenset(guests_unknown),
         muted=problem.mute is not None,
         events=problem.events,
     )
-
-
-def _guests(luns: Mapping[str, frozenset[str]], users: Mapping[str, Users]) -> dict[tuple[str, str], frozenset[str]]:
-    return {
-        (user.name, node): own
-        for node, wwids in luns.items()
-        for user in users[node].users
-        if user.kind == GUEST and (own := user.luns & wwids)
-    }

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Final, Literal
+from collections.abc import Collection, Iterable, Mapping
+from typing import Final, Literal, Protocol
 
 from msgspec import Struct
 from msgspec.structs import force_setattr
@@ -14,6 +14,8 @@ from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.wire.wire import Severity
 
 Effect = Literal["no-path", "fewer-paths", "marginal", "unknown", "stalled"]
+WITHOUT_IO: Final = ("no-path", "stalled")
+LunsByNode = Mapping[str, frozenset[str]]
 
 #: The kinds of causes that are no parts of the SAN: the state of LUNs is unknown. Other findings name them.
 OF_UNKNOWN: Final = ("daemon", "report", "store")
@@ -139,14 +141,39 @@ class Cells(Struct, frozen=True):
     luns: tuple[str, ...]
 
 
+class Block(Protocol):
+    """Each of some LUNs on each of some nodes."""
+
+    @property
+    def nodes(self) -> Collection[str]: ...  # noqa: D102
+    @property
+    def luns(self) -> Collection[str]: ...  # noqa: D102
+
+
+def luns_by_node(blocks: Iterable[Block]) -> dict[str, frozenset[str]]:
+    """Return the LUNs of each node in some blocks of cells."""
+    by_node: dict[str, frozenset[str]] = {}
+    for block in blocks:
+        luns = frozenset(block.luns)
+        for node in block.nodes:
+            add_luns(by_node, node, luns)
+    return by_node
+
+
+def add_luns(by_node: dict[str, frozenset[str]], node: str, luns: frozenset[str]) -> None:
+    """Add LUNs to those of a node. Nodes without others share the set, because a large cluster has a million cells."""
+    by_node[node] = by_node[node] | luns if node in by_node else luns
+
+
+def overlap(ours: LunsByNode, theirs: LunsByNode) -> bool:
+    """Return whether both have the same LUN on the same node."""
+    pairs = {(ours[node], theirs[node]) for node in ours.keys() & theirs.keys()}
+    return any(not one.isdisjoint(other) for one, other in pairs)
+
+
 def without_io(cells: Iterable[Cells]) -> dict[str, frozenset[str]]:
     """Return by node the LUNs that have no path, or whose I/O stands still."""
-    luns: dict[str, frozenset[str]] = {}
-    for group in cells:
-        if group.effect in ("no-path", "stalled"):
-            for node in group.nodes:
-                luns[node] = luns.get(node, frozenset()).union(group.luns)
-    return luns
+    return luns_by_node(block for block in cells if block.effect in WITHOUT_IO)
 
 
 class Slowness(Struct, frozen=True):

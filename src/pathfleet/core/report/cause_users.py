@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Final, Literal
+from typing import Final, Literal, NamedTuple
 
 from msgspec import Struct
 
@@ -77,7 +77,6 @@ _UNSEEN: Final = {
     OLD: "The guests and mounts on {} are unknown until pathfleet is upgraded there.",
 }
 _NOT_REPORTED: Final = "Further guests and mounts on {} are not in the report."
-_RANK: Final = {fate: place for place, fate in enumerate(_PREDICATES)}
 
 
 class UsedDisk(Struct, frozen=True):
@@ -87,6 +86,18 @@ class UsedDisk(Struct, frozen=True):
     device: str
     users: tuple[str, ...] = ()
     wwid: str | None = None
+
+
+class NodeUser(NamedTuple):
+    """A user of LUNs on a node."""
+
+    node: str
+    kind: str
+    name: str
+
+
+#: The WWIDs of each user.
+UsedLuns = dict[NodeUser, frozenset[str]]
 
 
 class AffectedUser(Struct, frozen=True):
@@ -133,29 +144,41 @@ class Blocked(Struct, frozen=True):
 Blocking = Callable[[Iterable[tuple[str, Collection[str]]]], Blocked]
 
 
+def users_on(luns: Mapping[str, set[str] | frozenset[str]], users: Mapping[str, Iterable[User]]) -> UsedLuns:
+    """Return the users of some LUNs, each with its share of them. Both arguments are by node."""
+    used: UsedLuns = {}
+    for node, wwids in luns.items():
+        for user in users.get(node, ()):
+            if share := user.luns & wwids:
+                key = NodeUser(node, user.kind, user.name)
+                used[key] = share.union(used.get(key, ()))
+    return used
+
+
+def guests_among(used: UsedLuns) -> UsedLuns:
+    """Return only the guests."""
+    return {user: luns for user, luns in used.items() if user.kind == GUEST}
+
+
 def affected_users(hits: Iterable[Hit], known: Mapping[str, Users]) -> tuple[AffectedUser, ...]:
     """Return the users of these LUNs, the worst effect first, and guests before others. `known`: users by node."""
-    if not known:
+    users = {node: report.users for node, report in known.items() if report.users}
+    if not users:
         return ()
-    users: dict[tuple[str, str, str], AffectedUser] = {}
-    for fate, node, luns in _worst_first(hits, known):
-        for user in known[node].users:
-            identity = (node, user.kind, user.name)
-            if identity not in users and not user.luns.isdisjoint(luns):
-                users[identity] = AffectedUser(node, user.kind, user.name, fate)
-    return tuple(sorted(users.values(), key=lambda user: (_RANK[user.effect], rank(user.kind), natural(user.node))))
-
-
-def _worst_first(hits: Iterable[Hit], users_by_node: Mapping[str, Users]) -> Iterator[Hit]:
-    """Yield the hits on nodes that have users, merged into one for each fate and node, the worst fate first."""
-    luns_by_fate: dict[Fate, dict[str, set[str]]] = {}
+    luns_by_fate: dict[Fate, dict[str, set[str]]] = {fate: {} for fate in _PREDICATES}
     for fate, node, wwids in hits:
-        if node in users_by_node and users_by_node[node].users:
-            luns_by_node = luns_by_fate.setdefault(fate, {})
-            luns_by_node.setdefault(node, set()).update(wwids)
-    for fate in sorted(luns_by_fate, key=lambda fate: _RANK[fate]):
-        for node, luns in luns_by_fate[fate].items():
-            yield fate, node, luns
+        if node in users:
+            luns_by_fate[fate].setdefault(node, set()).update(wwids)
+    worst: dict[NodeUser, Fate] = {}
+    for fate, luns in luns_by_fate.items():
+        for user in by_kind_and_node(users_on(luns, users)):
+            worst.setdefault(user, fate)
+    return tuple(AffectedUser(*user, fate) for user, fate in worst.items())
+
+
+def by_kind_and_node(users: Iterable[NodeUser]) -> list[NodeUser]:
+    """Return guests before other users, and those of one kind in the order of their nodes."""
+    return sorted(users, key=lambda user: (rank(user.kind), natural(user.node)))
 
 
 def sentences(users: Sequence[AffectedUser], *, would: bool = False) -> Iterator[str]:
@@ -188,25 +211,19 @@ def caveats(nodes: Iterable[str], known: Mapping[str, Users]) -> Iterator[str]:
     return (template.format(listed(its_nodes)) for template, its_nodes in nodes_by_template.items())
 
 
-def used_by(cells: Iterable[tuple[str, Collection[str]]], known: Mapping[str, Users]) -> str:
-    """Return a clause such as `; in use by VM 104 on pve3`, or an empty text. A cell is a node with some LUNs."""
-    hits: list[Hit] = [("no-path", node, luns) for node, luns in cells]  # any fate will do: it is not shown
-    users = affected_users(hits, known)
-    incomplete_nodes = incomplete((node for _, node, _ in hits), known)
+def used_by(users: Collection[NodeUser], incomplete_nodes: Collection[str]) -> str:
+    """Return a clause such as `; in use by VM 104 on pve3`, or an empty text."""
     clause = ""
     if users:
-        clause += f"; in use by {listed(_names_with_nodes(users), _MOST_NAMED)}"
+        clause += f"; in use by {listed(_names_with_nodes(by_kind_and_node(users)), _MOST_NAMED)}"
     if incomplete_nodes:
         clause += f"; not all guests and mounts on {listed(incomplete_nodes)} are known"
     return clause
 
 
-def by_name(users: Iterable[tuple[str, User]]) -> list[str]:
-    """Return a text such as `VM 104 on pve3` for each user, guests first. `users`: pairs of a node and a user."""
-    # any fate will do: it is not shown
-    located = [AffectedUser(node, user.kind, user.name, "no-path") for node, user in users]
-    located.sort(key=lambda user: (rank(user.kind), natural(user.name)))
-    return _names_with_nodes(located)
+def by_name(users: Iterable[NodeUser]) -> list[str]:
+    """Return a text such as `VM 104 on pve3` for each user, guests first."""
+    return _names_with_nodes(sorted(users, key=lambda user: (rank(user.kind), natural(user.name))))
 
 
 def summary(users: Collection[tuple[str, str, str]]) -> str:
@@ -230,7 +247,7 @@ def _kind_summary(kind: str, names: Collection[str]) -> str:
     return count(len(names), "VM" if are_vms else kind)
 
 
-def named(user: AffectedUser) -> str:
+def named(user: NodeUser | AffectedUser) -> str:
     """Return the name of a user within a sentence, such as `volume group data`."""
     return _PREFIXES.get(user.kind, "") + user.name
 
@@ -240,7 +257,7 @@ def name_or_count(nodes: Collection[str]) -> str:
     return count(len(nodes), "node") if len(nodes) > 1 else next(iter(nodes))
 
 
-def _names_with_nodes(users: Iterable[AffectedUser]) -> list[str]:
+def _names_with_nodes(users: Iterable[NodeUser | AffectedUser]) -> list[str]:
     """Return each user once, such as `VM 104 on pve3` or `volume group data on 3 nodes`."""
     nodes_by_name: dict[str, list[str]] = defaultdict(list)
     for user in users:

@@ -272,6 +272,11 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     #: For each kind of LUN that has both, the connections of its optimized paths, and those of its other usable ones.
     alua: tuple[tuple[tuple[_Place, ...], tuple[_Place, ...]], ...] = ()
 
+    @property
+    def down(self) -> frozenset[int]:
+        """The places of the connections that are down or gone."""
+        return frozenset(place for place, (_, _, session) in enumerate(self.nexuses) if session in (DOWN, GONE))
+
 
 class ReportedConnection(Struct, frozen=True, rename="kebab"):
     """A connection of a node. `luns` have a path over it, and `luns_usable` a usable one."""

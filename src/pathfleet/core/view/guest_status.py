@@ -9,10 +9,10 @@ from msgspec import Struct
 
 from pathfleet.core.doctor.broken_luns import READ_ONLY_IN_USE
 from pathfleet.core.doctor.diagnosis import Problem
+from pathfleet.core.doctor.harmed import Harmed
 from pathfleet.core.doctor.io_errors.unchecked_users import identity
 from pathfleet.core.doctor.problems.examined import Examined
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, NodeFailure, failures_of, open_failures, period
-from pathfleet.core.doctor.silent_guests import probably_hit
 from pathfleet.core.fabric.answers import destinations
 from pathfleet.core.matrix.matrix import WORST_FIRST, State
 from pathfleet.core.report.cause_users import Destinations, GuestState
@@ -80,8 +80,9 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
     own_failures = [failure for failure in open_failures(examined) if is_named(guest, failure)]
     problems += [problem for problem in view.problems(now) if _may_have_failed_in(problem, guest, examined)]
     if not is_heard:
-        hit_luns = ((problem, probably_hit(problem, examined).get(guest.node, ())) for problem in view.problems(now))
-        problems += [problem for problem, hit in hit_luns if not guest.luns.isdisjoint(hit)]
+        for problem in view.problems(now):
+            if not guest.luns.isdisjoint(Harmed(problem, examined).silent.luns.get(guest.node, ())):
+                problems.append(problem)
     unchecked = [failure for failure in own_failures if not failure.is_accepted]
     read_only = [lun.label for lun in luns if _cannot_write(guest, lun, view, now)]
     state = "; ".join((_in_words(guest, health, unchecked, read_only, int(now)), *_remarks(guest)))

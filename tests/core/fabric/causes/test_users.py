@@ -42,7 +42,8 @@ def test_nodes_that_miss_users_say_why():
     [("n1", "; in use by VM 1 on n1"), ("n2", "; not all guests and mounts on n2 are known"), ("n9", "")],
 )
 def test_who_uses_a_lun(name, clause):
-    assert users.used_by([(name, ["db"])], KNOWN) == clause
+    on_db = users.users_on({name: {"db"}}, {node: report.users for node, report in KNOWN.items()})
+    assert users.used_by(on_db, users.incomplete([name], KNOWN)) == clause
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,8 @@ from collections.abc import Collection, Mapping, Sequence
 from pathfleet.core.alerts.conditions import Condition, problems_of
 from pathfleet.core.doctor.diagnosis import Problem
 from pathfleet.core.doctor.findings import SEVERITIES, Examined
-from pathfleet.core.doctor.harm import UNUSED, Headline, headline
-from pathfleet.core.doctor.silent_guests import PROBABLY_HIT
+from pathfleet.core.doctor.harm import Headline, headline
+from pathfleet.core.doctor.harmed import PROBABLY_HIT, UNUSED
 from pathfleet.core.fabric.model.graph import Part
 from pathfleet.core.matrix.causes import CauseEntry
 

@@ -12,17 +12,18 @@ from msgspec.structs import replace
 
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.doctor import traits
-from pathfleet.core.doctor.broken_luns import READ_ONLY_IN_USE, SUSPENDED, Broken, Effects, broken, effects
+from pathfleet.core.doctor.broken_luns import READ_ONLY_IN_USE, SUSPENDED, Broken, broken, effects
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.doctor.mutes import OF_CAUSES, Affected, Mute
 from pathfleet.core.fabric.maintenance.window_status import Planned
 from pathfleet.core.fabric.model.graph import Weakness
 from pathfleet.core.fabric.model.ids import LOGIN, Mode, mode_of
+from pathfleet.core.fabric.model.parts import AT_ARRAY
 from pathfleet.core.fabric.state.boot_forecast import forecast, with_earlier
 from pathfleet.core.facts.boot.outlook import NextBoot
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.maps.health import Flag
-from pathfleet.core.matrix.causes import OF_UNKNOWN, CauseEntry
+from pathfleet.core.matrix.causes import OF_UNKNOWN, CauseEntry, LunsByNode, without_io
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import Column, reported_luns
 from pathfleet.core.matrix.expectation import Expectations
@@ -39,6 +40,7 @@ from pathfleet.core.report.users import GROUP, User, Users
 from pathfleet.core.storage.storagecfg import Storages
 from pathfleet.core.storage.unfinished_work import Run
 from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.use.reports import active_users
 from pathfleet.core.wire.reasons import ErrorIf, Unread
 
 if TYPE_CHECKING:
@@ -51,6 +53,8 @@ if TYPE_CHECKING:
 Need = Literal["maps", "disks", "lvm", "files", "wwids", "effective", "answers", "cluster"]
 
 SUBJECT_LIMIT = 256
+#: The kinds of causes that do not belong to one node.
+SHARED_KINDS = (*AT_ARRAY, "lun", "switch", "fabric")
 
 
 class _ConfiguredGuests(Protocol):
@@ -343,7 +347,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         return found
 
     @cached_property
-    def weak(self) -> Effects:
+    def weak(self) -> Mapping[str, Collection[str]]:
         """The LUNs on each node that have a single point of failure, unlike on its peers. None in an audit."""
         found: dict[str, set[str]] = {}
         for each in self.weaknesses if self.captures is None else ():
@@ -447,12 +451,37 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
             return []
         return [user for user in column.published.users.users if user.writes(wwid)]
 
+    def cause_of(self, problem: Problem) -> CauseEntry | None:
+        """Return the cause that is the same problem."""
+        return self._causes_by_id.get(problem.cause) if problem.cause else None
+
+    @cached_property
+    def _causes_by_id(self) -> Mapping[str, CauseEntry]:
+        return {cause.id: cause for cause in self.causes}
+
     @cached_property
     def lost_everywhere(self) -> set[str]:
-        """The LUNs that a shared part has taken, and that no reporting node can use."""
-        from pathfleet.core.doctor.lost_everywhere import lost_everywhere  # noqa: PLC0415 - as in `last_users`
+        """The LUNs that no reporting node can use, if one of them has lost it without a fault of its own."""
+        by_shared_part = without_io(
+            block for cause in self.causes if cause.kind in SHARED_KINDS for block in cause.cells
+        )
+        by_own_part = without_io(
+            block for cause in self.causes if cause.kind not in SHARED_KINDS for block in cause.cells
+        )
+        witnessed: set[str] = set()
+        usable: set[str] = set()
+        for node, column in self.columns.items():
+            shared = by_shared_part.get(node, frozenset())
+            own = by_own_part.get(node, frozenset())
+            witnessed |= shared - own
+            if not column.doubt:
+                usable |= column.maps.keys() - shared - own
+        return witnessed - usable
 
-        return lost_everywhere(self.causes, self.columns)
+    @cached_property
+    def users(self) -> Mapping[str, Users]:
+        """The users that a failure would affect, by node that reports them now."""
+        return active_users(self.columns.values())
 
     @cached_property
     def last_users(self) -> Mapping[str, Users]:
@@ -489,7 +518,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         return (cause for cause in self.causes if cause.kind not in OF_UNKNOWN and code_of(cause) == code)
 
     @cached_property
-    def explained(self) -> Effects:
+    def explained(self) -> LunsByNode:
         """The LUNs on each node that have fewer paths because of a cause."""
         return effects((*self.causes, self.planned), "fewer-paths", "no-path")
 

@@ -18,8 +18,7 @@ from msgspec.structs import replace
 from pathfleet.core.doctor.findings import PATHS, REBOOT, REDUNDANCY, Examined
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules import rule_of
-from pathfleet.core.doctor.rules.current.last_report import lost_by_last_report
-from pathfleet.core.doctor.silent_guests import LAST_REPORT_FAILED
+from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED, lost_by_last_report
 from pathfleet.core.report.boot import AWAY_SECONDS, BOOT_SECONDS
 from pathfleet.core.report.users import CRASHED
 from pathfleet.core.use import fstab, libvirt

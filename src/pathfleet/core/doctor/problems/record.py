@@ -22,20 +22,20 @@ from pathfleet.core.doctor.findings import (
     Severity,
     listed,
 )
+from pathfleet.core.doctor.harmed import Victims
 from pathfleet.core.doctor.leaving_steps import if_on_demand
 from pathfleet.core.doctor.problems.examined import subject_of
 from pathfleet.core.doctor.problems.outputs import Concerned, Plugin, Problem, concerned
 from pathfleet.core.doctor.rules.current.broken_luns import together
 from pathfleet.core.doctor.rules.current.unknown_nodes import node_not_reporting, report_stale
 from pathfleet.core.fabric.causes.actions import action_of
-from pathfleet.core.matrix.causes import CauseEntry
+from pathfleet.core.matrix.causes import CauseEntry, luns_by_node
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.cause_users import used_by
 from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.report.notes import OnDemandOffer
 from pathfleet.core.text.remedy import Names, Step, Steps, asked, is_plain, step, verbatim, worded
 from pathfleet.core.text.typed_names import in_order
-from pathfleet.core.use.reports import active_users
 from pathfleet.core.use.states import last_guests
 
 _PLUGIN: Final[Mapping[Severity, Plugin]] = {"error": "CRITICAL", "warning": "WARNING", "info": "OK"}
@@ -285,8 +285,8 @@ def users_clause(rule: Rule, cells: Iterable[Concerned], examined: Examined) -> 
     """Return a clause with the users of these cells, if the problems of this rule name them."""
     if USERS not in rule.groups:
         return ""
-    places = ((node, group.luns) for group in cells for node in group.nodes)
-    return used_by(places, active_users(examined.columns.values()))
+    victims = Victims(luns_by_node(cells), examined)
+    return used_by(victims.running, victims.incomplete_nodes)
 
 
 def records_of(found: Iterable[tuple[Rule, Match]], examined: Examined) -> Iterator[ProblemRecord]:

@@ -24,7 +24,7 @@ from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.doctor.problems.outputs import Concerned, concerned
 from pathfleet.core.logs.kinds import ABOVE_LUN, MOST_EVENTS, as_evidence, is_answer
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.report.cause_users import by_name, summary
+from pathfleet.core.report.cause_users import NodeUser, by_name, summary
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, STAND_INS, UNKNOWN_USER, FailedIo, both, with_one_stand_in
 from pathfleet.core.report.log_events import KEPT_SECONDS, Event
 from pathfleet.core.report.users import GROUP
@@ -219,7 +219,7 @@ def array_in_title(incident: Incident, examined: Examined) -> str:
 def _names(by_node: Collection[tuple[str, FailedIo]]) -> str:
     nodes = [node for node, io in by_node for _ in io.users]
     users = with_one_stand_in(user for _, io in by_node for user in io.users)
-    names = by_name(zip(nodes, users, strict=True))
+    names = by_name(NodeUser(node, user.kind, user.name) for node, user in zip(nodes, users, strict=True))
     more = len(names[_USERS_NAMED:]) + sum(io.cut for _, io in by_node)
     return f"{', '.join(names[:_USERS_NAMED])}{and_more(more)}"
 

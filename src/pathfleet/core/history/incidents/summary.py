@@ -9,7 +9,7 @@ from operator import attrgetter
 from typing import Final
 
 from pathfleet.core.doctor.diagnosis import short_id_of
-from pathfleet.core.doctor.last_path import last_path_first
+from pathfleet.core.doctor.impacts import last_path_first
 from pathfleet.core.history.episodes import HARMS
 from pathfleet.core.history.faults import Outage, PastHarm
 from pathfleet.core.history.incidents.document import Incident, IncidentHarm

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.harm import harmed
+from pathfleet.core.doctor.harmed import Harmed
 from pathfleet.core.doctor.problems.outputs import Plugin
 from pathfleet.core.doctor.rules.failed_io import failed_cells
 from pathfleet.core.maps.health import Flag
@@ -127,7 +127,7 @@ def _conditions(view: View, luns_on: Mapping[str, set[str]], now: float) -> defa
     # a cell still counts the paths whose loss the path checker has not noticed
     examined = replace(view.examined(now), noticed=view.noticed)
     for problem in view.findings(now).problems:
-        for kind, by_node in harmed(problem, examined).items():
+        for kind, by_node in Harmed(problem, examined).by_kind().items():
             for node, luns in by_node.items():
                 note(node, kind, luns)
     for node, wwid in sorted(failed_cells(examined)):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from msgspec.structs import replace
 
@@ -18,13 +18,14 @@ from pathfleet.core.matrix.causes import KILL_AND_START, NO_RETURN
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import NO_MAPS, Column, judge
 from pathfleet.core.matrix.matrix import State
-from pathfleet.core.report.cause_users import by_name
+from pathfleet.core.report.cause_users import by_name, users_on
 from pathfleet.core.report.examination import EMPTY, mark, split
-from pathfleet.core.report.fabric import DOWN, GONE, NO_PATH, FabricReport
+from pathfleet.core.report.fabric import NO_PATH, FabricReport
 from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.report.users import Users
 from pathfleet.core.text.remedy import step
 
+LAST_REPORT_FAILED = "last-report-failed"
 #: With the default of `fast_io_fail_tmo`, I/O waits this long for a lost connection before its path fails.
 _HELD_SECONDS = 5
 #: A shutdown can log out this long before it stops the agent, whose list of users is then out of date.
@@ -41,7 +42,7 @@ _REPAIRS = {
 
 
 @rule(
-    "last-report-failed",
+    LAST_REPORT_FAILED,
     "error",
     "The state of the node is unknown, and its last report had LUNs that it could not use.",
     "Make NODE report again. If it is gone for good, run `pathfleet store forget NODE`.",
@@ -82,8 +83,7 @@ def _was_error(column: Column, luns: list[str], examined: Examined) -> bool:
 def _last_users_clause(node: str, luns: list[str], examined: Examined) -> str:
     """Return a clause such as `; last in use by /srv on pve3`, or an empty text."""
     last = examined.last_users.get(node, Users())
-    lost = set(luns)
-    names = by_name((node, user) for user in last.users if user.luns & lost)
+    names = by_name(users_on({node: set(luns)}, {node: last.users}))
     return f"; last in use by {listed(names)}" if names else ""
 
 
@@ -180,7 +180,7 @@ def _left_with_size_zero(column: Column) -> set[str]:
     from pathfleet.core.fabric.model.lun_groups import lun_groups  # noqa: PLC0415
 
     testimony = Testimony(column.node, report, column.counted_by(report), empty=examination.traits[EMPTY])
-    down = set_of(_connections_down(report))
+    down = set_of(report.down)
     luns = set[str]()
     for group in lun_groups(testimony, start=0):
         has_lost_paths = path_states.failed(group) or group.paths & down
@@ -211,7 +211,7 @@ def _disconnected(column: Column) -> set[str]:
     report = column.published.fabric
     if report is None or not report.last:
         return set()
-    return _wwids(_marks_cut_off(report, _connections_down(report)), column.had)
+    return _wwids(_marks_cut_off(report, report.down), column.had)
 
 
 def _disconnected_disks(column: Column) -> set[str]:
@@ -219,8 +219,7 @@ def _disconnected_disks(column: Column) -> set[str]:
     report = column.published.fabric
     if report is None or not report.bare:
         return set()
-    down = _connections_down(report)
-    return {disk.device for disk in report.bare if disk.users and disk.over in down}
+    return {disk.device for disk in report.bare if disk.users and disk.over in report.down}
 
 
 def _pathless(column: Column) -> set[str]:
@@ -248,11 +247,6 @@ def _not_reinstated(column: Column) -> set[str]:
     return _wwids(marks.difference(split(report.intact)), maps)
 
 
-def _connections_down(report: FabricReport) -> set[int]:
-    """Return the indexes of the connections that are down or gone."""
-    return {index for index, (_, _, state) in enumerate(report.nexuses) if state in (DOWN, GONE)}
-
-
 def _connections_failing_io(report: FabricReport, moment: int) -> set[int]:
     """Return the indexes of the connections that, at this moment, had been down long enough to fail I/O."""
     failing = set[int]()
@@ -263,12 +257,12 @@ def _connections_failing_io(report: FabricReport, moment: int) -> set[int]:
     return failing
 
 
-def _marks_cut_off(report: FabricReport, down: set[int]) -> set[str]:
+def _marks_cut_off(report: FabricReport, down: Collection[int]) -> set[str]:
     """Return the marks (short hashes of WWIDs) of the LUNs whose last known connections are all among `down`."""
     cut_off = set[str]()
     for path_states, marks in report.last:
         connections = {index for index, state in enumerate(path_states) if state != NO_PATH}
-        if connections and connections <= down:
+        if connections and connections.issubset(down):
             cut_off.update(split(marks))
     return cut_off
 
