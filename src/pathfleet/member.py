@@ -64,7 +64,6 @@ from pathfleet.cluster.view.holders import Holders
 from pathfleet.cluster.view.live import Live, NoView
 from pathfleet.cluster.view.scaled_live import ScaledLive
 from pathfleet.core.alerts import clock_steps
-from pathfleet.core.alerts.record import Record
 from pathfleet.core.doctor.problems.examined import Examined
 from pathfleet.core.doctor.rules.failed_io import luns_with_errors
 from pathfleet.core.facts.node_facts import NodeFacts
@@ -96,7 +95,6 @@ from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.maps.uevents import Uevent
 from pathfleet.system.process import memory
-from pathfleet.system.process.state_file import StateFile
 from pathfleet.system.process.supervise import Body
 from pathfleet.system.services.executor import Executor, is_enabled
 from pathfleet.system.services.sd_notify import Notifier
@@ -214,7 +212,7 @@ class Member:
             self._settings.node,
             lambda route, message: self._own_alerts.send_store_failure(route, message),  # noqa: PLW0108 - made below
             partial(elsewhere, self._live, self._peers, self._settings.node, senders),
-            StateFile(self._state, "outage.json", Record),
+            self._state,
         )
         deliver = partial(deliver_with, self._executor.do, standby=standby)
         self._alerts = ClusterSender(self._store, self._live, deliver, outage, senders=senders)

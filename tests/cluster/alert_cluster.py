@@ -22,7 +22,7 @@ from aiosmtpd.smtp import SMTP, Envelope
 from pathfleet.cluster.alerts.store_failure import Elsewhere
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts import routes
-from pathfleet.core.alerts.record import Message, Record
+from pathfleet.core.alerts.record import Message
 from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import StoreUnavailable
 from pathfleet.lab.fabric import san_file
@@ -30,7 +30,6 @@ from pathfleet.store.sqlite import tables
 from pathfleet.store.sqlite.engine import SQLiteStore
 from pathfleet.system.alerts.deliver import Letter, NotDelivered
 from pathfleet.system.alerts.delivery_process import delivered
-from pathfleet.system.process.state_file import StateFile
 from tests.cluster.senders import Alerts
 from tests.core.fabric.san import Fault, San
 from tests.truth.timelapse import beside
@@ -149,8 +148,9 @@ class Cluster:
 
         await store.__aenter__()
         (self.directory / name).mkdir(exist_ok=True)
-        file = StateFile(self.directory / name, "outage.json", Record)
-        self.nodes[name] = Node(store, Alerts(store, self.live, send, ask=ask, outage_file=file), nerves)
+        self.nodes[name] = Node(
+            store, Alerts(store, self.live, send, ask=ask, directory=self.directory / name), nerves
+        )
 
     async def pass_time(self, seconds: float, *, step: float) -> None:
         """Publish the reports of all nodes, and send alerts."""

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from pathlib import Path
 
 from pathfleet.cluster.alerts.routes import Deliver
 from pathfleet.cluster.alerts.sender import ClusterSender
 from pathfleet.cluster.alerts.store_failure import Ask, Elsewhere, Outage
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.alerts.record import Message, Record
+from pathfleet.core.alerts.record import Message
 from pathfleet.core.alerts.routes import Route
 from pathfleet.store import Store
-from pathfleet.system.process.state_file import StateFile
 
 
 async def _alone() -> Elsewhere:
@@ -20,7 +20,7 @@ async def _alone() -> Elsewhere:
 
 
 class Alerts(ClusterSender):
-    """`ask` returns the answers of other nodes about a failure of the store. `outage_file` has what this node sent."""
+    """`ask` returns the answers of other nodes about a failure of the store. `directory` keeps what it sent."""
 
     def __init__(
         self,
@@ -29,12 +29,12 @@ class Alerts(ClusterSender):
         deliver: Deliver,
         *,
         ask: Ask = _alone,
-        outage_file: StateFile[Record] | None = None,
+        directory: Path | None = None,
         clock: Callable[[], float] = lambda: time.monotonic(),  # noqa: PLW0108 - simulated later
         wall_clock: Callable[[], float] = lambda: time.time(),  # noqa: PLW0108
         senders: Callable[[], list[str] | None] = lambda: None,
     ) -> None:
-        outage = Outage(store.node or "", self._send_store_failure, ask, outage_file)
+        outage = Outage(store.node or "", self._send_store_failure, ask, directory)
         super().__init__(store, live, deliver, outage, clock=clock, wall_clock=wall_clock, senders=senders)
 
     async def step(self) -> None:

@@ -159,10 +159,10 @@ async def test_the_first_report_after_a_restart_has_a_stall_unless_it_has_ended(
 async def test_verdicts_do_not_outlast_a_reboot_or_a_damaged_file(tmp_path):
     lossy = Measured(lossy={"port": (1, "fpin_li")})
     await ImpairedFile(tmp_path, "first").keep(lossy)
-    assert [ImpairedFile(tmp_path, boot).read() for boot in ("first", "second")] == [lossy, Measured()]
+    assert [ImpairedFile(tmp_path, boot).measured for boot in ("first", "second")] == [lossy, Measured()]
     for damaged in ("{", '{"boot": "first", "lossy": [["port", [-1, "fpin_li"]]]}'):
         (tmp_path / "impaired.json").write_text(damaged)
-        assert ImpairedFile(tmp_path, "first").read() == Measured()
+        assert ImpairedFile(tmp_path, "first").measured == Measured()
 
 
 async def test_a_slow_switch_is_no_spare_but_can_be_taken_out():

@@ -13,7 +13,7 @@ STATE = OwnState("prod", {"mail": Route("mailto://x")})
 @in_simulated_time
 async def test_the_routes_outlast_a_restart_and_only_the_owner_can_read_them(tmp_path):
     await OwnStateFile(tmp_path).keep(STATE)
-    assert OwnStateFile(tmp_path).read() == STATE
+    assert OwnStateFile(tmp_path).content == STATE
     assert (tmp_path / NAME).stat().st_mode & 0o777 == 0o600
 
 
@@ -21,7 +21,7 @@ async def test_the_routes_outlast_a_restart_and_only_the_owner_can_read_them(tmp
 def test_a_file_that_cannot_be_used_is_an_empty_state(text, tmp_path):
     if text:
         (tmp_path / NAME).write_text(text)
-    assert OwnStateFile(tmp_path).read() == OwnState()
+    assert OwnStateFile(tmp_path).content == OwnState()
 
 
 @in_simulated_time
@@ -40,5 +40,5 @@ async def test_a_failed_write_is_repeated_and_each_failure_of_the_disk_is_logged
             assert caplog.text.count("own-alerts-not-kept") == failures
         directory.mkdir()
         await file.keep(state)
-        assert OwnStateFile(directory).read() == state
+        assert OwnStateFile(directory).content == state
         directory.rename(tmp_path / state.cluster)

@@ -11,7 +11,6 @@ from pathfleet.core.alerts.decision import OVER_SECONDS, Now, follow
 from pathfleet.core.alerts.overview import entries
 from pathfleet.core.alerts.record import Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
-from pathfleet.system.process.state_file import StateFile
 from tests.truth.timelapse import in_simulated_time
 
 ROUTES = {"mail": Route("mailto://x", 7), "hook": Route("json://x", 8)}
@@ -45,7 +44,7 @@ class San:
 
         directory = self.directory / name
         directory.mkdir(exist_ok=True)
-        self.nodes[name] = Outage(name, deliver, ask, StateFile(directory, "outage.json", Record))
+        self.nodes[name] = Outage(name, deliver, ask, directory)
 
     async def until(self, end: int) -> None:
         """Follow the failure on all nodes until this second."""

@@ -5,8 +5,6 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Callable
-from contextlib import suppress
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -17,8 +15,7 @@ from pathfleet.core.report.boot import BOOT_SECONDS
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import GUEST, Users
 from pathfleet.core.use.ended import unusable_luns
-from pathfleet.errors import PathfleetError, SettingsError
-from pathfleet.system.process.state_file import StateFile, written
+from pathfleet.system.process.state_file import KeptFile
 
 #: The unit of the agent writes the output of `systemctl is-system-running` to this file before each stop.
 SYSTEM_STATE: Final = Path("/run/pathfleet-system-state")
@@ -60,11 +57,8 @@ class Reboots:
     ) -> None:
         self.is_shutting_down = is_shutting_down
         self._uptime = uptime
-        self._file = StateFile(directory, "boot.json", _Record) if directory else None
-        self._stored: _Record | None = None
-        with suppress(SettingsError):
-            self._stored = self._file.read() if self._file else None
-        self._record = _continued(self._stored, boot_id)
+        self._file = KeptFile(directory, "boot", _Record(""), if_damaged="replace")
+        self._record = _continued(self._file.content, boot_id) if self._file.was_read else _Record(boot_id)
         self._snapshot: Snapshot | None = None
         self._users: Users | None = None
         #: The uptime at which the outage began, None without one. One at the first reading can have any age.
@@ -105,11 +99,7 @@ class Reboots:
 
     async def keep(self) -> None:
         """Write the file if something changed."""
-        record = self._record
-        if self._file and record != self._stored:
-            with suppress(PathfleetError):  # the collector logs the errors of this directory
-                await written(partial(self._file.replace, record))
-                self._stored = record
+        await self._file.keep(self._record)
 
 
 def _may_have_user(luns: frozenset[str], users: Users) -> bool:
@@ -119,10 +109,8 @@ def _may_have_user(luns: frozenset[str], users: Users) -> bool:
     return any(user.luns & luns for user in (*users.active, *users.ended))
 
 
-def _continued(stored: _Record | None, boot_id: str) -> _Record:
+def _continued(stored: _Record, boot_id: str) -> _Record:
     """Return the record with which an agent starts."""
-    if stored is None:
-        return _Record(boot_id)
     if stored.boot == boot_id:
         return stored
     boots = stored.boots_in_a_row + 1

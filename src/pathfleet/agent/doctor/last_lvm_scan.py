@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import logging
-from functools import partial
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -13,23 +11,15 @@ from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.lvm_scan import Scan, scan_of, standing, with_scan
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.report.examination import VERSION, Examination
-from pathfleet.errors import CannotTell, SettingsError
-from pathfleet.system.process.state_file import StateFile, written
-
-log = logging.getLogger(__name__)
+from pathfleet.system.process.state_file import KeptFile
 
 
 class LastScan:
     """The last scan of this node. Without a `directory`, it is only in memory. The next replaces a damaged file."""
 
     def __init__(self, directory: Path | None) -> None:
-        self._file = StateFile(directory, "lvm.json", Scan) if directory else None
-        self._scan: Scan | None = None
-        try:
-            self._scan = self._file.read() if self._file else None
-        except SettingsError as error:
-            log.warning("lvm-scan-unknown error=%s next=run-pathfleet-doctor", error)
-        self._written = self._scan or Scan()
+        self._file = KeptFile(directory, "lvm", Scan(), if_damaged="replace", subject="lvm-scan")
+        self._scan = self._file.content if self._file.was_read else None
 
     def examination(self, facts: NodeFacts, cluster: Examined, before: Examination | None) -> Examination:
         """Return the result of the node. Facts with LVM's view are a new scan. The last one completes all others."""
@@ -47,12 +37,8 @@ class LastScan:
 
     async def keep(self) -> None:
         """Write a new scan. Logs an error."""
-        if self._file and self._scan and self._scan != self._written:
-            self._written = self._scan
-            try:
-                await written(partial(self._file.replace, self._scan))
-            except (SettingsError, CannotTell) as error:
-                log.warning("lvm-scan-not-kept error=%s", error)
+        if self._scan:
+            await self._file.keep(self._scan)
 
 
 def _published(earlier: Examination | None, now: int) -> Scan:

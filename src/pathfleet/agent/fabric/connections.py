@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import logging
 import math
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, KeysView, Mapping, Sequence
-from functools import partial
 from pathlib import Path
 from typing import Any, Protocol, runtime_checkable
 
@@ -45,11 +43,8 @@ from pathfleet.core.report.fabric import (
 from pathfleet.core.report.notes import NO_NOTES
 from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.wire.wire import Content
-from pathfleet.errors import SettingsError
 from pathfleet.store import VALUE_LIMIT
-from pathfleet.system.process.state_file import StateFile, written
-
-log = logging.getLogger(__name__)
+from pathfleet.system.process.state_file import KeptFile
 
 #: While maps and sessions stay, ALUA states are read again after one second for this many failed paths, up to a limit.
 _FAILED_A_SECOND = 16
@@ -120,7 +115,8 @@ class Connections:
         self._by_host = LossesByHost(reader) if isinstance(reader, RecoveryReader) else None
         #: The ports that lost their link since the last `content`.
         self._lost_links: frozenset[str] = frozenset()
-        self._file = StateFile(directory, "connections.json", Memory) if directory else None
+        self._file = KeptFile(directory, "connections", Memory(), if_damaged="leave")
+        stored = self._file.content
         self._clock = clock
         self._storage_ports = StoragePorts(directory)
         #: They declare the arrays with LUNs on demand. Only needed while a port is `unlinked`.
@@ -137,7 +133,7 @@ class Connections:
         self._diskless: set[Pair] = set()
         self._ways_of = Reused[Verdict, observation.Ways](observation.ways)
         self._groups: dict[str, int | None] = {}
-        self._devices = _Devices()
+        self._devices = _Devices(unmapped=stored.unmapped)
         #: The maps of the last look, their path devices, and the failed ones.
         self._paths: tuple[object, frozenset[str], list[str]] = ((), frozenset(), [])
         self._access_at = -math.inf
@@ -145,7 +141,7 @@ class Connections:
         self.failed: Collection[Pair] = ()
         #: Those that were up, whatever the state of their paths.
         self._connected: frozenset[Pair] = frozenset()
-        self._log = Log(int(clock()))
+        self._log = Log(int(clock()), entries=stored.outages)
         self._stalls = StallLog()
         self._made_of: tuple[object, ...] = ()
         self._content: Content = {}
@@ -154,13 +150,12 @@ class Connections:
         self._paths_expected: Mapping[str, int] = {}
         #: The LUN numbers, their text, and the `Facts.devices` for which they hold.
         self._numbers: tuple[Mapping[str, int | None], str, object] = {}, "", None
-        self._known, self._written = Known(), Memory()
+        self._known = observation.remembered(stored)
         self._kept: object = None
-        self._stages = Stages()
+        self._stages = Stages(stored.stages)
         self._removals = Removals()
         #: By WWID, the remaining number of paths of the LUNs whose replaced paths were removed on purpose.
         self.moved: Mapping[str, int] = {}
-        self._load()
         if isinstance(reader, _NvmeReader):
             reader.recall_nvme(
                 port.name for port in self._known.targets.values() if (port.node or "").startswith("nqn.")
@@ -518,24 +513,8 @@ class Connections:
         if state == self._kept:
             return
         memory = observation.memory(self._known, {}, self._log.entries, self._devices.unmapped)
-        memory = replace(memory, stages=self._stages.recent)
-        if self._file is not None and memory != self._written:
-            await written(partial(self._file.replace, memory))
-            self._written = memory
+        await self._file.write(replace(memory, stages=self._stages.recent))
         self._kept = state
-
-    def _load(self) -> None:
-        """Read the connections from before a restart. An unreadable file is logged and left unchanged."""
-        try:
-            self._written = (self._file and self._file.read()) or Memory()
-        except SettingsError as error:
-            log.warning("connections-unknown error=%s next=repair-or-remove-it-and-restart", error)
-            self._file = None
-            return
-        self._known = observation.remembered(self._written)
-        self._stages = Stages(self._written.stages)
-        self._log = replace(self._log, entries=self._written.outages)
-        self._devices = _Devices(unmapped=self._written.unmapped)
 
 
 def _number(map_: Map, ports: Mapping[str, Port], last: int | None) -> int | None:

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import logging
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping
-from functools import partial
 from pathlib import Path
 
 from msgspec import Struct
@@ -20,10 +18,7 @@ from pathfleet.core.facts.boot.outlook import Fault
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.report.examination import Examination, marks
 from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.errors import CannotTell, SettingsError
-from pathfleet.system.process.state_file import StateFile, written
-
-log = logging.getLogger(__name__)
+from pathfleet.system.process.state_file import KeptFile
 
 
 class _Content(Struct, frozen=True):
@@ -48,13 +43,12 @@ class KnownSessions:
         on_tried: Callable[[Iterable[str]], None] = lambda _: None,
     ) -> None:
         self._on_tried = on_tried
-        self._file: StateFile[_Content] | None = StateFile(directory, "sessions.json", _Content)
-        self._boot_id, self._snapshot = boot_id, snapshot
-        self._written = self._load() or _Content(boot_id)
-        had = self._written.sessions
-        self._sessions = had if self._written.boot == boot_id else left_out.rebooted(had)
+        self._file = KeptFile(directory, "sessions", _Content(boot_id), if_damaged="leave")
+        self._boot_id = boot_id
+        self._snapshot = snapshot
+        stored = self._file.content
+        self._sessions = stored.sessions if stored.boot == boot_id else left_out.rebooted(stored.sessions)
         self._left_out: tuple[NotLoggedIn | None, tuple[NotMapped, ...]] = None, ()
-        self._trouble = ""
 
     def completed(self, found: Examination, facts: NodeFacts, cluster: Examined) -> Examination:
         """Return an examination with what the boot has left out. Without the facts for it, the last result stays."""
@@ -68,25 +62,7 @@ class KnownSessions:
 
     async def keep(self) -> None:
         """Write the sessions if they changed. Logs a new error."""
-        content = _Content(self._boot_id, self._sessions)
-        if self._file and content != self._written:
-            try:
-                await written(partial(self._file.replace, content))
-            except (SettingsError, CannotTell) as error:
-                if str(error) != self._trouble:
-                    log.warning("sessions-not-kept error=%s", error)
-                self._trouble = str(error)
-            else:
-                self._written, self._trouble = content, ""
-
-    def _load(self) -> _Content | None:
-        """Read the sessions from before a restart. An unreadable file is logged and left unchanged."""
-        try:
-            return self._file.read() if self._file else None
-        except SettingsError as error:
-            log.warning("sessions-unknown error=%s next=repair-or-remove-it-and-restart", error)
-            self._file = None
-            return None
+        await self._file.keep(_Content(self._boot_id, self._sessions))
 
 
 def _expected(snapshot: Snapshot) -> Mapping[str, int]:

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Collection, Mapping
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -14,10 +12,7 @@ from pathfleet.core.fabric import layouts as _layouts
 from pathfleet.core.fabric.layouts import Layout, layout_of
 from pathfleet.core.fabric.observation import Known, Observation
 from pathfleet.core.report.fabric import GONE, UP, Initiator, Pair, Target, is_iscsi_connection, portal_of
-from pathfleet.errors import SettingsError
-from pathfleet.system.process.state_file import StateFile, written
-
-log = logging.getLogger(__name__)
+from pathfleet.system.process.state_file import KeptFile
 
 #: A plug-in logs in to one portal after the other.
 _ATTACH_SECONDS: Final = 25.0
@@ -39,8 +34,8 @@ class StoragePorts:
     """The layouts of this node and their ports. Without a directory, a restart forgets them."""
 
     def __init__(self, directory: Path | None) -> None:
-        self._file = StateFile(directory, "ports.json", _Content) if directory else None
-        stored = self._written = self._load()
+        self._file = KeptFile(directory, "ports", _Content(), if_damaged="leave")
+        stored = self._file.content
         self._layouts = stored.layouts
         self.initiators = stored.initiators
         #: By their names in the layouts.
@@ -104,9 +99,7 @@ class StoragePorts:
     async def keep(self) -> None:
         """Write the file if something changed. Raises SettingsError, CannotTell."""
         content = _Content(self._layouts, self.initiators, self.targets, self.arrivals, self.decommissioned)
-        if self._file and content != self._written:
-            await written(partial(self._file.replace, content))
-            self._written = content
+        await self._file.write(content)
 
     def _is_iscsi(self, initiator: str, portal: str) -> bool:
         known = self._observed.known
@@ -124,12 +117,3 @@ class StoragePorts:
 
     def _in_state(self, wanted: str) -> Layout:
         return layout_of(pair for pair, state in self._observed.states.items() if state == wanted)
-
-    def _load(self) -> _Content:
-        """Read the ports from before a restart. An unreadable file is logged and left unchanged."""
-        try:
-            return (self._file and self._file.read()) or _Content()
-        except SettingsError as error:
-            log.warning("ports-unknown error=%s next=repair-or-remove-it-and-restart", error)
-            self._file = None
-            return _Content()

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 import time
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -21,9 +19,7 @@ from pathfleet.core.history.no_alert import routing_of
 from pathfleet.core.report.outages import KEY
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
-from pathfleet.system.process.state_file import StateFile, written
-
-log = logging.getLogger(__name__)
+from pathfleet.system.process.state_file import KeptFile
 
 _STEP_SECONDS: Final = 2.0
 _SAVE_SECONDS: Final = 10.0
@@ -46,17 +42,13 @@ class OwnOutages:
     def __init__(self, node: str, alerts: OwnAlerts, directory: Path) -> None:
         self._node = node
         self._alerts = alerts
-        self._file = StateFile(directory, "own-outages.json", OwnEpisodes)
-        self._ended: tuple[Episode, ...] = ()
+        self._file = KeptFile(directory, "own-outages", OwnEpisodes(), if_damaged="replace")
+        self._ended = self._file.content.episodes
         self._current: Episode | None = None
         #: Whether the store has failed during the current episode.
         self._is_unreported = False
         #: The lost LUNs that the cluster has heard of.
         self._reported_luns: set[str] = set()
-        try:
-            self._ended = (self._file.read() or OwnEpisodes()).episodes
-        except PathfleetError as error:
-            log.warning("own-outages-unknown error=%s", error)
 
     def episodes(self) -> tuple[Episode, ...]:
         """Return the episodes. The last one may not have ended."""
@@ -92,7 +84,6 @@ class OwnOutages:
 
     async def keep(self) -> None:
         """Write the state file until cancelled, because a node without a quorum may be fenced."""
-        saved = self._ended
         while True:
             await asyncio.sleep(_SAVE_SECONDS)
             now = int(time.time())
@@ -100,10 +91,7 @@ class OwnOutages:
                 episode if episode.end else replace(episode.ended(now), is_end_unseen=True)
                 for episode in self.episodes()
             )
-            if episodes != saved:
-                with suppress(PathfleetError):  # a full disk can be why the store fails
-                    await written(partial(self._file.replace, OwnEpisodes(episodes)))
-                    saved = episodes
+            await self._file.keep(OwnEpisodes(episodes))
 
     async def publish(self, store: Store) -> None:
         """Put the ended episodes into the store for a while, until cancelled."""

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 from collections.abc import Collection, Iterable
-from functools import partial
 from pathlib import Path
 
 from msgspec import Struct
@@ -22,11 +20,8 @@ from pathfleet.core.report.failed_io import FailedIo, Unchecked
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import Users
-from pathfleet.errors import SettingsError
 from pathfleet.system.maps.uevents import Uevent
-from pathfleet.system.process.state_file import StateFile, written
-
-log = logging.getLogger(__name__)
+from pathfleet.system.process.state_file import KeptFile
 
 
 class _Content(Struct, frozen=True):
@@ -57,31 +52,19 @@ class Failures:
     """
 
     def __init__(self, directory: Path | None = None, boot: str = "") -> None:
-        self._file = StateFile(directory, "failing.json", _Content) if directory else None
+        self._file = KeptFile(directory, "failing", _Content(boot, {}), if_damaged="leave", subject="failures")
         self._boot = boot
-        saved = self._load()
-        self._has_saved_state = saved is not None
-        self._written = saved or _Content(boot, {})
-        state = self._written.in_boot(boot)
+        state = self._file.content.in_boot(boot)
         self.logged = LoggedErrors(state.logged)
         self.last_users = LastUsers(directory, boot)
         self._users = FailureUsers()
         self._losses = PathLosses(state.failures, self._users)
         self._tracks = Tracks(SavedTrack(0, state.unchecked, state.recent), state.tracks, self._users)
-        if boot and self._written.boot not in ("", boot):
+        if boot and self._file.content.boot not in ("", boot):
             for track in self._tracks.all:
                 track.unchecked.see_reboot()
         #: It is set at each reading while there is a recent failure.
         self.has_failed = asyncio.Event()
-
-    def _load(self) -> _Content | None:
-        """Return the failures from before a restart. An unreadable file is logged and left unchanged."""
-        try:
-            return self._file.read() if self._file else None
-        except SettingsError as error:
-            log.warning("failures-unknown error=%s next=remove-it-and-restart", error)
-            self._file = None
-            return None
 
     @property
     def found(self) -> FailedIo | None:
@@ -107,9 +90,7 @@ class Failures:
         whole, tracks = self._tracks.whole.saved, tuple(track.saved for track in self._tracks.apart)
         losses, progress = self._losses.with_users, self.logged.progress
         state = _Content(self._boot, losses, 1, whole.unchecked, progress, whole.recent, tracks)
-        if self._file and state != self._written:
-            await written(partial(self._file.replace, state))
-            self._written = state
+        await self._file.write(state)
 
     def hear(self, event: Uevent) -> None:
         """Add a uevent. A map can lose its last path and get one back between two readings."""
@@ -198,7 +179,7 @@ class Failures:
 
     def restore(self, stored: FailedIo, now: int) -> None:
         """Add what an earlier agent published."""
-        self._tracks.restore(stored, now, has_saved_state=self._has_saved_state)
+        self._tracks.restore(stored, now, has_saved_state=self._file.was_read)
 
     def note_published(self, now: int) -> None:
         """Note that the store still has the failures."""

@@ -102,9 +102,9 @@ class Collector:
         self.reboots = Reboots(directory, self.boot[0])
         self.failures = Failures(directory, self.boot[0])
         self.pathless = PathlessMaps(directory, self.boot[0])
-        self._impaired = ImpairedFile(directory, self.boot[0]) if directory else None
-        if traffic and self._impaired:
-            traffic.resume(self._impaired.read())
+        self._impaired = ImpairedFile(directory, self.boot[0])
+        if traffic and directory:
+            traffic.resume(self._impaired.measured)
             if self._impaired.stalls:
                 traffic.resume_stalls(self._impaired.stalls)
         self._connections = connections
@@ -424,7 +424,7 @@ class Collector:
         for known in (self._known, self._nvme.known):
             known.accept({*(lun.wwid for lun in accepted), *(wwids or ())})
             if wwids is None:
-                known.unread = None
+                known.give_up_unread()
             await known.keep()
         log.info("luns-accepted wwids=%s", ",".join(lun.wwid for lun in accepted))
         return accepted
@@ -444,7 +444,7 @@ class Collector:
         await self._forget_released()
         if self._connections:
             await self._kept("connections", self._connections.keep())
-        if self.traffic and self._impaired:
+        if self.traffic:
             await self._kept("impaired", self._impaired.keep(self.traffic.measured, self.traffic.stall_evidence))
 
     async def _forget_replaced(self) -> None:

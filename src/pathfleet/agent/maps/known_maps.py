@@ -9,7 +9,6 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -22,9 +21,8 @@ from pathfleet.core.maps.health import Health, Verdict
 from pathfleet.core.matrix.leaving import Leaving, fate
 from pathfleet.core.report import report
 from pathfleet.core.report.report import MapReport
-from pathfleet.errors import SettingsError
 from pathfleet.system.maps.uevents import Uevent
-from pathfleet.system.process.state_file import StateFile, written
+from pathfleet.system.process.state_file import KeptFile
 
 log = logging.getLogger(__name__)
 
@@ -69,12 +67,12 @@ class KnownMaps:
         of_namespaces: bool = False,
         uptime: Callable[[], float] = lambda: time.clock_gettime(time.CLOCK_BOOTTIME),
     ) -> None:
-        name = "namespaces.json" if of_namespaces else "maps.json"
-        self._file = StateFile(directory, name, _Content) if directory else None
+        name = "namespaces" if of_namespaces else "maps"
+        self._file = KeptFile(directory, name, _Content("", 0, {}), if_damaged="leave", subject="maps")
         self._directory = directory
         self._version = 1 if of_namespaces else 0
         #: A node without NVMe gets no file of namespaces.
-        self._needs_file = not of_namespaces
+        self._needs_file = not of_namespaces or self._file.was_read or self._file.damage is not None
         self._clock = clock
         self._boot = boot_id()
         self._uptime = uptime
@@ -99,18 +97,26 @@ class KnownMaps:
         self._detached: frozenset[str] = frozenset()
         #: The last detached maps that were released. A script that then retires or accepts one must not fail.
         self.forgotten: Reports = {}
-        #: Why the file cannot be read. It is not written until this is reset.
-        self.unread: str | None = None
         self._writing = asyncio.Lock()
         #: All whose change needs a new file, and the time of the last one.
         self._written: tuple[object, float] | None = None
-        self._read()
+        if self._file.was_read:
+            self._resume(self._file.content)
         self._present = frozenset(self._former)
 
     @property
     def boot(self) -> tuple[str, bool]:
         """The kernel's boot id, and whether the agent before this one had another."""
         return self._boot, self._is_new_boot
+
+    @property
+    def unread(self) -> str | None:
+        """Why the file cannot be read. It is not written until `give_up_unread`."""
+        return self._file.damage
+
+    def give_up_unread(self) -> None:
+        """Let the next `keep` replace a file that cannot be read."""
+        self._file.damage = None
 
     def for_namespaces(self) -> KnownMaps:
         """Return the same for NVMe namespaces. They have their own file, because release 0.2 would miss them."""
@@ -237,14 +243,14 @@ class KnownMaps:
             self._needs_file |= bool(present or lost)
             pathless = {verdict.map.uuid for verdict in self._verdicts if not verdict.active}
             state = present, pathless, removed, lost, detached
-            if self._file is None or not self._needs_file or self.unread or self._is_written(state, now):
+            if self._directory is None or not self._needs_file or self.unread or self._is_written(state, now):
                 return
             maps = {**self._former, **_reports(self._verdicts), **lost}
             targets = {wwid: ports for wwid, ports in self.targets.items() if wwid in maps or wwid in removed}
             content = _Content(
                 self._boot, self._seen, maps, removed, self._version, targets, tuple(detached), dict(self.forgotten)
             )
-            await written(partial(self._file.replace, content))
+            await self._file.write(content, also_equal=True)
             self._written = state, now
 
     def _is_written(self, state: object, now: float) -> bool:
@@ -253,26 +259,19 @@ class KnownMaps:
         before, at = self._written
         return before == state and now - at < _REFRESH_SECONDS
 
-    def _read(self) -> None:
-        """Read the maps from before a restart. An unreadable file is logged and left unchanged."""
-        try:
-            content = self._file.read() if self._file else None
-        except SettingsError as error:
-            log.warning("maps-unknown error=%s next=repair-or-remove-it-and-restart", error)
-            self.unread, self._needs_file = str(error), True
-            return
-        if content is not None:
-            self._needs_file = True
-            self.targets, self.forgotten = content.targets, content.forgotten
-            self._is_new_boot = content.boot != self._boot
-            self.lost = {wwid: map_ for wwid, map_ in content.maps.items() if map_.since}
-            if self._is_new_boot:
-                self.dead_before_boot = {wwid for wwid, map_ in content.maps.items() if not map_.paths_active}
-            else:
-                self._detached = frozenset(content.detached)
-                self._removed = {wwid: (map_, self._clock()) for wwid, map_ in content.removed.items()}
-            had = {**(content.removed if self._is_new_boot else {}), **content.maps}
-            self._former = _gone({wwid: map_ for wwid, map_ in had.items() if not map_.since}, content.seen)
+    def _resume(self, content: _Content) -> None:
+        """Take the maps from before a restart."""
+        self.targets = content.targets
+        self.forgotten = content.forgotten
+        self._is_new_boot = content.boot != self._boot
+        self.lost = {wwid: map_ for wwid, map_ in content.maps.items() if map_.since}
+        if self._is_new_boot:
+            self.dead_before_boot = {wwid for wwid, map_ in content.maps.items() if not map_.paths_active}
+        else:
+            self._detached = frozenset(content.detached)
+            self._removed = {wwid: (map_, self._clock()) for wwid, map_ in content.removed.items()}
+        had = {**(content.removed if self._is_new_boot else {}), **content.maps}
+        self._former = _gone({wwid: map_ for wwid, map_ in had.items() if not map_.since}, content.seen)
 
 
 def _reports(verdicts: Iterable[Verdict]) -> dict[str, MapReport]:

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import logging
 from collections import defaultdict
 from collections.abc import Callable, Mapping
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -20,11 +18,8 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.maps.nvme import ENDING_STATES, Association, with_surplus_as_standby
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import GUEST, Users
-from pathfleet.errors import SettingsError
 from pathfleet.system.fabric.nvme import Namespaces, Reading
-from pathfleet.system.process.state_file import StateFile, written
-
-log = logging.getLogger(__name__)
+from pathfleet.system.process.state_file import KeptFile
 
 #: A namespace that leaves this long before its timers end was detached. The time that is left falls in steps.
 _EARLY_SECONDS: Final = 3 * DRIFT_SECONDS
@@ -43,7 +38,7 @@ class NvmeSource:
     def __init__(self, reader: Namespaces, known: KnownMaps, directory: Path | None) -> None:
         self.reader = reader
         self.known = known
-        self._file = StateFile(directory, "controllers.json", _Content) if directory else None
+        self._file = KeptFile(directory, "controllers", _Content(), if_damaged="leave")
         self._reading = Reading()
         #: The NQNs of all subsystems. One without controllers stays only while one of its disks is open.
         self._subsystems: frozenset[str | None] = frozenset()
@@ -56,7 +51,7 @@ class NvmeSource:
         self.paths_expected: Mapping[str, int] = {}
         self._made_of: tuple[object, ...] = ()
         self._snapshot: Snapshot | None = None
-        self._content = self._written = self._load()
+        self._content = self._file.content
 
     def needs_look(self) -> bool:
         """Return whether the node has, had or may have got NVMe of a SAN."""
@@ -171,20 +166,7 @@ class NvmeSource:
     async def keep(self) -> None:
         """Write namespaces and controllers if they changed. Raises SettingsError, CannotTell."""
         await self.known.keep()
-        content = self._content
-        if self._file and content is not self._written:
-            if content != self._written:
-                await written(partial(self._file.replace, content))
-            self._written = content
-
-    def _load(self) -> _Content:
-        """Read the controllers from before a restart. An unreadable file is logged and left unchanged."""
-        try:
-            return (self._file and self._file.read()) or _Content()
-        except SettingsError as error:
-            log.warning("controllers-unknown error=%s next=repair-or-remove-it-and-restart", error)
-            self._file = None
-            return _Content()
+        await self._file.write(self._content)
 
 
 def _may_expire(hold: Hold | None) -> bool:

@@ -10,17 +10,16 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from functools import partial
 from pathlib import Path
 
 from msgspec import Struct
 
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.storage.tasks import CountPaths, PathCounts
-from pathfleet.errors import PathfleetError, Refused, SettingsError, Unreachable
+from pathfleet.errors import PathfleetError, Refused, Unreachable
 from pathfleet.system.maps.sysfs import MapDevice
 from pathfleet.system.maps.uevents import Uevent
-from pathfleet.system.process.state_file import StateFile, written
+from pathfleet.system.process.state_file import KeptFile
 
 log = logging.getLogger(__name__)
 
@@ -44,10 +43,10 @@ class PathlessMaps:
     """Follows the uevents. A file keeps the result across a restart of the agent, because they do not repeat."""
 
     def __init__(self, directory: Path | None, boot: str) -> None:
-        self._file = StateFile(directory, "pathless.json", _Content) if directory else None
+        self._file = KeptFile(directory, "pathless", _Content(boot), if_damaged="replace", subject="pathless-maps")
         self._boot = boot
-        self._written = self._read()
-        self._devices = set(self._written)
+        stored = self._file.content
+        self._devices = set(stored.devices if stored.boot == boot else ())
         self._failed_during_reading: set[str] = set()
         #: The disks of each map at the first reading after its failure, and the maps that have changed since then.
         self._disks: dict[str, frozenset[str]] = {}
@@ -137,18 +136,7 @@ class PathlessMaps:
 
     async def keep(self) -> None:
         """Write the maps if they have changed. Raises SettingsError, CannotTell."""
-        devices = frozenset(self._devices)
-        if self._file and devices != self._written:
-            await written(partial(self._file.replace, _Content(self._boot, tuple(sorted(devices)))))
-            self._written = devices
-
-    def _read(self) -> frozenset[str]:
-        try:
-            stored = self._file.read() if self._file else None
-        except SettingsError as error:
-            log.warning("pathless-maps-unknown error=%s", error)
-            return frozenset()
-        return frozenset(stored.devices) if stored and stored.boot == self._boot else frozenset()
+        await self._file.write(_Content(self._boot, tuple(sorted(self._devices))))
 
 
 def _has_hidden_maps(snapshot: Snapshot | None) -> bool:

@@ -12,7 +12,6 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.agent.use.kept_file import KeptFile
 from pathfleet.cluster.platform.platform import Platform
 from pathfleet.cluster.view.live import Live, NoView
 from pathfleet.core.matrix.column import Column
@@ -24,6 +23,7 @@ from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.use.ended import unusable_luns
 from pathfleet.errors import StoreError
 from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.process.state_file import KeptFile
 
 #: How long the LUN of a deleted volume has to leave all nodes.
 _DELETED_SECONDS: Final = 600
@@ -52,7 +52,7 @@ class PluginDisks:
         self._platform = platform
         self._live = live
         self._sysfs = sysfs
-        self._file = KeptFile(directory, "plugin-disks", _Content())
+        self._file = KeptFile(directory, "plugin-disks", _Content(), if_damaged="leave")
         content = self._file.content
         self._own, self._copies, self._used = content.disks, content.copies, content.used
         self._failed = content.failed | content.used if is_new_boot else content.failed

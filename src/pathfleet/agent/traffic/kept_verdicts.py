@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import logging
-from functools import partial
 from pathlib import Path
 from typing import Annotated
 
@@ -13,10 +11,7 @@ from pathfleet.agent.traffic.standstill import StallEvidence
 from pathfleet.core.fabric.measured import Measured
 from pathfleet.core.report.fabric import Pair
 from pathfleet.core.wire.wire import Count, Time
-from pathfleet.errors import SettingsError
-from pathfleet.system.process.state_file import StateFile, written
-
-log = logging.getLogger(__name__)
+from pathfleet.system.process.state_file import KeptFile
 
 
 class _Content(Struct, frozen=True):
@@ -33,28 +28,13 @@ class _Content(Struct, frozen=True):
 class ImpairedFile:
     """The verdicts of this boot. Those of an earlier one do not count, because hardware may have been replaced."""
 
-    def __init__(self, directory: Path, boot: str | None) -> None:
-        self._file = StateFile(directory, "impaired.json", _Content)
+    def __init__(self, directory: Path | None, boot: str | None) -> None:
+        self._file = KeptFile(directory, "impaired", _Content(boot), if_damaged="replace", subject="slow-ports")
         self._boot = boot
-        self._written = _Content(boot)
-
-    def read(self) -> Measured:
-        """Return the verdicts from before the restart. An unreadable file is logged, and has none."""
-        try:
-            stored = self._file.read()
-        except SettingsError as error:
-            log.warning("slow-ports-unknown error=%s next=measuring-again", error)
-            stored = None
-        if stored and stored.boot == self._boot:
-            self._written = stored
-        return Measured(
-            slow=dict(self._written.slow), lossy=dict(self._written.lossy), even=frozenset(self._written.even)
-        )
-
-    @property
-    def stalls(self) -> StallEvidence | None:
-        """The evidence of stalls that was last read or written."""
-        return self._written.stalls
+        stored = self._file.content if self._file.content.boot == boot else _Content(boot)
+        #: The verdicts and the evidence of stalls from before the restart.
+        self.measured = Measured(slow=dict(stored.slow), lossy=dict(stored.lossy), even=frozenset(stored.even))
+        self.stalls = stored.stalls
 
     async def keep(self, measured: Measured, stalls: StallEvidence | None = None) -> None:
         """Write the verdicts if they have changed. Raises SettingsError, CannotTell."""
@@ -66,6 +46,4 @@ class ImpairedFile:
             even=tuple(sorted(measured.even)) if measured.slow else (),
             stalls=stalls,
         )
-        if content != self._written:
-            await written(partial(self._file.replace, content))
-            self._written = content
+        await self._file.write(content)

@@ -11,12 +11,12 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.agent.use.kept_file import KeptFile
 from pathfleet.agent.use.order import Ended, Order
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import CRASHED, FORMER, GROUP, GUEST, PROGRAM, User, Users
 from pathfleet.core.use.ended import Memory, remembered, unusable_luns, with_mounts, with_released, without_records
 from pathfleet.system.maps.uevents import Uevent
+from pathfleet.system.process.state_file import KeptFile
 from pathfleet.system.use.scan import YOUNG_SECONDS
 
 #: A reading of the maps shows the loss of a last path within this time.
@@ -43,10 +43,10 @@ class LastUsers:
 
     def __init__(self, directory: Path | None, boot: str) -> None:
         self.wants_reading = asyncio.Event()
-        self._file = KeptFile(directory, "last-users", _Content())
+        self._file = KeptFile(directory, "last-users", _Content(), if_damaged="leave")
         self._boot = boot
         #: Until the first reading, nothing stands for the users that an unreadable file may have.
-        self._lacks_former = self._file.is_unreadable
+        self._lacks_former = self._file.damage is not None
         stored = self._file.content
         former = {
             User(CRASHED if user.name in stored.running_guests else FORMER, user.name, user.luns)

@@ -95,7 +95,7 @@ class OwnAlerts:
         self._is_large = is_large
         self._ask_permit = ask_permit
         self._file = OwnStateFile(directory)
-        self._state = self._file.read().restarted(boot)
+        self._state = self._file.content.restarted(boot)
         self._started_at = time.monotonic()
         #: Without these, an agent that keeps crashing would never finish a wait.
         self._overdue_at_start = overdue_among(self._state.unsent, self._started_at)

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import logging
-import time
-from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -14,14 +11,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
-from pathfleet.errors import PathfleetError
-from pathfleet.migrations.alerts import migrated
-from pathfleet.system.process.state_file import StateFile, written
-
-log = logging.getLogger(__name__)
-
-_FILE: Final = "own-alerts.json"
-_VERSION: Final = 1
+from pathfleet.system.process.state_file import KeptFile
 
 
 class Unsent(Struct, frozen=True):
@@ -39,7 +29,7 @@ class OwnState(Struct, frozen=True):
     files: dict[str, bytes] = {}
     record: Record = Record()
     deliveries: tuple[Delivery, ...] = ()
-    version: int = _VERSION
+    version: Literal[1] = 1
     #: By the id of the impact. They are valid only in this `boot`.
     unsent: dict[str, Unsent] = {}
     boot: str | None = None
@@ -55,36 +45,12 @@ class OwnState(Struct, frozen=True):
         return replace(self, unsent=unsent)
 
 
-class OwnStateFile:
-    """The file. Only its owner can read it, because routes have secrets. Errors are logged, not raised."""
+class OwnStateFile(KeptFile[OwnState]):
+    """The file. Only its owner can read it, because routes have secrets."""
 
     def __init__(self, directory: Path) -> None:
-        self._file = StateFile(directory, _FILE, OwnState, is_secret=True)
-        self._content = OwnState()
-        self._has_failed = False
+        super().__init__(directory, "own-alerts", OwnState(), if_damaged="replace", is_secret=True)
 
-    def read(self) -> OwnState:
-        """Return the state, or an empty one if the file cannot be used."""
-        try:
-            stored = self._file.read()
-        except PathfleetError as error:
-            log.warning("own-alerts-unknown error=%s", error)
-        else:
-            if stored and stored.version == _VERSION:
-                self._content = replace(stored, record=migrated(stored.record, time.time()))
-        return self._content
-
-    async def keep(self, state: OwnState) -> None:
+    async def keep(self, content: OwnState) -> None:
         """Write the state if it changed. Without routes, there is nothing to keep."""
-        content = state if state.routes else OwnState()
-        if content == self._content:
-            return
-        try:
-            await written(partial(self._file.replace, content))
-        except PathfleetError as error:
-            if not self._has_failed:
-                log.warning("own-alerts-not-kept error=%s", error)
-            self._has_failed = True
-        else:
-            self._content = content
-            self._has_failed = False
+        await super().keep(content if content.routes else OwnState())

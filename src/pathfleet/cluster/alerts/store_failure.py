@@ -9,10 +9,9 @@ before the first turn has no message.
 from __future__ import annotations
 
 import asyncio
-import logging
-import time
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from functools import partial
+from pathlib import Path
 from typing import Final
 
 from msgspec import Struct
@@ -26,11 +25,7 @@ from pathfleet.core.alerts.decision import Now, follow, message_id
 from pathfleet.core.alerts.record import Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.matrix.causes import STORE_TITLE
-from pathfleet.errors import PathfleetError
-from pathfleet.migrations.alerts import migrated
-from pathfleet.system.process.state_file import StateFile, written
-
-log = logging.getLogger(__name__)
+from pathfleet.system.process.state_file import KeptFile
 
 #: A restart of the store takes less time.
 OUTAGE_SECONDS: Final = 90
@@ -60,13 +55,13 @@ Ask = Callable[[], Awaitable[Elsewhere]]
 
 
 class Outage:
-    """The message about a failure of the store. `file` keeps it over a restart."""
+    """The message about a failure of the store. A file in `directory` keeps it over a restart."""
 
-    def __init__(self, node: str, deliver: Try, ask: Ask, file: StateFile[Record] | None = None) -> None:
+    def __init__(self, node: str, deliver: Try, ask: Ask, directory: Path | None = None) -> None:
         self._node = node
         self._deliver = deliver
         self._ask = ask
-        self._file = file
+        self._file = KeptFile(directory, "outage", Record(), if_damaged="replace")
         self._since: int | None = None
         self._turn = -1
         #: The report was prepared without the record, so its number of earlier outages may be out of date.
@@ -74,11 +69,7 @@ class Outage:
         #: The record must not take the message over while this node sends it.
         self._sending = asyncio.Lock()
         #: The alert, its message for the routes that have not accepted it, and the number of earlier outages.
-        self._report = Record()
-        try:
-            self._report = migrated((file and file.read()) or Record(), time.time())
-        except PathfleetError as error:
-            log.warning("outage-unknown error=%s", error)
+        self._report = self._file.content
 
     @property
     def accepted(self) -> tuple[str, ...]:
@@ -152,11 +143,7 @@ class Outage:
 
     async def _keep(self, report: Record) -> None:
         self._report = report
-        if self._file:
-            try:
-                await written(partial(self._file.replace, report))
-            except PathfleetError as error:
-                log.warning("outage-not-kept error=%s", error)
+        await self._file.keep(report)
 
     def into(self, known: Record) -> Record:
         """Return the record with what could not be written to it, unless another node has done that."""

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-import logging
 from collections.abc import Collection, Mapping
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 from msgspec import Struct
 
@@ -22,15 +20,12 @@ from pathfleet.core.report import node
 from pathfleet.core.use.guests import last_known
 from pathfleet.core.view import forgotten
 from pathfleet.core.wire.losses import BLANK
-from pathfleet.errors import Malformed, PathfleetError
+from pathfleet.errors import Malformed
 from pathfleet.store import Store
 from pathfleet.store.common.extras import values_with
-from pathfleet.system.process.state_file import StateFile, written
+from pathfleet.system.process.state_file import KeptFile
 
-log = logging.getLogger(__name__)
-
-_FILE: Final = "store-copies.json"
-_VERSION: Final = 1
+_NAME: Final = "store-copies"
 _WRITE_SECONDS: Final = 2.0
 _UNRECORDED: Final = (mutes.FILE, forgotten.FILE, last_known.FILE)
 
@@ -40,7 +35,7 @@ class _Kept(Struct, frozen=True):
 
     store: str = ""
     files: dict[str, bytes] = {}
-    version: int = _VERSION
+    version: Literal[1] = 1
 
 
 class Copies:
@@ -48,18 +43,10 @@ class Copies:
 
     def __init__(self, directory: Path, url: str) -> None:
         self.lost: set[str] = set()
-        self._file = StateFile(directory, _FILE, _Kept, is_secret=True)
         self._store = hashlib.sha256(url.encode()).hexdigest()[:16]
-        self._written = _Kept(self._store)
-        try:
-            stored = self._file.read()
-        except PathfleetError as error:
-            log.warning("store-copies-unknown error=%s", error)
-        else:
-            if stored and stored.version == _VERSION:
-                self._written = stored
-        self._source = self._written.store
-        self.files = {name: content for name, content in self._written.files.items() if name in BLANK}
+        self._file = KeptFile(directory, _NAME, _Kept(self._store), if_damaged="replace", is_secret=True)
+        self._source = self._file.content.store
+        self.files = {name: content for name, content in self._file.content.files.items() if name in BLANK}
 
     async def completed(self, store: Store, names: Collection[str], found: Mapping[str, bytes]) -> dict[str, bytes]:
         """Return the files `found` of these names, with a copy for each lost or damaged one. Raises StoreError."""
@@ -107,26 +94,14 @@ class Copies:
 
     async def keep(self) -> None:
         """Write the copies after each change, until cancelled. Only their owner can read them."""
-        has_failed = False
         while True:
             await asyncio.sleep(_WRITE_SECONDS)
-            current = _Kept(self._source, dict(self.files))
-            if current == self._written:
-                continue
-            try:
-                await written(partial(self._file.replace, current))
-            except PathfleetError as error:
-                if not has_failed:
-                    log.warning("store-copies-not-kept error=%s", error)
-                has_failed = True
-            else:
-                self._written = current
-                has_failed = False
+            await self._file.keep(_Kept(self._source, dict(self.files)))
 
 
 def drop(directory: Path) -> None:
     """Remove the copies of a node that leaves its cluster, so that it misses none of them. Raises OSError."""
-    (directory / _FILE).unlink(missing_ok=True)
+    (directory / f"{_NAME}.json").unlink(missing_ok=True)
 
 
 async def _may_be_deleted_by_earlier_release(store: Store, name: str) -> bool:
