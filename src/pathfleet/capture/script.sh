@@ -175,7 +175,7 @@ sysfs() {
             [ -n "$pools" ] && [ "$part" != "$disk" ] && udev "$part"
         done
     done
-    class fc_host port_name port_state port_type port_id fabric_name dev_loss_tmo
+    class fc_host port_name port_state port_type port_id fabric_name dev_loss_tmo speed
     class fc_remote_ports port_name node_name port_state port_id roles dev_loss_tmo fast_io_fail_tmo
     class iscsi_host ipaddress netdev hwaddress port_state
     class iscsi_session recovery_tmo state targetname initiatorname ifacename creator
@@ -186,7 +186,7 @@ sysfs() {
     class sas_device sas_address
     class sas_phy sas_address
     class scsi_host sgid dgid
-    class net carrier operstate ifindex iflink type mtu master/ifindex
+    class net carrier operstate ifindex iflink type mtu master/ifindex speed bonding_slave/state
     class watchdog state timeout
     values module/scsi_mod/parameters inq_timeout
     class nvme state transport address cntrltype subsysnqn hostnqn hostid model ctrl_loss_tmo fast_io_fail_tmo

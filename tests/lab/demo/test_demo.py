@@ -346,7 +346,7 @@ async def test_no_fault_stops_an_agent_or_the_lab(tmp_path: Path, caplog: pytest
     async with running(tmp_path, speed=100) as demo:
         watching = agents()
         for fault, row in FAULTS.items():
-            if fault in ("manual", "chap", "acl"):  # they need another transport
+            if fault in ("manual", "chap", "acl", "routed"):  # they need another transport
                 continue
             component = SAMPLES[row.applies_to[0]]
             inflict(demo.san, fault, component, (VALUES | {"noisy": "pve1"}).get(fault, ""))

@@ -241,7 +241,7 @@ def test_every_fault_has_a_help_text_and_kinds_of_components() -> None:
 
 @pytest.mark.parametrize("fault", sorted(FAULTS))
 def test_every_fault_can_be_undone(fault: str) -> None:
-    needs_iscsi = fault in ("manual", "chap", "acl")
+    needs_iscsi = fault in ("manual", "chap", "acl", "routed")
     bench = Bench(SMALL.replace('"array1"', '"array1", transport = "iscsi"') if needs_iscsi else SMALL)
     samples = {
         "target": "array1-ct0-p0",

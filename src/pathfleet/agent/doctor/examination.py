@@ -203,10 +203,10 @@ class Examiner:
                 continue
             if now - looked >= _SIGNS_SECONDS:
                 looked, files = now, await deadlines.begun(signs)
-            before, seen = (
-                seen,
-                (current.verdicts, current.nvme, current.daemon, cluster, files, peers(), self._uevents),
-            )
+            # a link can return with another speed before any path fails
+            ports = current.connections.get("initiators") if current.connections else None
+            before = seen
+            seen = current.verdicts, current.nvme, current.daemon, ports, cluster, files, peers(), self._uevents
             if before and before != seen:
                 changed, overdue = now, min(overdue, now + _SETTLE_SECONDS)
                 due = min(overdue, now + _STEP_SECONDS / 2)

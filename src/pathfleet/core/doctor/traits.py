@@ -61,6 +61,7 @@ def traits_of(facts: NodeFacts) -> Examination:
         initiators=tuple(name[:TEXT_LIMIT] for name in facts.initiator_names[:_MOST]),
         ctrl_loss_tmo=min((int(each) for each in limits if each.isdecimal()), default=None),
         networks=facts.failover.networks,
+        links=facts.failover.links,
         unmet=unmet(facts),
         distribution=facts.distribution[:TEXT_LIMIT],
         nompath=facts.nompath[:TEXT_LIMIT] if facts.daemon == Daemon.NOT_RUNNING else "",

@@ -10,6 +10,8 @@ from pathfleet.core.wire.wire import Count
 
 #: A node tells at most this many networks, interfaces of a network, and pauses.
 MOST: Final = 16
+#: The same for the ports and the portals in `Links`.
+MOST_LINKS: Final = 64
 SBD, SANLOCK = "sbd", "sanlock"
 #: SBD calls a disk lost this long after it stopped answering, and only then its watchdog runs (sbd-inquisitor.c).
 SBD_SLACK: Final = 3
@@ -39,6 +41,18 @@ class StorageNetwork(Struct, frozen=True):
     interfaces: Annotated[tuple[NetworkInterface, ...], Meta(max_length=MOST)]
 
 
+class Links(Struct, frozen=True, omit_defaults=True):
+    """How a node reaches its arrays. A port or portal of which that is unknown is left out.
+
+    `speeds_mbit`: by the name of a NIC, or the WWPN of an HBA port. `direct`: the addresses of the portals that it
+    reaches without a gateway. `routed`: those of the others, each with the interface that leads to the gateway.
+    """
+
+    speeds_mbit: Annotated[dict[_Name, Count], Meta(max_length=MOST_LINKS)] = {}
+    direct: Annotated[tuple[_Name, ...], Meta(max_length=MOST_LINKS)] = ()
+    routed: Annotated[dict[_Name, _Name], Meta(max_length=MOST_LINKS)] = {}
+
+
 class LongPause(Struct, frozen=True):
     """The loss of one path pauses a LUN for more `seconds` than its `watcher` allows with this `timeout`."""
 
@@ -62,3 +76,4 @@ class Failover(Struct, frozen=True, omit_defaults=True):
     kernel: dict[str, Count] = {}
     stranded: tuple[str, ...] = ()
     unread: tuple[tuple[str, str], ...] = ()
+    links: Links = Links()

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.facts.boot.left_out import NotLoggedIn, NotMapped
 from pathfleet.core.facts.boot.outlook import NextBoot
-from pathfleet.core.facts.failover import MOST, StorageNetwork
+from pathfleet.core.facts.failover import MOST, Links, StorageNetwork
 from pathfleet.core.facts.logins import Pathless
 from pathfleet.core.facts.node_facts import GroupBackup, Unexamined
 from pathfleet.core.wire import wire
@@ -104,6 +104,7 @@ class Examination(Struct, frozen=True, omit_defaults=True):
     distribution: _Text = ""
     #: Those of the volume groups of shared storages, by name.
     group_backups: dict[_Text, GroupBackup] = {}
+    links: Links = Links()
 
     def gaps(self, node: str | None = None) -> list[Unexamined]:
         """Return what is `unexamined`, with its kinds."""

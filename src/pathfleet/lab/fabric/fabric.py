@@ -158,6 +158,9 @@ class Fabric:
         #: Components and LUNs that delay I/O, and ports whose error counters grow. All paths keep their states.
         self.lagging: set[str] = set()
         self.noisy: set[str] = set()
+        #: The ports of hosts whose link has a low speed, and those that reach their portals through a gateway.
+        self.throttled: set[str] = set()
+        self.routed: set[str] = set()
         #: The WWID of each LUN that a host floods with requests, with that host.
         self.floods: set[tuple[str, str]] = set()
         #: The LUNs whose pool has no space left.
@@ -207,6 +210,13 @@ class Fabric:
         peer = (port.to, cable(port.to), nexus.controller, nexus.array.name) if port.to else (port.switch,)
         beyond = () if len(port.nics) == 1 else (port.name, cable(port.name), *peer)
         return self.broken.isdisjoint((nic, port.adapter, *beyond))
+
+    def speed_mbit(self, nexus: Nexus) -> int:
+        """Return the speed of the HBA port of a nexus, or of each of its NICs."""
+        is_throttled = nexus.initiator.name in self.throttled
+        if nexus.transport == "fc":
+            return 4000 if is_throttled else 32000
+        return 100 if is_throttled else 25000
 
     def access(self, nexus: Nexus, lun: LiveLun) -> Access:
         """Return the LUN's access state at the target port of a nexus."""

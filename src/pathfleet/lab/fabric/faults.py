@@ -16,6 +16,7 @@ from pathfleet.lab.host.node import Node
 from pathfleet.lab.host.startup import CONNECTS, LINES, UNITS, disk_of, line_of
 from pathfleet.lab.maps.server import Manner
 from pathfleet.lab.use import plugin
+from pathfleet.system.maps.uevents import Uevent
 
 #: Kinds of components of the fabric. Further kinds: `way` (`PORT>PORT`), `host`, `lun`, `path` (`HOST:sda`), `store`.
 PARTS = ("switch", "array", "controller", "target", "hba", "cable", "adapter", "nic")
@@ -138,6 +139,23 @@ def _errors(san: San, name: str, _: str, there: bool) -> None:
     (san.fabric.noisy.add if there else san.fabric.noisy.discard)(name)
 
 
+def _change_link(san: San, port: str, faulty_ports: set[str], *, there: bool) -> None:
+    (faulty_ports.add if there else faulty_ports.discard)(port)
+    # a real link goes down for a moment, after which the agent examines its node
+    for host in {nexus.host for nexus in san.fabric.through(port)}:
+        san.node(host).channel.send(Uevent("change"))
+
+
+def _speed(san: San, port: str, _: str, there: bool) -> None:
+    _change_link(san, port, san.fabric.throttled, there=there)
+
+
+def _routed(san: San, port: str, _: str, there: bool) -> None:
+    if there and not any(nexus.transport in CONNECTS for nexus in san.fabric.through(port)):
+        raise SettingsError(f"routed {port}: this fault needs iSCSI or NVMe/TCP")
+    _change_link(san, port, san.fabric.routed, there=there)
+
+
 def _full(san: San, name: str, _: str, there: bool) -> None:
     live = san.fabric.lun(name)
     others = [lun for lun in san.fabric.full if lun is not live]
@@ -243,6 +261,8 @@ FAULTS: Mapping[str, Fault] = {
         lambda san, name, _, there: san.fabric.set_marginal(name, marginal=there),
     ),
     "errors": Fault("its error counters grow, if it is a Fibre Channel port", ("hba", "target"), _errors),
+    "speed": Fault("its link runs at 100 Mb/s, or with Fibre Channel at 4 Gb/s", ("hba",), _speed),
+    "routed": Fault("it reaches its portals through a gateway", ("hba",), _routed),
     "logout": Fault(
         "its sessions are closed, and the kernel removes their devices",
         (*PARTS, "way"),

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from ipaddress import ip_address
 
 from pathfleet.core.fabric.observation import Session, Unmapped, distinct
+from pathfleet.core.facts.failover import Links
 from pathfleet.core.maps.ports import Port
 from pathfleet.core.report.fabric import DOWN, UP, Initiator, Pair, PhysicalPort, Target
 from pathfleet.lab.fabric import identity
@@ -13,6 +14,7 @@ from pathfleet.lab.fabric.fabric import Access, Fabric, Nexus
 from pathfleet.lab.fabric.fabric import interface_name as interface_name  # noqa: PLC0414 - importable from here too
 from pathfleet.lab.host.devices import Path
 from pathfleet.lab.host.kernel import Kernel
+from pathfleet.system.fabric.ports import host_of
 
 
 class LabConnections:
@@ -110,6 +112,28 @@ def initiator_of(fabric: Fabric, nexus: Nexus) -> Initiator:
     )
     network = port.switch or port.to if port.iscsi == "tcp" else None
     return Initiator(name, nexus.transport, link, network, adapter=adapter, physical=physical)
+
+
+def links_of(kernel: Kernel) -> Links:
+    """Return the speeds and the routes of a host's working connections."""
+    fabric = kernel.fabric
+    speeds_mbit: dict[str, int] = {}
+    direct = set[str]()
+    routed: dict[str, str] = {}
+    for nexus in kernel.listed():
+        if not nexus.is_up:
+            continue
+        port = initiator_of(fabric, nexus)
+        if nexus.transport == "fc":
+            speeds_mbit[port.name] = fabric.speed_mbit(nexus)
+        for nic in port.physical or ():
+            speeds_mbit[nic.name] = fabric.speed_mbit(nexus)
+        portal = host_of(nexus.target.address)
+        if portal and nexus.initiator.name in fabric.routed:
+            routed[portal] = interface_name(nexus, nexus.initiator.name)
+        elif portal:
+            direct.add(portal)
+    return Links(speeds_mbit, tuple(sorted(direct)), routed)
 
 
 def initiator_name(nexus: Nexus) -> str:

@@ -21,7 +21,7 @@ from pathfleet.lab.fabric.clock import Clock
 from pathfleet.lab.fabric.fabric import Fabric, Nexus
 from pathfleet.lab.fabric.topology import Host
 from pathfleet.lab.host import devices, nvme
-from pathfleet.lab.host.connections import port_of
+from pathfleet.lab.host.connections import links_of, port_of
 from pathfleet.lab.host.journal import Journal
 from pathfleet.lab.host.kernel import Kernel
 from pathfleet.lab.host.refusals import Refusals
@@ -307,6 +307,7 @@ def facts_of(node: Node, time: int = 0, of_daemon: facts.Outputs | None = None) 
     mounts: dict[str | None, list[str]] = {path.dev_t: [place] for path, place in node.kernel.mounts.items()}
     found = facts.facts_of(node.name, time, node.sysfs, replace(outputs, mounts=(mounts, None)))
     found = with_pathless(found, node.sysfs, dict(_interfaces(node)))
+    found = replace(found, failover=replace(found.failover, links=links_of(node.kernel)))
     bare = (path for path in node.kernel.paths.values() if path.lun.wwid not in node.kernel.maps)
     found = replace(found, stale=tuple(path.name for path in bare if node.kernel.is_served(path) is False))
     paths = (path for map_ in node.kernel.maps.values() for path in map_.paths if path.name.startswith("sd"))

@@ -32,7 +32,7 @@ _PORT_TYPES = {
 }
 
 
-def write_port(tree: Entries, nexus: Nexus, port: Initiator) -> None:
+def write_port(tree: Entries, nexus: Nexus, port: Initiator, speed_mbit: int) -> None:
     """Write an initiator port, which exists without any session."""
     host = f"host{nexus.instance}"
     if nexus.transport == "fc":
@@ -44,7 +44,7 @@ def write_port(tree: Entries, nexus: Nexus, port: Initiator) -> None:
             port_type=_PORT_TYPES[port.direct],
             port_state="Online" if port.link == UP else "Linkdown",
             fabric_name=port.fabric or "0x0",
-            speed="32 Gbit" if port.link == UP else "unknown",
+            speed=f"{speed_mbit // 1000} Gbit" if port.link == UP else "unknown",
         )
         write_texts(tree, f"{_host(nexus)}/fc_host/{host}/statistics", **dict.fromkeys(OF_INITIATOR, "0x0"))
         write_texts(tree, f"class/scsi_host/{host}", **_FC_CARD)
@@ -61,10 +61,10 @@ def write_port(tree: Entries, nexus: Nexus, port: Initiator) -> None:
         state = "LINK UP" if port.link == UP else "LINK DOWN"
         _class(tree, f"{_host(nexus)}/iscsi_host/{host}", hwaddress=port.name, port_state=state)
     else:
-        _write_interfaces(tree, nexus, port)
+        _write_interfaces(tree, nexus, port, speed_mbit)
 
 
-def _write_interfaces(tree: Entries, nexus: Nexus, port: Initiator) -> None:
+def _write_interfaces(tree: Entries, nexus: Nexus, port: Initiator, speed_mbit: int) -> None:
     upper = f"devices/virtual/net/{interface_name(nexus, nexus.initiator.name)}"
     if nexus.initiator.nics:
         _class(tree, upper, carrier=str(int(port.link == UP)))
@@ -72,17 +72,17 @@ def _write_interfaces(tree: Entries, nexus: Nexus, port: Initiator) -> None:
         if f"class/net/{each.name}" not in tree:
             _class(tree, f"{_function(nexus)}/net/{each.name}", carrier=str(int(each.link == UP)))
             tree[f"{_function(nexus)}/net/{each.name}/device"] = "../.."
-            _write_nic(tree, nexus, each)
+            _write_nic(tree, nexus, each, speed_mbit)
         if nexus.initiator.nics:
             tree[f"{upper}/lower_{each.name}"] = f"../../{tree[f'class/net/{each.name}']!s}"
             nic = str(tree[f"class/net/{each.name}"]).removeprefix("../../")
             tree[f"{nic}/upper_{upper.rpartition('/')[2]}"] = f"../../../../../{upper}"
 
 
-def _write_nic(tree: Entries, nexus: Nexus, nic: PhysicalPort) -> None:
+def _write_nic(tree: Entries, nexus: Nexus, nic: PhysicalPort, speed_mbit: int) -> None:
     """Write the speed, counters, firmware and model of a NIC."""
     function = _function(nexus)
-    write_texts(tree, f"{function}/net/{nic.name}", speed="25000" if nic.link == UP else "-1")
+    write_texts(tree, f"{function}/net/{nic.name}", speed=str(speed_mbit) if nic.link == UP else "-1")
     write_texts(tree, f"{function}/net/{nic.name}/statistics", rx_errors="0", rx_crc_errors="0", tx_errors="0")
     write_texts(tree, f"{function}/infiniband/mlx5_{nexus.function}", fw_ver="16.35.3006")
     record = f"../run/udev/data/+pci:{function.rpartition('/')[2]}"

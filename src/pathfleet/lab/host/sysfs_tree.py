@@ -81,7 +81,7 @@ class Tree:
 def _entries(kernel: Kernel) -> Entries:
     tree: Entries = {"block": None}
     for nexus in kernel.fabric.nexuses[kernel.host]:
-        write_port(tree, nexus, initiator_of(kernel.fabric, nexus))
+        write_port(tree, nexus, initiator_of(kernel.fabric, nexus), kernel.fabric.speed_mbit(nexus))
     for nexus, session in LabConnections(kernel).listed():
         if not nexus.array.native:
             write_session(tree, nexus, session)

@@ -75,7 +75,7 @@ def _hba(sysfs: Sysfs, host: str) -> PortHardware:
         model=model or _pci_model(sysfs, f"class/scsi_host/{host}"),
         firmware=firmware and firmware.partition(", sli-")[0],  # lpfc adds the version of its interface
         driver=driver,
-        speed_mbit=_mbit(sysfs.attribute("fc_host", host, "speed")),
+        speed_mbit=mbit_of(sysfs.attribute("fc_host", host, "speed")),
     )
 
 
@@ -87,14 +87,14 @@ def _sas_port(sysfs: Sysfs, port: NodePort) -> NodePort:
         return port
     host = "host" + phys[0].removeprefix("phy-").partition(":")[0]
     hardware = _hba(sysfs, host)
-    rates = [rate for phy in phys if (rate := _mbit(sysfs.attribute("sas_phy", phy, "negotiated_linkrate")))]
+    rates = [rate for phy in phys if (rate := mbit_of(sysfs.attribute("sas_phy", phy, "negotiated_linkrate")))]
     if not rates:
         return replace(port, device=host, hardware=hardware)
     state = "up" if port.state == "unknown" else port.state
     return replace(port, device=host, state=state, hardware=replace(hardware, speed_mbit=min(rates), lanes=len(rates)))
 
 
-def _mbit(speed: str | None) -> int | None:
+def mbit_of(speed: str | None) -> int | None:
     """Return the number for a text such as `32 Gbit` or `22.5 Gbit`."""
     gbit = re.fullmatch(r"([0-9]{1,4}(?:\.[0-9])?) Gbit", speed or "")
     return round(float(gbit[1]) * 1000) if gbit else None

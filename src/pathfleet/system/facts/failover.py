@@ -39,6 +39,7 @@ def read(sysfs: Sysfs, luns: Sequence[Map], files: FailoverFiles, units: Mapping
     known = (model for model in {*map(model_of, luns)} if any(row.is_for(model) for row in REQUIREMENTS.values()))
     return Failover(
         networks=found,
+        links=networks.links(),
         pauses=(*reader.sbd()[:MOST], *reader.sanlock()[:MOST]),
         models=tuple(sorted(((each.vendor, each.product, each.revision) for each in known), key=str)),
         kernel=dict(reader.required()),

@@ -1,4 +1,4 @@
-"""Read the IP networks through which a node reaches its arrays: their MTU, and which interface answers ARP."""
+"""Read the IP networks through which a node reaches its arrays: their MTU, ARP, speeds and routes."""
 
 from __future__ import annotations
 
@@ -6,11 +6,13 @@ import ipaddress
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from itertools import permutations
+from itertools import islice, permutations
 from typing import Final
 
-from pathfleet.core.facts.failover import ARP_SETTINGS, MOST, NetworkInterface, StorageNetwork
+from pathfleet.core.facts.failover import ARP_SETTINGS, MOST, MOST_LINKS, Links, NetworkInterface, StorageNetwork
+from pathfleet.core.report.fabric import DOWN
 from pathfleet.system.fabric.cables import Cables
+from pathfleet.system.fabric.port_hardware import mbit_of
 from pathfleet.system.fabric.ports import host_of, ip_address
 from pathfleet.system.facts.failover_files import SYSCTLS
 from pathfleet.system.maps.sysfs import Sysfs
@@ -42,6 +44,47 @@ class Networks:
                 self._portals[ip_address(near)].add(far)
         names = {each.network for address, each in self._interfaces.items() if self._is_used(address)}
         return tuple(self._network(name) for name in sorted(names)[:MOST])
+
+    def links(self) -> Links:
+        """Return the speeds of the ports, also those of Fibre Channel, and the routes. Call `read` first."""
+        speeds_mbit = dict(self._fc_speeds())
+        direct = set[str]()
+        routed: dict[str, str] = {}
+        for address, interface in self._interfaces.items():
+            if address not in self._portals:
+                continue
+            speeds_mbit.update(self._nic_speeds(address))
+            for portal in sorted(self._portals[address]):
+                # in a VRF, the main table would give a gateway even for the interface's own network
+                if ipaddress.ip_address(portal) in ipaddress.ip_network(interface.network):
+                    direct.add(portal)
+                elif route := self._sysfs.route(portal, address):
+                    if route.has_gateway:
+                        routed[portal] = route.interface[:64]
+                    else:
+                        direct.add(portal)
+        return Links(
+            dict(islice(speeds_mbit.items(), MOST_LINKS)),
+            tuple(sorted(direct)[:MOST_LINKS]),
+            dict(islice(routed.items(), MOST_LINKS)),
+        )
+
+    def _fc_speeds(self) -> Iterator[tuple[str, int]]:
+        for host in self._sysfs.names("class/fc_host") or ():
+            if self._sysfs.attribute("fc_host", host, "port_state") != "Online":  # a driver can keep the last speed
+                continue
+            wwpn = self._sysfs.attribute("fc_host", host, "port_name")
+            speed_mbit = mbit_of(self._sysfs.attribute("fc_host", host, "speed"))
+            if wwpn and speed_mbit:
+                yield wwpn[:64], speed_mbit
+
+    def _nic_speeds(self, address: str) -> Iterator[tuple[str, int]]:
+        """Yield the NICs that carry the traffic of an address. The backup of a bond can be slow by design."""
+        for nic in self._cables.port(address, "iscsi").physical or ():
+            if nic.link == DOWN or self._sysfs.attribute("net", nic.name, "bonding_slave/state") == "backup":
+                continue
+            if speed_mbit := number(self._sysfs.attribute("net", nic.name, "speed")):
+                yield nic.name[:64], speed_mbit
 
     def _ends(self) -> Iterator[tuple[str | None, str | None]]:
         for session in self._sysfs.names("class/iscsi_session") or ():
