@@ -5,17 +5,14 @@ Only I/O is written. One further ring counts the samples, which tells an idle ti
 
 from __future__ import annotations
 
-import struct
-import zlib
 from collections.abc import Mapping
 from typing import Final, Literal, NamedTuple
 
-import msgspec
 from msgspec import Struct
 
 from pathfleet.core.load.flows import NO_IO, Flow, Io
+from pathfleet.core.load.ring import RingFile, RingType
 from pathfleet.core.load.traffic.history import SCALES, Span
-from pathfleet.errors import Malformed
 
 Kind = Literal["guest", "lun"]
 #: A guest has its `guest_key`, and a LUN its WWID.
@@ -24,22 +21,13 @@ SeriesKey = tuple[Kind, str]
 #: A series takes 8.4 kB and its name. With this limit, the file and the copy that replaces it fit into 5 MiB.
 SERIES_LIMIT: Final = 300
 _NAME_BYTES: Final = 255
-_BYTES_LIMIT: Final = 5 * 2**20 // 2
 #: Scans of LVM stay below this rate, and would take the room of LUNs that matter.
 _FIRST_IOPS: Final = 1.0
 #: A series makes room for a new one if it has been below that rate for this time.
 _DISPLACED_SECONDS: Final = 3600
-#: Other scales or slots need a new version.
-_HEADER: Final = b"pathfleet-load 1\n"
-_SIMULATED_HEADER: Final = b"pathfleet-load 1 simulated\n"
-#: The low 16 bits of the interval's number, and a `_Sums` of reads and of writes. Half floats have three digits.
-_SLOT: Final = struct.Struct("<H8e")
+#: The sums are half floats, which have three digits.
 _LARGEST_HALF: Final = 65504.0
 _IOPS_UNIT, _BYTES_UNIT = 1e3, 1e7
-#: The number of the interval, and that of its samples.
-_COUNT: Final = struct.Struct("<iH")
-_FIRST_SLOT: Final = {"hour": 0, "day": SCALES["hour"].points}
-_SLOTS: Final = sum(scale.points for scale in SCALES.values())
 
 
 class Point(Struct, frozen=True, gc=False, omit_defaults=True, rename="kebab"):
@@ -94,22 +82,33 @@ class _Content(Struct, array_like=True):
     full_at: int | None = None
 
 
-_DECODER: Final = msgspec.msgpack.Decoder(_Content)
+def _reads_and_writes(*values: float) -> tuple[_Sums, _Sums]:
+    return _Sums(*values[:4]), _Sums(*values[4:])
+
+
+def _is_whole(kept: _Content) -> bool:
+    has_all_sums = all(len(series.slots) == _SUMS.size_bytes for series in kept.series.values())
+    return has_all_sums and len(kept.counts) == _COUNTS.size_bytes
+
+
+_SUMS: Final = RingType("8e", _reads_and_writes, has_short_steps=True)
+_COUNTS: Final = RingType("H", int)
+_FILE: Final = RingFile("pathfleet-load 1", _Content, _is_whole)
 
 
 class LoadRings:
     """The samples of a node, from the `content` of a file if it has one. Raises Malformed."""
 
     def __init__(self, content: bytes | None = None) -> None:
-        self._kept = _Content(bytearray(_COUNT.size * _SLOTS), {}) if content is None else _decode(content)
-        self.is_simulated = content is not None and content.startswith(_SIMULATED_HEADER)
+        self._kept = _Content(_COUNTS.new(), {}) if content is None else _FILE.decode(content)
+        self.is_simulated = _FILE.is_simulated(content)
 
     def add(self, now: float, points: Mapping[SeriesKey, Point]) -> None:
         """Add a sample. The guests and LUNs that it lacks were idle."""
         steps = {span: scale.steps(now)[-1] for span, scale in SCALES.items()}
         for span, step in steps.items():
-            samples = min(self._samples(span, step) + 1, 0xFFFF)
-            _COUNT.pack_into(self._kept.counts, _place(span, step) * _COUNT.size, step, samples)
+            samples = _COUNTS.read(self._kept.counts, span, step)
+            _COUNTS.write(self._kept.counts, span, step, [min(samples + 1, 0xFFFF)])
         busy = {key for key, point in points.items() if point.io.read.iops + point.io.write.iops >= _FIRST_IOPS}
         self._make_room(busy, int(now))
         for key in points.keys() & self._kept.series.keys():
@@ -138,7 +137,7 @@ class LoadRings:
                 del series[displaced]
                 if idle_seconds[displaced] < _span_seconds("day"):
                     self._kept.full_at = now
-            series[key] = _Series(now, now, bytearray(_SLOT.size * _SLOTS))
+            series[key] = _Series(now, now, _SUMS.new())
 
     def has(self, key: SeriesKey) -> bool:
         """Return whether a guest or LUN has a series."""
@@ -164,64 +163,32 @@ class LoadRings:
             kept_since = series.began if series else now + scale.interval
         points: list[Point | None] = []
         for step in scale.steps(now):
-            samples = self._samples(span, step)
+            samples = _COUNTS.read(self._kept.counts, span, step)
             if not samples or (step + 1) * scale.interval <= kept_since:
                 points.append(None)
             else:
                 points.append(_point(series.slots, span, step, samples) if series else IDLE_POINT)
         return points
 
-    def _samples(self, span: Span, step: int) -> int:
-        written_step, samples = _COUNT.unpack_from(self._kept.counts, _place(span, step) * _COUNT.size)
-        return int(samples) if written_step == step else 0
-
     def content(self) -> bytes:
-        """Return the content of the file. The compression adds a checksum."""
-        header = _SIMULATED_HEADER if self.is_simulated else _HEADER
-        return header + zlib.compress(msgspec.msgpack.encode(self._kept), 1)
+        """Return the content of the file."""
+        return _FILE.encode(self._kept, is_simulated=self.is_simulated)
 
 
 def _span_seconds(span: Span) -> int:
     return SCALES[span].interval * SCALES[span].points
 
 
-def _place(span: Span, step: int) -> int:
-    return _FIRST_SLOT[span] + step % SCALES[span].points
-
-
-def _read(slots: bytearray, span: Span, step: int) -> tuple[_Sums, _Sums]:
-    """Return the sums of the reads and of the writes."""
-    written_step, *values = _SLOT.unpack_from(slots, _place(span, step) * _SLOT.size)
-    if written_step != step & 0xFFFF:
-        return _Sums(), _Sums()
-    return _Sums(*values[:4]), _Sums(*values[4:])
-
-
 def _write(slots: bytearray, span: Span, step: int, point: Point) -> None:
-    reads, writes = _read(slots, span, step)
+    reads, writes = _SUMS.read(slots, span, step)
     values = *reads.plus(point.io.read, point.at_paths.read), *writes.plus(point.io.write, point.at_paths.write)
-    fitting = (min(value, _LARGEST_HALF) for value in values)
-    _SLOT.pack_into(slots, _place(span, step) * _SLOT.size, step & 0xFFFF, *fitting)
+    _SUMS.write(slots, span, step, [min(value, _LARGEST_HALF) for value in values])
 
 
 def _point(slots: bytearray, span: Span, step: int, samples: int) -> Point:
-    reads, writes = _read(slots, span, step)
+    reads, writes = _SUMS.read(slots, span, step)
     if not (reads.iops or writes.iops):
         return IDLE_POINT
     read, read_at_paths = reads.means(samples, SCALES[span].interval)
     write, write_at_paths = writes.means(samples, SCALES[span].interval)
     return Point(Io(read, write), Io(read_at_paths, write_at_paths))
-
-
-def _decode(content: bytes) -> _Content:
-    if not content.startswith((_HEADER, _SIMULATED_HEADER)):
-        raise Malformed("the file has an unknown format")
-    stream = zlib.decompressobj()
-    try:
-        kept = _DECODER.decode(stream.decompress(content.partition(b"\n")[2], _BYTES_LIMIT))
-    except (zlib.error, msgspec.DecodeError, UnicodeDecodeError) as error:
-        raise Malformed(f"the file is damaged: {error}") from error
-    has_all_slots = all(len(series.slots) == _SLOT.size * _SLOTS for series in kept.series.values())
-    if not (stream.eof and has_all_slots and len(kept.counts) == _COUNT.size * _SLOTS):
-        raise Malformed("the file is incomplete")
-    return kept
