@@ -9,7 +9,7 @@ from pathfleet.api.server.application import application
 from pathfleet.api.server.web_ui import POLICY, Page
 
 FILES = {
-    "index.html": b"<!doctype html>" + b" " * 100,
+    "index.html": b"<!doctype html>" + b" " * 5000,
     "icon.svg": b"<svg/>",
     "assets/index-abc.js": b"1",
 }
@@ -55,7 +55,7 @@ async def test_files_are_compressed_if_accepted(client: httpx2.AsyncClient) -> N
     assert response.content == FILES["index.html"]
     plain = await client.get("/", headers={"accept-encoding": "identity"})
     assert "content-encoding" not in plain.headers
-    assert plain.headers["vary"] == "accept-encoding"
+    assert plain.headers["vary"].lower() == "accept-encoding"
 
 
 @pytest.mark.parametrize(

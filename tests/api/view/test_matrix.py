@@ -77,7 +77,7 @@ async def test_the_status_is_compressed_if_the_client_accepts_it() -> None:
             "GET", "/cluster/multipath/status", headers={"accept-encoding": "gzip"}
         ) as packed:
             assert packed.headers["content-encoding"] == "gzip"
-            assert packed.headers["vary"] == plain.headers["vary"] == "accept-encoding"
+            assert packed.headers["vary"] == plain.headers["vary"] == "Accept-Encoding"
             content = b"".join([piece async for piece in packed.aiter_raw()])
         assert _ageless(gzip.decompress(content)) == _ageless(plain.content)
 

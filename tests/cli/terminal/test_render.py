@@ -21,7 +21,9 @@ VALUES = st.recursive(
 
 @given(VALUES)
 def test_yaml_is_read_back(value: object) -> None:
-    assert yaml.safe_load(render.yaml(value)) == value
+    text = render.yaml_text(value)
+    assert yaml.safe_load(text) == value
+    assert all(char.isprintable() or char == "\n" for char in text)
 
 
 def test_names_with_shell_syntax_are_not_completed() -> None:
@@ -31,16 +33,35 @@ def test_names_with_shell_syntax_are_not_completed() -> None:
 
 
 @pytest.mark.parametrize(
-    "word", ["yes", "No", "NULL", "true", "1", "1e5", "0x1f", "-", "~", "", " a", "a: b", "#", "=", "2001-01-01"]
+    "word",
+    [
+        "yes",
+        "No",
+        "NULL",
+        "true",
+        "1",
+        "1e5",
+        "0x1f",
+        "-",
+        "~",
+        "",
+        " a",
+        "a: b",
+        "#",
+        "=",
+        "2001-01-01",
+        "36001e5",
+        "y",
+    ],
 )
 def test_yaml_quotes_ambiguous_strings(word: str) -> None:
-    assert yaml.safe_load(render.yaml({word: [word]})) == {word: [word]}
-    assert render.yaml(word).startswith('"')
+    assert yaml.safe_load(render.yaml_text({word: [word]})) == {word: [word]}
+    assert render.yaml_text(word).startswith("'")
 
 
 def test_yaml_leaves_plain_words_plain() -> None:
-    assert render.yaml({"maps": [{"alias": "data", "paths": [1, 2]}, []]}) == (
-        "maps:\n  - alias: data\n    paths:\n      - 1\n      - 2\n  - []\n"
+    assert render.yaml_text({"maps": [{"alias": "data", "paths": [1, 2]}, []]}) == (
+        "maps:\n- alias: data\n  paths:\n  - 1\n  - 2\n- []"
     )
 
 

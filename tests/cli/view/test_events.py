@@ -100,7 +100,7 @@ class TestALine:
         printer.show(change)
         out = capsys.readouterr().out
         if read is None:
-            assert out.startswith('---\ntime: 7\nkind: cell\nalias: data\nwwid: "1"\n')
+            assert out.startswith("---\ntime: 7\nkind: cell\nalias: data\nwwid: '1'\n")
             return
         assert out.count("\n") == 1
         assert "\x1b" not in out

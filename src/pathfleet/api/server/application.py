@@ -9,6 +9,7 @@ from email.utils import formatdate
 from functools import partial
 
 from starlette.datastructures import MutableHeaders
+from starlette.middleware.gzip import GZipMiddleware
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.routing import Route, Router
@@ -40,6 +41,9 @@ _HEADERS = {
 #: Prometheus asks here by default, so this operation is also served without the prefix.
 _METRICS = "/metrics"
 _STATUS = "/cluster/multipath/status"
+#: A response of this length is compressed if the client accepts that.
+_GZIP_BYTES = 4096
+_GZIP_LEVEL = 5
 
 
 class Resource:
@@ -137,7 +141,8 @@ def application(
             error = NotFound(f"no such path: {scope['path']}; see {PREFIX}/openapi.json")
             await envelope.failure(error)(scope, receive, send)
 
-    return _with_headers(Router(routes, redirect_slashes=False, default=other))
+    router = Router(routes, redirect_slashes=False, default=other)
+    return _with_headers(GZipMiddleware(router, minimum_size=_GZIP_BYTES, compresslevel=_GZIP_LEVEL))
 
 
 def _with_headers(app: ASGIApp) -> ASGIApp:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import gzip
 import logging
 import re
 from collections.abc import Sequence
@@ -17,12 +15,6 @@ from pathfleet.core.text.plan import ChangePlan
 from pathfleet.errors import NextStep, NotAllowed, PathfleetError, TooMany, Unauthorized
 
 log = logging.getLogger(__name__)
-
-#: Longer JSON is compressed if the client accepts it.
-_COMPRESS_BYTES: Final = 4096
-#: Longer JSON is compressed in a thread, because it takes some milliseconds.
-_THREAD_BYTES: Final = 64 * 1024
-_LEVEL: Final = 5
 
 
 class Failure(Struct, frozen=True, kw_only=True, rename="kebab"):
@@ -73,27 +65,6 @@ def envelope(data: object, warnings: Sequence[str] = (), plan: ChangePlan | None
     return with_numbers(msgspec.json.encode(document))
 
 
-async def answer(
-    data: object,
-    headers: dict[str, str],
-    accept_encoding: str,
-    warnings: Sequence[str] = (),
-    plan: ChangePlan | None = None,
-) -> Response:
-    """Return a response with `data`, compressed if it is long and the client accepts that."""
-    content = envelope(data, warnings, plan)
-    if len(content) < _COMPRESS_BYTES:
-        return JSONResponse(content, headers=headers)
-    headers = {**headers, "vary": "accept-encoding"}
-    if takes_gzip(accept_encoding):
-        headers["content-encoding"] = "gzip"
-        if len(content) < _THREAD_BYTES:
-            content = gzip.compress(content, _LEVEL, mtime=0)
-        else:
-            content = await asyncio.to_thread(gzip.compress, content, _LEVEL, mtime=0)
-    return JSONResponse(content, headers=headers)
-
-
 def failure(error: Exception) -> Response:
     """Return the response for an error. An unexpected one is logged, and the client gets no details."""
     if not isinstance(error, PathfleetError):
@@ -116,12 +87,3 @@ def failure(error: Exception) -> Response:
         plan=getattr(error, "plan", UNSET),
     )
     return JSONResponse(msgspec.json.encode(body), error.status, headers)
-
-
-def takes_gzip(accept_encoding: str) -> bool:
-    """Return whether an Accept-Encoding header allows gzip."""
-    for choice in accept_encoding.lower().split(","):
-        coding, _, weight = choice.partition(";")
-        if coding.strip() == "gzip":
-            return weight.replace(" ", "") not in ("q=0", "q=0.0", "q=0.00", "q=0.000")
-    return False

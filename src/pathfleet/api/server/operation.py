@@ -22,7 +22,8 @@ from msgspec import Meta
 from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
 
-from pathfleet.api.server import envelope, parameters
+from pathfleet.api.server import parameters
+from pathfleet.api.server.envelope import JSONResponse, envelope
 from pathfleet.api.server.service import Service
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.store.tokens import Principal, Role
@@ -138,9 +139,7 @@ class Operation:
             # The body of a stream never ends.
             head = call.request.method == "HEAD" and isinstance(found, StreamingResponse)
             return Response(headers=dict(found.headers)) if head else found
-        return await envelope.answer(
-            found, call.headers, call.request.headers.get("accept-encoding", ""), call.warnings, call.consent.plan
-        )
+        return JSONResponse(envelope(found, call.warnings, call.consent.plan), headers=call.headers)
 
 
 def operation(

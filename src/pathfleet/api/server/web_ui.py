@@ -5,7 +5,6 @@ All its addresses are relative, so it also works below another path of a proxy.
 
 from __future__ import annotations
 
-import gzip
 import mimetypes
 from collections.abc import Mapping
 from typing import Final
@@ -14,8 +13,6 @@ from msgspec import Struct
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.types import Receive, Scope, Send
-
-from pathfleet.api.server.envelope import takes_gzip
 
 #: Svelte creates its templates with the Trusted Types policy `svelte-trusted-html`.
 POLICY: Final = (
@@ -37,7 +34,7 @@ _NOT_BUILT: Final = "The web UI is not built; run `uv sync`. The API is at api2/
 
 
 class _File(Struct, frozen=True):
-    compressed: bytes
+    content: bytes
     media: str
     headers: dict[str, str]
 
@@ -60,10 +57,7 @@ class Page:
         file = self._files.get(request.scope["path"])
         if file is None:
             return PlainTextResponse(_NOT_FOUND if "/" in self._files else _NOT_BUILT, 404)
-        headers = file.headers | {"vary": "accept-encoding"}
-        if takes_gzip(request.headers.get("accept-encoding", "")):
-            return Response(file.compressed, 200, headers | {"content-encoding": "gzip"}, file.media)
-        return Response(gzip.decompress(file.compressed), 200, headers, file.media)
+        return Response(file.content, 200, file.headers, file.media)
 
 
 def _file(name: str, content: bytes) -> _File:
@@ -72,4 +66,4 @@ def _file(name: str, content: bytes) -> _File:
     if name == _INDEX:
         headers["content-security-policy"] = POLICY
     media = _MEDIA.get(name.rpartition(".")[2]) or mimetypes.guess_type(name)[0] or "application/octet-stream"
-    return _File(gzip.compress(content, 6, mtime=0), media, headers)
+    return _File(content, media, headers)

@@ -14,7 +14,7 @@ from msgspec import Struct
 from starlette.responses import Response, StreamingResponse
 
 from pathfleet.__about__ import __version__
-from pathfleet.api.server.envelope import JSONResponse, envelope, takes_gzip
+from pathfleet.api.server.envelope import JSONResponse, envelope
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.cluster.view.live import Live
@@ -185,9 +185,10 @@ class _Encoded(Struct, frozen=True):
     compressed: list[bytes]
 
     def response(self, call: Call) -> Response:
-        call.headers["vary"] = "accept-encoding"
-        if takes_gzip(call.request.headers.get("accept-encoding", "")):
-            return JSONResponse(b"".join(self.compressed), headers={"content-encoding": "gzip"})
+        """Return the matrix. It is kept compressed, and `GZipMiddleware` passes that on as it is."""
+        if "gzip" in call.request.headers.get("accept-encoding", ""):
+            headers = {"content-encoding": "gzip", "vary": "Accept-Encoding"}
+            return JSONResponse(b"".join(self.compressed), headers=headers)
         return StreamingResponse(self._plain(), 200, {"content-length": str(self.length)}, JSONResponse.media_type)
 
     async def _plain(self) -> AsyncIterator[bytes]:

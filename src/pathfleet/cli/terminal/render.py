@@ -23,6 +23,8 @@ from pathfleet.core.text import quantities
 F = TypeVar("F", bound=Callable[..., object])
 
 _PLAIN_WORD = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:+=@-]*")
+#: What some reader of YAML may take for a number or a boolean.
+_NO_PLAIN_STRING = re.compile(r"[-+.]*[0-9]|[yYnN]$")
 
 #: A command that users copy: in backticks, or at the end after `run: `. It is never wrapped.
 _COMMAND = re.compile(r"`[^`]+`|(?<=: )(?:pathfleet cluster|systemctl) .*")
@@ -106,7 +108,7 @@ def show(document: object, output: str, table: Callable[[], None]) -> None:
         table()
         return
     plain = json.loads(msgspec.json.encode(document))
-    put(json_text(plain) if output == "json" else yaml(plain).rstrip("\n"))
+    put(json_text(plain) if output == "json" else yaml_text(plain))
 
 
 def put(text: str) -> None:
@@ -400,39 +402,14 @@ def completions(names: Mapping[str, str | None], incomplete: str) -> list[Comple
 
 size = quantities.size_text
 
-_PLAIN_SCALAR = re.compile(r"[A-Za-z_/][A-Za-z0-9_./-]*")
-_YAML_WORDS = frozenset(("true", "false", "yes", "no", "on", "off", "null", "y", "n"))
 
+def yaml_text(plain: object) -> str:
+    """Return a value as YAML without control characters, with quotes where a string could be read as another type."""
+    import yaml  # noqa: PLC0415 - few commands print it
 
-def yaml(value: object, indent: int = 0) -> str:
-    """Return a JSON value as YAML 1.2 in block style, with quotes where a string could be read as another type."""
-    pad = "  " * indent
-    if isinstance(value, dict) and value:
-        return "".join(f"{pad}{_scalar(key)}:{_nested(item, indent)}" for key, item in value.items())
-    if isinstance(value, list) and value:
-        return "".join(f"{pad}-{_item(item, indent)}" for item in value)
-    return f"{pad}{_scalar(value)}\n"
+    class Dumper(yaml.SafeDumper):
+        """PyYAML quotes by YAML 1.1, but version 1.2 reads a WWID of digits and one `e` as a number."""
 
-
-def _nested(value: object, indent: int) -> str:
-    if isinstance(value, dict | list) and value:
-        return "\n" + yaml(value, indent + 1)
-    return f" {_scalar(value)}\n"
-
-
-def _item(value: object, indent: int) -> str:
-    # a collection starts on the line of its dash, so `- ` replaces its first indent
-    return " " + yaml(value, indent + 1).removeprefix("  " * (indent + 1))
-
-
-def _scalar(value: object) -> str:
-    if isinstance(value, str) and _PLAIN_SCALAR.fullmatch(value) and value.lower() not in _YAML_WORDS:
-        return value
-    return f'"{"".join(map(_escaped, value))}"' if isinstance(value, str) else json.dumps(value)
-
-
-def _escaped(char: str) -> str:
-    # YAML has no surrogate pairs, with which JSON escapes characters beyond U+FFFF
-    if char in '"\\':
-        return f"\\{char}"
-    return char if char.isprintable() else f"\\U{ord(char):08x}" if ord(char) > 0xFFFF else f"\\u{ord(char):04x}"
+    Dumper.add_implicit_resolver("!quoted", _NO_PLAIN_STRING, None)
+    is_readable = is_unicode() and json.dumps(plain, ensure_ascii=False).isprintable()
+    return yaml.dump(plain, Dumper=Dumper, allow_unicode=is_readable, sort_keys=False, width=sys.maxsize).rstrip("\n")

@@ -109,7 +109,9 @@ class Printer:
         if isinstance(change, CellChange):
             document["alias"] = self._alias(change.wwid)
         document |= msgspec.to_builtins(change)
-        return render.json_text(document, indent=None) if self._output == "json" else f"---\n{render.yaml(document)}"
+        if self._output == "json":
+            return render.json_text(document, indent=None)
+        return f"---\n{render.yaml_text(document)}"
 
     def _line(self, change: Change) -> Line | None:
         now = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(self._clock()))
