@@ -208,17 +208,17 @@ class Member:
     def _add_alerts(self, collector: Collector, own_report: OwnReport, standby: Standby | None) -> None:
         """Set up the cluster's alerts and other duties, and the alerts that this node sends without the store."""
         senders = self._holders.senders if self._holders else lambda: None
+        deliver = partial(deliver_with, self._executor.do, standby=standby)
         outage = Outage(
             self._settings.node,
-            lambda route, message: self._own_alerts.send_store_failure(route, message),  # noqa: PLW0108 - made below
+            deliver,
             partial(elsewhere, self._live, self._peers, self._settings.node, senders),
             self._state,
         )
-        deliver = partial(deliver_with, self._executor.do, standby=standby)
         self._alerts = ClusterSender(self._store, self._live, deliver, outage, senders=senders)
         steps = ClockSteps(clock_steps.STEP_SECONDS)
         self._alerts.has_clock_stepped = partial(steps.has_stepped_within, clock_steps.NOTED_SECONDS)
-        self._own_alerts: OwnAlerts = OwnAlerts(
+        self._own_alerts = OwnAlerts(
             self._store,
             self._live,
             self._alerts,

@@ -6,12 +6,10 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from pathfleet.cluster.alerts.routes import Deliver
+from pathfleet.cluster.alerts.courier import Deliver
 from pathfleet.cluster.alerts.sender import ClusterSender
 from pathfleet.cluster.alerts.store_failure import Ask, Elsewhere, Outage
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.alerts.record import Message
-from pathfleet.core.alerts.routes import Route
 from pathfleet.store import Store
 
 
@@ -34,7 +32,7 @@ class Alerts(ClusterSender):
         wall_clock: Callable[[], float] = lambda: time.time(),  # noqa: PLW0108
         senders: Callable[[], list[str] | None] = lambda: None,
     ) -> None:
-        outage = Outage(store.node or "", self._send_store_failure, ask, directory)
+        outage = Outage(store.node or "", deliver, ask, directory)
         super().__init__(store, live, deliver, outage, clock=clock, wall_clock=wall_clock, senders=senders)
 
     async def step(self) -> None:
@@ -44,7 +42,3 @@ class Alerts(ClusterSender):
         if why:
             nodes = sorted({*self.sender_names(), self._store.node or ""})
             await self.outage.step(why, self._now(()), nodes, self.record)
-
-    async def _send_store_failure(self, route: Route, message: Message) -> str | None:
-        name = next((name for name, known in self.routes.items() if known is route), route.target)
-        return await self.try_once(name, route, message)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,7 @@ from pathfleet.core.alerts.decision import OVER_SECONDS, Now, follow
 from pathfleet.core.alerts.overview import entries
 from pathfleet.core.alerts.record import Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
+from pathfleet.system.alerts.deliver import NotDelivered, PartlyDelivered
 from tests.truth.timelapse import in_simulated_time
 
 ROUTES = {"mail": Route("mailto://x", 7), "hook": Route("json://x", 8)}
@@ -31,11 +33,10 @@ class San:
             self.boot(name)
 
     def boot(self, name: str) -> None:
-        async def deliver(route: Route, message: Message) -> str | None:
+        async def deliver(route: Route, message: Message) -> None:
             if self.down and route.url.startswith(self.down):
-                return "down"
+                raise NotDelivered("down")
             self.sent.append((name, route.url[:4], message.id))
-            return None
 
         async def ask() -> Elsewhere:
             return Elsewhere.of(
@@ -244,3 +245,27 @@ async def test_a_report_of_an_agent_without_the_record_gets_its_end_although_it_
         await node.step("no store", Now(1000 + now, (), ROUTES), NODES, Record(), is_known_old=is_known_old)
     await node.back(Record(outages=1))
     assert bool(node.into(Record(outages=1)).alerts) == is_known_old
+
+
+@pytest.mark.parametrize(("may_repeat", "tries"), [(False, 1), (True, 2)])
+async def test_a_message_that_some_receivers_have_is_repeated_only_to_a_service_that_ignores_that(may_repeat, tries):
+    class Partly(Lone):
+        async def _deliver(self, route, message):
+            await super()._deliver(route, message)
+            raise PartlyDelivered("full", ("ann",), may_repeat=may_repeat)
+
+    node = Partly()
+    await node.at(0, FIRST_TURN, FIRST_TURN + len(NODES) * TURN_SECONDS, routes={"mail": ROUTES["mail"]})
+    assert len(node.sent) == tries
+
+
+@in_simulated_time
+async def test_a_route_that_hangs_does_not_delay_the_other():
+    class Slow(Lone):
+        async def _deliver(self, route, message):
+            await asyncio.sleep(25 if route == ROUTES["mail"] else 0)
+            await super()._deliver(route, message)
+
+    node = Slow()
+    await node.at(0, FIRST_TURN)
+    assert [delivery.route for delivery in node.outage.take_deliveries()] == ["hook", "mail"]

@@ -21,22 +21,22 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
 from pathfleet.cluster.alerts import record_file
+from pathfleet.cluster.alerts.courier import Attempt, Result, deliver_due, due_attempts
 from pathfleet.cluster.alerts.node_state import OwnStateFile, Unsent
 from pathfleet.cluster.alerts.node_view import OwnView, overdue_among
 from pathfleet.cluster.alerts.sender import ClusterSender
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.alerts import deliveries, node_impact, outbox, record
+from pathfleet.core.alerts import node_impact, outbox, record
 from pathfleet.core.alerts.aftermath import aftermath_of
 from pathfleet.core.alerts.conditions import Condition, expected_of
 from pathfleet.core.alerts.decision import Now, follow
 from pathfleet.core.alerts.permits import Permit, Permits
-from pathfleet.core.alerts.record import Message, Record
+from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.report.notes import CLUSTER
 from pathfleet.core.view.view import Status
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
-from pathfleet.system.alerts.deliver import PartlyDelivered
 
 log = logging.getLogger(__name__)
 
@@ -101,7 +101,7 @@ class OwnAlerts:
         self._overdue_at_start = overdue_among(self._state.unsent, self._started_at)
         #: None while this node is healthy, to save time and memory.
         self._own: OwnView | None = None
-        self._sending: dict[str, asyncio.Task[None]] = {}
+        self._sending: asyncio.Task[None] | None = None
         self._next_permit_at = 0.0
         self._next_read_at = 0.0
         self._read_for: object = None
@@ -148,10 +148,8 @@ class OwnAlerts:
                 if own := self._judge():
                     await self._decide(own)
                 self._note_unsent()
-                self._sending = {name: task for name, task in self._sending.items() if not task.done()}
-                for name, message in outbox.due(self._state.record, int(time.time())).items():
-                    if name not in self._sending and name in self._state.routes:
-                        self._sending[name] = tasks.create_task(self._send(name, self._state.routes[name], message))
+                if self._due() and not self._is_sending:
+                    self._sending = tasks.create_task(deliver_due(self._due, self._alerts.deliver, self._note))
 
     async def _report_store_failures(self) -> None:
         """Send a lasting failure of the store when it is this node's turn, until cancelled."""
@@ -163,25 +161,16 @@ class OwnAlerts:
             self._copy_from_cluster_sender()
             senders = self._state.senders or (self._node,)
             if self._node in senders:
-                known, is_old = Record(outages=self._state.store_failures), not self._alerts.has_record
-                now = replace(self._now(()), routes=self._routes_for_store_failure)
-                await self._alerts.outage.step(why, now, senders, known, is_known_old=is_old)
-
-    @property
-    def _routes_for_store_failure(self) -> Mapping[str, Route]:
-        """The routes. In a large cluster, the cluster's sender reads them sooner than this one."""
-        return self._alerts.routes or self._state.routes
+                known = Record(outages=self._state.store_failures)
+                # in a large cluster, the cluster's sender reads the routes sooner than this one
+                now = replace(self._now(()), routes=self._alerts.routes or self._state.routes)
+                await self._alerts.outage.step(why, now, senders, known, is_known_old=not self._alerts.has_record)
 
     def _is_quorum_away(self) -> bool:
         """Return whether clean shutdowns have left no majority, as each reboot does in a cluster of two nodes."""
         columns = self._live.columns.values() if self._live.has_view else ()
         away = sum(column.is_away for column in columns)
         return away > 0 and 2 * away >= len(columns)
-
-    async def send_store_failure(self, route: Route, message: Message) -> str | None:
-        """Deliver the message about a failure of the store. Return the reason if it needs another try."""
-        name = next((name for name, known in self._routes_for_store_failure.items() if known == route), route.target)
-        return await self._alerts.try_once(name, route, message)
 
     def _now(self, conditions: tuple[Condition, ...]) -> Now:
         zone = datetime.now().astimezone().tzinfo or UTC
@@ -272,36 +261,19 @@ class OwnAlerts:
             return []
         return [replace(condition, note=permit.note) for condition in new]
 
-    async def _send(self, name: str, route: Route, message: Message) -> None:
-        """Deliver a message, and note the result."""
-        delivery = partial(deliveries.of_message, message, name)
-        try:
-            targets = await self._alerts.deliver(route, message)
-        except PathfleetError as error:
-            log.warning("alert-not-delivered route=%s message=%s error=%s", route.target, message.id, error)
-            if not isinstance(error, PartlyDelivered):
-                self._try_again_later(name, message, error, known_receivers=())
-            elif error.reached:
-                self._try_again_later(name, message, error, known_receivers=error.reached)
-            else:  # it is unknown which receivers have it, so another try would send them a copy
-                self._finish(message, delivery("partly", int(time.time()), str(error), targets=error.targets))
-        else:
-            log.info("alert-delivered route=%s message=%s title=%r", route.target, message.id, message.title)
-            self._finish(message, delivery("sent", int(time.time()), targets=targets))
+    @property
+    def _is_sending(self) -> bool:
+        return self._sending is not None and not self._sending.done()
 
-    def _try_again_later(
-        self, name: str, message: Message, error: PathfleetError, known_receivers: tuple[str, ...]
-    ) -> None:
-        now = int(time.time())
-        refused = outbox.refused(self._state.record, name, str(error), now, message.id, reached=known_receivers)
-        self._state = replace(self._state, record=refused)
+    def _due(self) -> list[Attempt]:
+        return due_attempts(self._state.record, self._state.routes, int(time.time()))
 
-    def _finish(self, message: Message, delivery: deliveries.Delivery) -> None:
-        self._state = replace(
-            self._state,
-            record=outbox.accepted(self._state.record, delivery.route, message.id, delivery.time),
-            deliveries=(*self._state.deliveries, delivery)[-_DELIVERIES_KEPT:],
-        )
+    async def _note(self, result: Result) -> None:
+        """Note the result of an attempt. `keep` writes it, so that the next message does not wait for the disk."""
+        finished = self._state.deliveries
+        if result.delivery:
+            finished = (*finished, result.delivery)[-_DELIVERIES_KEPT:]
+        self._state = replace(self._state, record=result.noted_in(self._state.record), deliveries=finished)
 
     async def keep(self) -> None:
         """Write the state file after each change, until cancelled."""
@@ -387,7 +359,7 @@ class OwnAlerts:
             return
         if self._alerts.later_senders():  # a write would drop what only their release knows
             return
-        if self._sending and not given.deliveries:  # no route has the alert yet, and the cluster may be stuck
+        if self._is_sending and not given.deliveries:  # no route has the alert yet, and the cluster may be stuck
             return
         own = Record() if not given.deliveries and self._only_repeats_cluster() else given.record
         before, after = await record_file.change_record(self._store, partial(node_impact.handed_over, own=own))

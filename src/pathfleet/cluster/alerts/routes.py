@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
 from pathfleet.cluster.alerts import record_file
+from pathfleet.cluster.alerts.courier import Deliver
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.config.record import noted
 from pathfleet.cluster.platform.platform import platform_of
@@ -31,10 +32,6 @@ from pathfleet.errors import BadRequest, Busy, Conflict, NotFound, PathfleetErro
 from pathfleet.store import Store, change_file
 from pathfleet.stored import LaterRelease
 from pathfleet.system.alerts.deliver import PartlyDelivered, Result, check_url
-
-#: Delivers a message and returns after the server accepted it. Raises PathfleetError.
-#: Only for Proxmox VE, it has a result: the targets that accepted the message.
-Deliver = Callable[[Route, Message | None], Awaitable[tuple[str, ...] | None]]
 
 _LIKE_PROXMOX: Final = re.compile(r"\s*proxmox\b", re.IGNORECASE)
 _NAME: Final = "1 to 64 letters, digits, '.', '_' and '-', starting with a letter or digit"

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime
 from functools import partial
 from typing import Final
@@ -20,7 +20,7 @@ from pathfleet.__about__ import __version__
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
 from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.alerts.conditions import Conditions
-from pathfleet.cluster.alerts.routes import Deliver
+from pathfleet.cluster.alerts.courier import Attempt, Deliver, Result, deliver_due, deliver_once, due_attempts
 from pathfleet.cluster.alerts.store_failure import Outage
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view.live import Live
@@ -31,13 +31,12 @@ from pathfleet.core.alerts.deadline import undelivered_outages, waiting_outages
 from pathfleet.core.alerts.decision import Now, follow
 from pathfleet.core.alerts.later_release import has_running_agent, has_yielding_sender, later_senders
 from pathfleet.core.alerts.overview import UNREAD, Overview, overview
-from pathfleet.core.alerts.record import Alert, Message, Record
+from pathfleet.core.alerts.record import Alert, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.column import Column
-from pathfleet.errors import Conflict, LockBusy, Malformed, PathfleetError, StoreError
+from pathfleet.errors import Conflict, LockBusy, Malformed, StoreError
 from pathfleet.store import Store, keep_aside
-from pathfleet.system.alerts.deliver import PartlyDelivered
 
 log = logging.getLogger(__name__)
 
@@ -52,10 +51,6 @@ _LOCK_SECONDS: Final = 10
 _WORK_SECONDS: Final = 25.0
 #: The same for a route that fails. It may hang, and other routes would wait for the next lock.
 _FAILING_WORK_SECONDS: Final = 5.0
-
-
-def _waits(known: Record, route: str, message: str) -> bool:
-    return any(left.id == message and route in left.to for left in known.messages)
 
 
 def _reports_no_daemon(column: Column, now: float) -> bool:
@@ -108,10 +103,9 @@ class ClusterSender:
         #: When each condition was first seen.
         self._began: dict[str, int] = {}
         #: What servers accepted, by route and message, until the store has it.
-        self._accepted: dict[tuple[str, str], Callable[[Record], Record]] = {}
+        self._accepted: dict[tuple[str, str], Result] = {}
         #: Finished deliveries that their list does not have yet.
         self._unlisted: list[deliveries.Delivery] = []
-        self._writing = asyncio.Lock()
         self.outage = outage
         self._trouble: str | None = None
         #: Without routes, the record that this node follows in memory once `reported` is asked for.
@@ -217,6 +211,7 @@ class ClusterSender:
             await self._read()
             self._read_at = changes
         await self.outage.back(self.record)
+        self._unlisted += self.outage.take_deliveries()
         if self._unsent is not None:
             if self._has_no_routes_or_record():
                 self._unsent = follow(self._unsent, self._present(self.conditions.current()))
@@ -266,23 +261,24 @@ class ClusterSender:
                     continue
                 if refusal.tries > self._followed_tries.get((route, outage.id), 0):
                     self._followed_tries[route, outage.id] = refusal.tries
-                    await self._try(route, outage, is_due=False)
+                    attempt = Attempt(route, self.routes[route], outage, is_early=True)
+                    await self._note(await deliver_once(attempt, self.deliver, self._wall_clock))
 
     def _has_untried_outage(self, known: Record) -> bool:
         outages = undelivered_outages(known, self.routes)
         return any(outbox.refusal_of(known, route, outage.id) is None for outage in outages for route in outage.to)
 
-    def _second_tries(self, known: Record) -> dict[str, Message]:
-        """Return by route an outage that another node has just failed to deliver, perhaps by its own network."""
-        self._failed_here = {(route, name) for route, name in self._failed_here if _waits(known, route, name)}
-        messages: dict[str, Message] = {}
+    def _second_tries(self, known: Record) -> list[Attempt]:
+        """Return the outages that another node has just failed to deliver, perhaps by its own network."""
+        self._failed_here = {failed for failed in self._failed_here if outbox.is_waiting(known, *failed)}
+        attempts = []
         for outage in undelivered_outages(known, self.routes):
-            for route in outage.to:
+            for route in filter(self.routes.__contains__, outage.to):
                 refusal = outbox.refusal_of(known, route, outage.id)
                 is_first_refusal = refusal is not None and refusal.tries == 1 and not refusal.reached
                 if is_first_refusal and (route, outage.id) not in self._failed_here:
-                    messages.setdefault(route, outage)
-        return messages
+                    attempts.append(Attempt(route, self.routes[route], outage, is_early=True))
+        return attempts
 
     async def _send_outage(self) -> None:
         """Send at once. Without the lock, the record is safe by its revision, but a message can be repeated."""
@@ -329,8 +325,8 @@ class ClusterSender:
         now = self._present(self.conditions.current())
         known = node_impact.handed_over(self.outage.into(self.record), self.sent_alone())
         known = outbox.of_routes(known, self.routes)
-        for (route, message), result in self._accepted.items():
-            known = result(known) if _waits(known, route, message) else known
+        for result in self._accepted.values():
+            known = result.noted_in(known)
         return follow(node_impact.adopted(known, now.conditions), now)
 
     def _now(self, conditions: tuple[Condition, ...]) -> Now:
@@ -381,39 +377,32 @@ class ClusterSender:
         await self.outage.compare(int(self._wall_clock()))
         await self._write(self._next())
         self._accepted.clear()
-        running: dict[str, asyncio.Task[None]] = {}
-        try:
-            await self._deliver_all(running)
-        finally:  # to the end, even if the store fails meanwhile: a cancelled delivery could have been accepted
-            await asyncio.gather(*running.values(), return_exceptions=True)
-        finished, self._unlisted = self._unlisted, []
+        await deliver_due(
+            partial(self._due, began=self._clock()),
+            self.deliver,
+            self._note,
+            while_waiting=self._write_news,
+            step_seconds=STEP_SECONDS,
+            wall_clock=self._wall_clock,
+        )
+        finished = self._unlisted
+        self._unlisted = []
         if not self._is_later:
             await alert_deliveries.add(self._store, finished, before, self.record, int(self._wall_clock()))
 
-    async def _deliver_all(self, running: dict[str, asyncio.Task[None]]) -> None:
-        """Keep one delivery `running` for each route. While one hangs, the others go on, also with new messages."""
-        began = self._clock()
-        while True:
-            due = outbox.due(self.record, int(self._wall_clock()))
-            for route, message in (self._second_tries(self.record) | due).items():
-                is_failing = route in self.record.routes and self.record.routes[route].failing
-                limit = _FAILING_WORK_SECONDS if is_failing else _WORK_SECONDS
-                if route not in running and self._clock() - began < limit:
-                    running[route] = asyncio.create_task(self._try(route, message, is_due=route in due))
-            if not running:
-                return
-            try:
-                await asyncio.wait(running.values(), timeout=STEP_SECONDS, return_when=asyncio.FIRST_COMPLETED)
-            except asyncio.CancelledError:
-                for task in running.values():
-                    task.cancel()
-                raise
-            done = [route for route, task in running.items() if task.done()]
-            for route in done:
-                running.pop(route).result()
-            if not done and not self._live.outage:
-                async with self._writing:
-                    await self._write(self._next())
+    def _due(self, began: float) -> Iterator[Attempt]:
+        """Yield the attempts that can end before the lock expires, which this node has held since it `began`."""
+        regular = due_attempts(self.record, self.routes, int(self._wall_clock()))
+        for attempt in (*regular, *self._second_tries(self.record)):
+            state = self.record.routes.get(attempt.name)
+            limit = _FAILING_WORK_SECONDS if state and state.failing else _WORK_SECONDS
+            if self._clock() - began < limit:
+                yield attempt
+
+    async def _write_news(self) -> None:
+        """Write the messages that have become due while a route hangs, so that the others get them."""
+        if not self._live.outage:
+            await self._write(self._next())
 
     async def _write(self, following: Record) -> None:
         if following != self.record:
@@ -421,52 +410,24 @@ class ClusterSender:
                 self._revision = await self._store.swap(record.FILE, record.encode(following), self._revision)
             self.record = following
 
-    async def _try(self, route: str, message: Message, *, is_due: bool) -> None:
-        """Deliver a message and write the result to the record. Raises StoreError."""
-        error, reached = await self._tried(route, self.routes[route], message, can_resume=True)
-        now = int(self._wall_clock())
-        if error is not None:
+    async def _note(self, result: Result) -> None:
+        """Write the result of an attempt to the record. Raises StoreError."""
+        route = result.attempt.name
+        message = result.attempt.message
+        if result.delivery:
+            self._unlisted.append(result.delivery)
+        else:
             self._failed_here.add((route, message.id))
-            if not (is_due or reached):  # a try in between must not postpone the next one
-                return
-        if error is None:
-            result = partial(outbox.accepted, route=route, message=message.id, now=now)
-        else:
-            result = partial(outbox.refused, route=route, error=error, now=now, message=message.id, reached=reached)
-        if error is None or reached:
+        if result.delivery or result.reached:  # if the write fails, the next step must not send it again
             self._accepted[route, message.id] = result
-        async with self._writing:
-            try:
-                await self._write(result(self.record))
-            except Conflict:  # such as by a node that hands over its own alerts; another one would repeat the message
-                await self._read()
-                known = outbox.of_routes(self.record, self.routes)
-                await self._write(result(known) if _waits(known, route, message.id) else known)
-            self._accepted.pop((route, message.id), None)
-        if error is not None and not _waits(self.record, route, message.id):
-            last = deliveries.of_message(message, route, "partly" if reached else "waiting", message.time)
-            self._unlisted.append(deliveries.given_up(last, error, now))
-
-    async def try_once(self, name: str, route: Route, message: Message) -> str | None:
-        """Deliver a message that is not in the record. Return the reason if it needs another try."""
-        error, _ = await self._tried(name, route, message, can_resume=False)
-        return error
-
-    async def _tried(
-        self, name: str, route: Route, message: Message, *, can_resume: bool
-    ) -> tuple[str | None, tuple[str, ...]]:
-        """Deliver a message. If it needs another try, return the reason, and the receivers that have it."""
-        finished = partial(deliveries.of_message, message, name)
+        elif result.attempt.is_early:  # its refusal must not postpone the next regular try
+            return
         try:
-            targets = await self.deliver(route, message)
-        except PathfleetError as error:
-            log.warning("alert-not-delivered route=%s message=%s error=%s", route.target, message.id, error)
-            if not isinstance(error, PartlyDelivered):
-                return str(error), message.reached
-            if error.reached and (can_resume or error.may_repeat):
-                return str(error), error.reached
-            self._unlisted.append(finished("partly", int(self._wall_clock()), str(error), targets=error.targets))
-        else:
-            log.info("alert-delivered route=%s message=%s title=%r", route.target, message.id, message.title)
-            self._unlisted.append(finished("sent", int(self._wall_clock()), targets=targets))
-        return None, ()
+            await self._write(result.noted_in(self.record))
+        except Conflict:  # such as by a node that hands over its own alerts; another one would repeat the message
+            await self._read()
+            await self._write(result.noted_in(outbox.of_routes(self.record, self.routes)))
+        self._accepted.pop((route, message.id), None)
+        if not result.delivery and not outbox.is_waiting(self.record, route, message.id):
+            last = deliveries.of_message(message, route, "partly" if result.reached else "waiting", message.time)
+            self._unlisted.append(deliveries.given_up(last, result.error, result.time))

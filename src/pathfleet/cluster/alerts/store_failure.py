@@ -17,13 +17,14 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster.alerts.courier import Attempt, Deliver, Result, deliver_due, due_attempts
 from pathfleet.cluster.alerts.routes import failing
 from pathfleet.core.alerts import outbox
 from pathfleet.core.alerts.clock_steps import on_this_clock
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.decision import Now, follow, message_id
-from pathfleet.core.alerts.record import Message, Record, RouteState
-from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.deliveries import Delivery
+from pathfleet.core.alerts.record import Record, RouteState
 from pathfleet.core.matrix.causes import STORE_TITLE
 from pathfleet.system.process.state_file import KeptFile
 
@@ -48,8 +49,6 @@ class Elsewhere(Struct, frozen=True):
         return cls(any(each.works for each in nodes), tuple({route for each in nodes for route in each.accepted}))
 
 
-#: Delivers a message. Returns the reason if the server did not accept it.
-Try = Callable[[Route, Message], Awaitable[str | None]]
 #: Asks the other nodes.
 Ask = Callable[[], Awaitable[Elsewhere]]
 
@@ -57,13 +56,14 @@ Ask = Callable[[], Awaitable[Elsewhere]]
 class Outage:
     """The message about a failure of the store. A file in `directory` keeps it over a restart."""
 
-    def __init__(self, node: str, deliver: Try, ask: Ask, directory: Path | None = None) -> None:
+    def __init__(self, node: str, deliver: Deliver, ask: Ask, directory: Path | None = None) -> None:
         self._node = node
         self._deliver = deliver
         self._ask = ask
         self._file = KeptFile(directory, "outage", Record(), if_damaged="replace")
         self._since: int | None = None
         self._turn = -1
+        self._deliveries: list[Delivery] = []
         #: The report was prepared without the record, so its number of earlier outages may be out of date.
         self._is_count_old = False
         #: The record must not take the message over while this node sends it.
@@ -104,12 +104,24 @@ class Outage:
         if not self._report.alerts:
             await self._keep(self._prepared(why, now, known))
         self._learn(other.accepted, now.time)
-        for route, message in outbox.due(self._report, now.time).items() if is_next else ():
-            if route not in now.routes:  # removed since the message was prepared
-                continue
-            error = await self._deliver(now.routes[route], message)
-            done = partial(outbox.refused, error=error) if error else partial(outbox.accepted, message=message.id)
-            await self._keep(done(self._report, route, now=now.time))
+        if is_next:
+            await deliver_due(partial(self._due, now), self._deliver, partial(self._note, turn_start=now.time))
+
+    def _due(self, now: Now) -> list[Attempt]:
+        """Return the attempts of this turn. Other nodes learn which routes have the message, but no receivers."""
+        return [replace(attempt, can_resume=False) for attempt in due_attempts(self._report, now.routes, now.time)]
+
+    async def _note(self, result: Result, turn_start: int) -> None:
+        """Keep a result. Its time is that of the turn, so that a refused message is due again in the next one."""
+        if result.delivery:
+            self._deliveries.append(result.delivery)
+        await self._keep(replace(result, time=turn_start).noted_in(self._report))
+
+    def take_deliveries(self) -> list[Delivery]:
+        """Return the deliveries since the last call, for their list in the store."""
+        taken = self._deliveries
+        self._deliveries = []
+        return taken
 
     def condition(self, why: str) -> Condition:
         """Return the failure as a problem."""

@@ -117,6 +117,11 @@ def _subjects(message: Message) -> set[str]:
     return {CauseId.parse(item.id).subject for item in message.alerts}
 
 
+def is_waiting(record: Record, route: str, message: str) -> bool:
+    """Return whether a route has yet to accept the message with this id."""
+    return any(waiting.id == message and route in waiting.to for waiting in record.messages)
+
+
 def refusal_of(record: Record, route: str, message: str) -> Refusal | None:
     """Return how a route has refused a waiting message, None if it has not."""
     return record.routes.get(route, RouteState()).refused.get(message)
