@@ -3,6 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.cluster.alerts import record_file
+from pathfleet.cluster.alerts.node_state import OwnState
+from pathfleet.cluster.alerts.store_failure import Outage
 from pathfleet.core.alerts import record
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert, Item, Message, Record
@@ -138,3 +141,12 @@ def test_a_waiting_message_gets_its_topic_again():
 def test_a_waiting_message_gets_the_outline_of_its_text(text, outline):
     message = Message("1", "begin", "error", 0, "", text, (), alerts=(Item("key", "p", "port", "error", "Down"),))
     assert migrated(Record(messages=(message,)), NOW).messages[0].outline == outline
+
+
+def test_each_reader_migrates_its_record(tmp_path):
+    stored = Record({ERROR.id: SENT})
+    (tmp_path / "outage.json").write_bytes(record.encode(stored))
+    of_cluster = record_file.decode(record.encode(stored))
+    of_node = OwnState(record=stored).restarted("boot").record
+    of_store_failure = Outage("a", None, None, tmp_path).into(Record())
+    assert of_cluster.alerts == of_node.alerts == of_store_failure.alerts == migrated(stored, NOW).alerts

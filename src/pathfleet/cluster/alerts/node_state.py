@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from pathlib import Path
 from typing import Literal
 
@@ -11,6 +12,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
+from pathfleet.migrations.alerts import migrated
 from pathfleet.system.process.state_file import KeptFile
 
 
@@ -39,10 +41,10 @@ class OwnState(Struct, frozen=True):
 
     def restarted(self, boot: str | None) -> OwnState:
         """Return the state with which a new agent begins."""
-        if boot is None or boot != self.boot:
-            return replace(self, unsent={}, boot=boot)
-        unsent = {name: Unsent(impact.since, impact.restarts + 1) for name, impact in self.unsent.items()}
-        return replace(self, unsent=unsent)
+        unsent = {}
+        if boot is not None and boot == self.boot:
+            unsent = {name: Unsent(impact.since, impact.restarts + 1) for name, impact in self.unsent.items()}
+        return replace(self, record=migrated(self.record, time.time()), unsent=unsent, boot=boot)
 
 
 class OwnStateFile(KeptFile[OwnState]):

@@ -9,6 +9,7 @@ before the first turn has no message.
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from functools import partial
 from pathlib import Path
@@ -26,6 +27,7 @@ from pathfleet.core.alerts.decision import Now, follow, message_id
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.record import Record, RouteState
 from pathfleet.core.matrix.causes import STORE_TITLE
+from pathfleet.migrations.alerts import migrated
 from pathfleet.system.process.state_file import KeptFile
 
 #: A restart of the store takes less time.
@@ -69,7 +71,7 @@ class Outage:
         #: The record must not take the message over while this node sends it.
         self._sending = asyncio.Lock()
         #: The alert, its message for the routes that have not accepted it, and the number of earlier outages.
-        self._report = self._file.content
+        self._report = migrated(self._file.content, time.time())
 
     @property
     def accepted(self) -> tuple[str, ...]:
