@@ -6,14 +6,12 @@ from contextlib import closing
 from msgspec.structs import replace
 
 from pathfleet.agent.history import faults, tables
-from pathfleet.agent.history.recorder import NAME
+from pathfleet.agent.history.recorder import history_file
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.history.changes import Change
-from pathfleet.core.history.episodes import HARMS, Episode
+from pathfleet.core.history.episodes import HARMS, CauseState, Episode
 from pathfleet.core.history.hits import Hit
 from pathfleet.core.history.no_alert import Alerting
-from pathfleet.core.matrix.causes import CauseEntry
-from pathfleet.store.sqlite.database import SQLiteFile
 
 HOUR, DAY = 3600, 86400
 NODES = ("pve1", "pve2", "pve3", "pve4")
@@ -26,9 +24,7 @@ GUESTS = (
 
 
 def opened(directory):
-    return closing(
-        SQLiteFile(directory / NAME, tables.SCHEMA, version=tables.VERSION, read_only=False, patience_seconds=5)
-    )
+    return closing(history_file(directory, patience_seconds=5))
 
 
 def episode(name, title, start, end, *, harm="fewer", nodes=NODES, luns=LUNS, guests=GUESTS):
@@ -38,13 +34,13 @@ def episode(name, title, start, end, *, harm="fewer", nodes=NODES, luns=LUNS, gu
 
 
 def record(db, name, title, start, end, *, harm="fewer", nodes=NODES, luns=LUNS, guests=GUESTS):
-    """Record a cause. Without `harm`, as releases up to 0.4 do."""
-    cause = CauseEntry(name, "switch", "down", True, "warning", title, "", "", start, nodes=nodes, luns=luns)
-    tables.record_causes(db, start, [cause], lambda _: None)
-    tables.record_causes(db, start, [], {name: end}.get)
+    """Record a cause. Without `harm`, it has no recorded impact."""
+    faults.add_cause(db, name, CauseState(start, "down", title, nodes=nodes, luns=luns), start)
+    if end is not None:
+        faults.end_cause(db, name, end)
     if harm:
         found = episode(name, title, start, end, harm=harm, nodes=nodes, luns=luns, guests=guests)
-        faults.add(db, [replace(found, is_cause=True, alerting=Alerting(120, "all"))], ())
+        faults.add_impact(db, replace(found, is_cause=True, alerting=Alerting(120, "all")))
 
 
 def delivery(time, name, subject="", *, event="begin", route="pager", outcome="sent"):

@@ -18,6 +18,7 @@ from pathfleet.core.fabric.observation import Memory
 from pathfleet.core.history.changes import Query
 from pathfleet.core.history.faults import Wanted
 from pathfleet.core.report import fabric, node
+from pathfleet.migrations import history as migration
 from pathfleet.settings import load
 from pathfleet.store import open_store
 from pathfleet.store.sqlite.database import SQLiteFile
@@ -110,6 +111,7 @@ def test_the_history_stays(data):
         data / "pve1/history.db", tables.SCHEMA, version=tables.VERSION, read_only=False, patience_seconds=5
     )
     with closing(file):
+        file.write(migration.migrate)
         entries, _ = file.read(lambda db: tables.find(db, Query(0), shown["time"]))
         past = file.read(lambda db: faults.find(db, Wanted(0, shown["time"]), is_recording=False))
         has_harm = bool(file.read(faults.watched))  # from 0.5 on

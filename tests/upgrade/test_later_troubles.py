@@ -23,6 +23,7 @@ from pathfleet.core.report.examination import EMPTY, RETIRED
 from pathfleet.core.report.fabric import FabricReport, Initiator
 from pathfleet.core.report.users import FileSystem
 from pathfleet.executor.config import leftovers
+from pathfleet.migrations import history as migration
 from pathfleet.store import open_store
 from pathfleet.system.maps.dropins import Files
 from pathfleet.system.process.state_file import StateFile
@@ -180,4 +181,5 @@ def test_the_samples_of_ports_stay(data, span):
 
 def test_what_was_copied_is_no_gap_again(data):
     with closing(sqlite3.connect(data / "pve1/history.db")) as db:
+        migration.migrate(db)
         assert_whole(gaps.find(db), read(data / "shown.json")["gaps"])

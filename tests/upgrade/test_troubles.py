@@ -22,6 +22,7 @@ from pathfleet.core.history.faults import Outage, Wanted
 from pathfleet.core.matrix import published
 from pathfleet.core.report import etcd
 from pathfleet.lab.fabric import san_file
+from pathfleet.migrations import history as migration
 from pathfleet.store import open_store
 from pathfleet.system.maps.dropins import Files
 from pathfleet.system.process.state_file import StateFile
@@ -101,6 +102,7 @@ def test_outages_keep_their_harm(since_0_5):
         for row, brief, whole in db.execute("SELECT rowid, brief, whole FROM episode_1").fetchall():
             assert_whole(msgspec.json.decode(brief, type=Outage), json.loads(brief))
             assert_whole(faults._whole(db, row), json.loads(zlib.decompress(whole), object_hook=in_order))
+        migration.migrate(db)
         watched = db.execute("SELECT start, end FROM watched_1 ORDER BY start").fetchall()
         assert faults.watched(db) == watched
         past = faults.find(db, Wanted(0, watched[-1][1]), is_recording=False)

@@ -152,7 +152,6 @@ def _copy_half_a_gap(history):
     """Mark a part of the store's failure as copied, and return the gaps. In the lab, no node keeps its store."""
     with closing(sqlite3.connect(history)) as db, db:
         gap = next(gap for gap in gaps.find(db) if gap.kind == "without-store")
-        db.execute(gaps._SCHEMA)
         db.execute("INSERT INTO copied_1 VALUES (?, ?)", (gap.start, (gap.start + gap.end) // 2))
         return gaps.find(db)
 

@@ -10,10 +10,10 @@ from pathfleet.agent.history import continuation, faults, tables
 from pathfleet.core.alerts import deliveries
 from pathfleet.core.alerts.deliveries import Deliveries
 from pathfleet.core.alerts.record import Alert, Item, Message, Record
-from pathfleet.core.history.changes import Change, Copy
+from pathfleet.core.history.changes import Change, Copy, Query
+from pathfleet.core.history.episodes import CauseState
 from pathfleet.core.history.faults import Outages, Wanted, of_episode, with_deliveries
 from pathfleet.core.history.hits import Hit
-from pathfleet.core.matrix.causes import CauseEntry
 from tests.agent.outages import DAY, LUNS, delivery, empty, episode, night, record
 
 NOW = 200 * DAY
@@ -75,14 +75,60 @@ def test_filters_state_only_their_own_harm_and_the_row_of_a_large_cluster_is_sma
 
 def test_a_cause_that_returns_with_its_first_time_begins_after_its_recorded_end(db):
     record(db, "a", "", 100, 200, harm=None)
-    tables.record_causes(db, 300, [CauseEntry("a", "switch", "down", True, "warning", "", "", "", 100)], {}.get)
+    faults.add_cause(db, "a", CauseState(100, "down", ""), 300)
     assert [(outage.start, outage.end) for outage in find(db).outages] == [(200, None), (100, 200)]
 
 
-def test_times_without_a_record_are_unknown_also_in_an_older_file(db):
+def changes(db):
+    entries, _ = tables.find(db, Query(0, each=True), NOW)
+    return [(entry.time, entry.before, entry.after) for entry in reversed(entries)]
+
+
+def test_a_cause_is_one_episode_through_all_its_states_and_the_times_that_status_showed_it(db):
+    faults.add_cause(db, "a", CauseState(100, "down", "first"), 110)
+    faults.add_impact(db, replace(episode("a", "first", 101, 150), is_cause=True))
+    faults.add_cause(db, "a", CauseState(100, "isolated", "second"), 200)
+    faults.add_impact(db, replace(episode("a", "second", 200, None, harm="no-path"), is_cause=True))
+    faults.end_cause(db, "a", 300, "closed")
+    (outage,) = find(db).outages
+    assert (outage.title, outage.start, outage.end, outage.unresolved) == ("first", 100, 300, "closed")
+    assert [(harm.kind, harm.start, harm.end) for harm in outage.harm] == [("no-path", 200, 300)]
+    assert changes(db) == [(100, None, "down"), (200, "down", "isolated"), (300, "isolated", None)]
+
+
+def test_the_entries_of_a_cause_follow_its_corrected_times(db):
+    record(db, "a", "", 100, 5000)
+    faults.correct_times(db, 1000, lambda time: min(time, 900))
+    assert changes(db) == [(100, None, "down"), (900, "down", None)]
+
+
+def test_a_damaged_cause_still_ends(db):
+    record(db, "a", "", 100, None)
+    db.execute("UPDATE episode_1 SET whole = NULL")
+    faults.end_cause(db, "a", 200)
+    assert changes(db) == [(100, None, "down"), (200, "down", None)]
+
+
+def test_a_cause_that_a_repair_left_for_a_moment_is_no_outage(db):
+    record(db, "a", "", 100, 200)
+    record(db, "b", "", 203, 206)
+    record(db, "c", "", 300, 303)
+    assert ids(db) == ids(db, guest="web") == "ac"
+
+
+def test_a_copy_of_a_cause_that_ended_a_moment_later_adds_no_second_one(db):
+    record(db, "a", "", 100, 200)
+    tables.alive(db, 201)
+    with empty() as peer:
+        record(peer, "a", "", 101, 202)
+        continuation.append(db, continuation.page(peer, 201, 300))
+    assert changes(db) == [(100, None, "down"), (202, "down", None)]
+
+
+def test_times_without_a_record_are_unknown(db):
     assert find(db).gaps == ((0, NOW),)
     record(db, "a", "", 100, 200, harm=None)
-    tables.add(tables.Ids(db), 1000, Change("gap", "not recorded for up to 5 min"), (), (), ("(gap)",))
+    tables.add(tables.Ids(db), 1000, Change("gap", "not recorded for up to 5 min", missed=359), (), (), ("(gap)",))
     tables.alive(db, 2000)
     found = faults.find(db, Wanted(0, 3000), is_recording=False)
     assert found.gaps == ((0, 100), (641, 1000), (2000, 3000))

@@ -4,8 +4,9 @@ import asyncio
 
 import pytest
 
-from pathfleet.agent.history import continuation, faults, gaps
+from pathfleet.agent.history import continuation, faults, gaps, tables
 from pathfleet.agent.history.peers import GapFiller
+from pathfleet.core.history.changes import entries_of
 from pathfleet.core.history.faults import Wanted
 from tests.agent.gaps import NOW, START, assert_complete, failures_of, write
 from tests.agent.outages import empty
@@ -31,6 +32,8 @@ def filled(own, *peers, clock_offset=0):
             await asyncio.wait_for(filler.run(lambda: {str(id(peer)): source(peer) for peer in peers}), 300)
 
     timelapse.run(run())
+    derived = [entry for episode in faults.reaching(own, 0) for entry in entries_of(episode)]
+    assert [entry for entry in tables.entries_between(own, 0, NOW).values() if entry.change.cause] == derived
     return faults.find(own, Wanted(START, NOW), is_recording=True)
 
 

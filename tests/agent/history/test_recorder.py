@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent.history import tables
+from pathfleet.agent.history import faults, tables
 from pathfleet.agent.history.recorder import NAME, Recorder
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.history.changes import Change, Entry, History, Query
+from pathfleet.core.history.episodes import CauseState
 from pathfleet.core.history.faults import Wanted
-from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.report import report
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.wire import wire
@@ -248,7 +248,7 @@ def test_the_oldest_entries_go_by_age_and_by_size(db: sqlite3.Connection) -> Non
     tables.trim(db, 199 * DAY, size_limit=1 << 30)
     found, since = tables.find(db, Query(0, each=True), 99)
     assert (len(found), since) == (91, 109 * DAY)
-    limit = 40_000
+    limit = 60_000
     tables.trim(db, 199 * DAY, size_limit=limit)
     found, since = tables.find(db, Query(0, each=True), 99)
     assert 0 < len(found) < 91
@@ -259,13 +259,10 @@ def test_the_oldest_entries_go_by_age_and_by_size(db: sqlite3.Connection) -> Non
 
 
 def test_a_cause_is_found_by_its_ports_nodes_and_luns_also_when_it_ended(db: sqlite3.Connection) -> None:
-    cause = CauseEntry(
-        "switch:A/1", "switch", "down", True, "warning", "Switch 1 is down", "", "", 5, ("0x1",), ("a",), (WWID,)
-    )  # fmt: skip
-    tables.record_causes(db, 20, [cause], lambda _: 20)
-    tables.record_causes(db, 30, [cause], lambda _: 30)
-    tables.record_causes(db, 45, [], lambda _: None)
-    tables.record_causes(db, 50, [], {"switch:A/1": 40}.get)
+    state = CauseState(5, "down", "Switch 1 is down", nodes=("a",), luns=(WWID,), ports=("0x1",))
+    faults.add_cause(db, "switch:A/1", state, 20)
+    faults.add_cause(db, "switch:A/1", state, 30)
+    faults.end_cause(db, "switch:A/1", 40)
     for names in (("switch:A/1",), ("0x1",), ("a", WWID), ("0x1", "a", WWID)):
         found, _ = tables.find(db, Query(0, names), 99)
         assert [(entry.time, entry.before, entry.after) for entry in found] == [(40, "down", None), (5, None, "down")]
@@ -336,7 +333,7 @@ async def test_an_outage_that_ends_while_writes_fail_keeps_its_times_and_its_har
     async with cluster.recording() as recorder:
         await recorded(recorder, lambda found: found.entries)
         with closing(sqlite3.connect(cluster.directory / NAME)) as db:
-            db.execute("CREATE TRIGGER full BEFORE INSERT ON episode_1 BEGIN SELECT RAISE(ABORT, 'no space'); END")
+            db.execute("CREATE TRIGGER full BEFORE INSERT ON entry BEGIN SELECT RAISE(ABORT, 'no space'); END")
             await cluster.has(Fault("break", "switch-a"))
             cluster.live.review()
             await recorded(recorder, lambda found: found.trouble)

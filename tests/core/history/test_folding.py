@@ -4,8 +4,8 @@ from pathfleet.core.history.changes import Entry
 from pathfleet.core.history.folding import incidents
 
 
-def change(time, before, after, node="pve1", text=""):
-    return Entry("lun", text, before, after, time=time, first=time, nodes=(node,), luns=("a",), lun_count=1)
+def change(time, before, after, node="pve1", text="", *, tag=""):
+    return Entry("lun", text, before, after, tag=tag, time=time, first=time, nodes=(node,), luns=("a",), lun_count=1)
 
 
 def outage(start):
@@ -37,7 +37,7 @@ def test_changes_that_the_cause_does_not_explain_stay():
     others = (
         change(1010, "degraded", "failed"),
         change(1020, "optimal", "degraded", "pve3"),
-        change(1030, "degraded", "degraded", text="now suspended"),
+        change(1030, "degraded", "degraded", text="now suspended", tag="flags"),
         change(1500, "optimal", "degraded"),
     )
     assert [time for time, _, _ in folded(*outage(1000), *others)] == [1000, 1010, 1020, 1030, 1500]

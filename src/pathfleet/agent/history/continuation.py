@@ -30,7 +30,7 @@ def page(db: Connection, after: int, now: int | None) -> Copy:
             return Copy(
                 until,
                 entries,
-                episodes=faults.ending(db, after, until),
+                episodes=faults.reaching(db, after, until),
                 watched=[*within(faults.watched(db), after, until)],
             )
         about = [[texts[name] for name in names] for names in msgspec.json.decode(concerned, type=list[list[int]])]
@@ -43,7 +43,7 @@ def page(db: Connection, after: int, now: int | None) -> Copy:
     watched = faults.watched(db)
     if now and watched:
         watched[-1] = watched[-1][0], now
-    episodes = faults.ending(db, after)
+    episodes = faults.reaching(db, after)
     return Copy(now or end(db), entries, present, now is not None, episodes, [*within(watched, after, now or end(db))])
 
 
@@ -51,7 +51,8 @@ def append(db: Connection, copy: Copy) -> None:
     """Add a page that begins at the `end` of the file."""
     ids = tables.Ids(db)
     for entry in copy.entries:
-        tables.add(ids, entry.time, entry.change, *entry.about)
+        if not entry.change.cause:  # the episodes bring those of causes
+            tables.add(ids, entry.time, entry.change, *entry.about)
     if copy.present is not None:
         db.execute("DELETE FROM present")
         for each in copy.present:

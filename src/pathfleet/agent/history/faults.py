@@ -1,14 +1,9 @@
-"""The episodes of problems in the history, and the outages that they make together with its causes.
-
-Releases before 0.5 ignore these tables, so the file keeps its version. The tables have their own in their names.
-"""
+"""The episodes in the history, and the outages of a range. A cause is one episode, and its entries follow from it."""
 
 from __future__ import annotations
 
 import zlib
-from bisect import bisect_left
-from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import reduce
 from itertools import islice
 from sqlite3 import Connection
@@ -18,30 +13,20 @@ import msgspec
 from msgspec.structs import replace
 
 from pathfleet.agent.history import tables
-from pathfleet.core.history.changes import Entry
-from pathfleet.core.history.episodes import Episode, Span
+from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
+from pathfleet.core.history.changes import Entry, entries_of
+from pathfleet.core.history.episodes import CauseState, Episode, Span
 from pathfleet.core.history.faults import (
     Narrowing,
     Outage,
     Outages,
     Wanted,
     as_of_now,
-    of_cause,
     of_episode,
     uncovered,
 )
-from pathfleet.core.history.folding import whole_causes
+from pathfleet.core.history.folding import RETURN_SECONDS, is_left_by_repair
 
-_SCHEMA: Final = (
-    # `brief` is the episode as an outage, so that a list need not read each LUN and guest
-    (
-        "CREATE TABLE IF NOT EXISTS episode_1"
-        " (id TEXT, start INTEGER, end INTEGER, is_cause INTEGER, brief BLOB, whole BLOB, UNIQUE (id, start))"
-    ),
-    "CREATE INDEX IF NOT EXISTS episode_1_end ON episode_1 (end, start, id, is_cause)",
-    # the times in which episodes were recorded
-    "CREATE TABLE IF NOT EXISTS watched_1 (start INTEGER PRIMARY KEY, end INTEGER)",
-)
 #: The end of an episode that lasts.
 _OPEN: Final = 1 << 62
 #: A shorter time without episodes is a change of the holder.
@@ -49,18 +34,33 @@ _HANDOVER_SECONDS: Final = 60
 _UNDECODABLE: Final = (msgspec.DecodeError, UnicodeDecodeError)
 
 
+def exchange(db: Connection, old: Collection[Episode], new: Collection[Episode]) -> None:
+    """Replace episodes, and the entries that differ between them. This is the only way to write either."""
+    if [*old] == [*new]:
+        return
+    db.executemany(
+        "DELETE FROM episode_1 WHERE id = ? AND start = ?", ((episode.id, episode.start) for episode in old)
+    )
+    for episode in new:
+        contents = msgspec.json.encode(of_episode(episode)), zlib.compress(msgspec.json.encode(episode), 1)
+        values = episode.id, episode.start, episode.end or _OPEN, episode.is_cause, *contents
+        db.execute("INSERT OR REPLACE INTO episode_1 VALUES (?, ?, ?, ?, ?, ?)", values)
+    old_entries = [entry for episode in old for entry in entries_of(episode)]
+    new_entries = [entry for episode in new for entry in entries_of(episode)]
+    for entry in old_entries:
+        if entry not in new_entries:
+            tables.remove_cause_entry(db, entry)
+    tables.replace_entries(db, (), [entry for entry in new_entries if entry not in old_entries])
+
+
 def add(db: Connection, episodes: Iterable[Episode], watched: Iterable[Span]) -> None:
     """Add episodes in the order of time. Each continues the open one of its problem."""
-    for statement in _SCHEMA:
-        db.execute(statement)
     for episode in episodes:
         old = _earlier(db, episode)
-        new = reduce(Episode.with_failure if episode.over else Episode.continued, (*old.values(), episode))
-        if [new] == [*old.values()]:
-            continue
-        db.executemany("DELETE FROM episode_1 WHERE rowid = ?", zip(old))
-        if not new.is_passing:
-            insert(db, [_with_free_start(db, new) if new.over else new])
+        new = reduce(Episode.with_failure if episode.over else Episode.continued, (*old, episode))
+        if new.over:
+            new = _with_free_start(db, new, old)
+        exchange(db, old, [] if new.is_passing else [new])
     for start, end in watched:  # `trim` can have moved the start
         if not db.execute(
             "UPDATE watched_1 SET end = max(end, ?) WHERE end >= ? AND start <= ?", (end, start, end)
@@ -68,11 +68,53 @@ def add(db: Connection, episodes: Iterable[Episode], watched: Iterable[Span]) ->
             db.execute("INSERT OR REPLACE INTO watched_1 VALUES (?, ?)", (start, end))
 
 
-def _with_free_start(db: Connection, failure: Episode) -> Episode:
+def _earlier(db: Connection, episode: Episode) -> list[Episode]:
+    """Return what an episode continues."""
+    if episode.over:
+        failures = during(db, episode.id, episode.start, episode.over)
+        return [old for old in failures if (old.over or _OPEN) >= episode.start and old.is_like(episode)]
+    if episode.states:  # another node can have seen the same cause end a moment later
+        causes = during(db, episode.id, episode.start, episode.end or _OPEN)
+        return [old for old in causes if old.overlaps(episode) or old.start == episode.start]
+    return during(db, episode.id, _OPEN, _OPEN)
+
+
+def _with_free_start(db: Connection, failure: Episode, replaced: Iterable[Episode]) -> Episode:
     """Return failed I/O with an earlier start if another failure has the same, because id and start are the key."""
-    while db.execute("SELECT 1 FROM episode_1 WHERE id = ? AND start = ?", (failure.id, failure.start)).fetchone():
+    query = "SELECT 1 FROM episode_1 WHERE id = ? AND start = ?"
+    freed = {episode.start for episode in replaced}
+    while failure.start not in freed and db.execute(query, (failure.id, failure.start)).fetchone():
         failure = replace(failure, start=failure.start - 1)
     return failure
+
+
+def add_cause(db: Connection, cause_id: str, state: CauseState, now: int) -> None:
+    """Begin a cause, or give the open one a further state from `now` on."""
+    for episode in during(db, cause_id, _OPEN, _OPEN):
+        exchange(db, [episode], [episode.continued(Episode.of_cause(cause_id, replace(state, since=now)))])
+        return
+    # a cause that was hidden for a while returns with its first time, which can be before its recorded end
+    query = "SELECT coalesce(max(end), 0) FROM episode_1 WHERE id = ? AND end <= ?"
+    (last_end,) = db.execute(query, (cause_id, now)).fetchone()
+    add(db, [Episode.of_cause(cause_id, replace(state, since=max(state.since, last_end)))], ())
+
+
+def end_cause(db: Connection, cause_id: str, end: int, unresolved: str | None = None) -> None:
+    """End a cause, if it is open."""
+    for episode in during(db, cause_id, _OPEN, _OPEN):
+        exchange(db, [episode], [replace(episode.ended(end), unresolved=unresolved)])
+
+
+def add_impact(db: Connection, shown: Episode) -> None:
+    """Give a cause the impact that `status` showed. A diagnosis that was corrected before it settled is no cause."""
+    for episode in during(db, shown.id, shown.start, shown.end or _OPEN):
+        if episode.overlaps(shown):
+            exchange(db, [episode], [episode.with_impact_of(shown)])
+
+
+def open_causes(db: Connection) -> list[str]:
+    """Return the ids of the causes that have not ended."""
+    return [row.id for row in _rows(db, _OPEN) if row.is_cause]
 
 
 def add_watched(db: Connection, span: Span) -> None:
@@ -83,56 +125,42 @@ def add_watched(db: Connection, span: Span) -> None:
     db.execute("INSERT OR REPLACE INTO watched_1 VALUES (?, ?)", (min(starts), max(ends)))
 
 
-def insert(db: Connection, episodes: Iterable[Episode]) -> None:
-    """Write episodes as they are. Each replaces one with its id and its start."""
-    for episode in episodes:
-        contents = msgspec.json.encode(of_episode(episode)), zlib.compress(msgspec.json.encode(episode), 1)
-        values = episode.id, episode.start, episode.end or _OPEN, episode.is_cause, *contents
-        db.execute("INSERT OR REPLACE INTO episode_1 VALUES (?, ?, ?, ?, ?, ?)", values)
-
-
-def take_out(db: Connection, problem: str, start: int, end: int) -> list[Episode]:
-    """Remove and return the episodes of a problem that reach into a range."""
+def during(db: Connection, problem: str, start: int, end: int) -> list[Episode]:
+    """Return the episodes of a problem that reach into a range, the oldest first."""
     query = "SELECT rowid FROM episode_1 WHERE id = ? AND end >= ? AND start <= ? ORDER BY start"
-    return _take_rows(db, [number for (number,) in db.execute(query, (problem, start, end))])
-
-
-def _take_rows(db: Connection, numbers: Sequence[int]) -> list[Episode]:
-    episodes = [_whole(db, number) for number in numbers]
-    db.executemany("DELETE FROM episode_1 WHERE rowid = ?", zip(numbers))
-    return episodes
+    return [_whole(db, number) for (number,) in db.execute(query, (problem, start, end)).fetchall()]
 
 
 def past_spans(db: Connection, problem: str) -> list[Span]:
     """Return the times of those episodes of a problem that are over."""
     query = "SELECT start, end FROM episode_1 WHERE id = ? AND end < ?"
-    return db.execute(query, (problem, _OPEN)).fetchall() if _has_tables(db) else []
+    return db.execute(query, (problem, _OPEN)).fetchall()
 
 
 def correct_times(db: Connection, now: int, correct: Callable[[int], int]) -> None:
     """Correct the times after `now`, which a wrong clock has given."""
-    episodes = _take_rows(db, [row.number for row in _rows(db, now + 1)]) if _has_tables(db) else []
-    insert(db, [episode.with_corrected_times(correct) for episode in episodes])
+    episodes = reaching(db, now)
+    exchange(db, episodes, [episode.with_corrected_times(correct) for episode in episodes])
     for start, end in watched(db):
         if end > now:
             db.execute("DELETE FROM watched_1 WHERE start = ?", (start,))
             add_watched(db, (correct(start), correct(end)))
 
 
-def _earlier(db: Connection, episode: Episode) -> dict[int, Episode]:
-    """Return by row what an episode continues. For failed I/O, that is all of the same time, reason and array."""
-    query = "SELECT rowid FROM episode_1 WHERE id = ? AND end >= ? AND start <= ?"
-    times = (episode.start, episode.over) if episode.over else (_OPEN, _OPEN)
-    found = {number: _whole(db, number) for (number,) in db.execute(query, (episode.id, *times)).fetchall()}
-    same_time = {number: old for number, old in found.items() if (old.over or _OPEN) >= episode.start}
-    return {number: old for number, old in same_time.items() if old.is_like(episode)}
+def skip_time(db: Connection, seconds: int) -> None:
+    """Follow a jump of the clock ahead, so that what lasts does not seem longer. A cause stays among its changes."""
+    for episode in [_whole(db, row.number) for row in _rows(db, _OPEN)]:
+        later = episode.with_corrected_times(lambda time: time + seconds)
+        if episode.states:
+            later = replace(later, start=episode.start, states=episode.states)
+        exchange(db, [episode], [later])
 
 
 def close_others(db: Connection, seen: Collection[str]) -> None:
-    """End the open episodes of all problems but these, at the last time that was recorded."""
-    if gone := [row for row in _rows(db, _OPEN) if row.id not in seen]:
-        last = max((end for _, end in watched(db)), default=0)
-        add(db, (replace(_whole(db, row.number).ended(last), is_end_unseen=True) for row in gone), ())
+    """End all open problems but these, at the last time that was recorded. Of a cause, only the impact ends."""
+    last = max((end for _, end in watched(db)), default=0)
+    gone = [_whole(db, row.number) for row in _rows(db, _OPEN) if row.id not in seen]
+    exchange(db, gone, [episode.unobserved_since(last) for episode in gone])
 
 
 def trim(db: Connection, time: int) -> None:
@@ -144,12 +172,12 @@ def trim(db: Connection, time: int) -> None:
 
 def watched(db: Connection) -> list[Span]:
     """Return the times in which episodes were recorded."""
-    return db.execute("SELECT start, end FROM watched_1 ORDER BY start").fetchall() if _has_tables(db) else []
+    return db.execute("SELECT start, end FROM watched_1 ORDER BY start").fetchall()
 
 
-def ending(db: Connection, after: int, until: int = _OPEN) -> list[Episode]:
-    """Return the episodes that ended in a range. Without `until`, also those that last."""
-    return [_whole(db, row.number) for row in _rows(db, after + 1) if row.end <= until]
+def reaching(db: Connection, after: int, until: int = _OPEN) -> list[Episode]:
+    """Return the episodes that reach into a range, in the order of their ends."""
+    return [_whole(db, row.number) for row in _rows(db, after + 1) if row.start <= until]
 
 
 class _Row(NamedTuple):
@@ -160,13 +188,9 @@ class _Row(NamedTuple):
     is_cause: int
 
 
-def _has_tables(db: Connection) -> bool:
-    return db.execute("SELECT 1 FROM sqlite_master WHERE name = 'episode_1'").fetchone() is not None
-
-
 def _rows(db: Connection, since: int) -> list[_Row]:
     query = "SELECT rowid, id, start, end, is_cause FROM episode_1 WHERE end >= ? ORDER BY end"
-    return [_Row(*row) for row in db.execute(query, (since,))] if _has_tables(db) else []
+    return [_Row(*row) for row in db.execute(query, (since,))]
 
 
 def _whole(db: Connection, number: int) -> Episode:
@@ -193,18 +217,18 @@ def _salvaged(db: Connection, number: int) -> Episode:
     )
     end = None if row.end == _OPEN else row.end
     episode = Episode(row.id, bool(row.is_cause), row.id, "warning", row.id, row.start, end, is_damaged=True)
-    if (brief := _brief(db, number)) is None:
-        return episode
-    return replace(
-        episode,
-        title=brief.title,
-        severity=brief.severity or episode.severity,
-        alert=brief.alert,
-        nodes=frozenset(brief.nodes),
-        muted=brief.muted,
-        over=brief.end if brief.first_over else None,
-        first_over=brief.first_over,
-    )
+    if brief := _brief(db, number):
+        episode = replace(
+            episode,
+            title=brief.title,
+            severity=brief.severity or episode.severity,
+            alert=brief.alert,
+            nodes=frozenset(brief.nodes),
+            muted=brief.muted,
+            over=brief.end if brief.first_over else None,
+            first_over=brief.first_over,
+        )
+    return episode.with_guessed_state() if row.is_cause else episode
 
 
 def find(db: Connection, wanted: Wanted, *, is_recording: bool, held: Iterable[Episode] = ()) -> Outages:
@@ -228,34 +252,35 @@ def find(db: Connection, wanted: Wanted, *, is_recording: bool, held: Iterable[E
 
 def _outages(db: Connection, wanted: Wanted, held: Iterable[Episode]) -> Iterator[Outage]:
     """Yield the wanted outages: those that the file lacks, then the others from the one that ended last."""
-    causes = whole_causes(tables.causes(db, wanted.since))
-    first = min([wanted.since, *(cause.time for cause in causes)])
-    of_cause_id = defaultdict[str | None, list[_Row]](list)
-    candidates: list[tuple[int, int, Entry | None, Sequence[_Row]]] = []
-    earliest_end = wanted.earliest_end
-    for row in _rows(db, min(first, earliest_end)):
-        if row.is_cause:
-            of_cause_id[row.id].append(row)
-        else:
-            candidates.append((row.end, row.start, None, [row]))
-    for cause in causes:
-        end, own = _OPEN if cause.seconds is None else cause.time + cause.seconds, of_cause_id[cause.cause]
-        low, high = (bisect_left(own, time + 1, key=lambda row: row.end) for time in (cause.time, end))
-        candidates.append((end, cause.time, cause, [row for row in own[low : high + 1] if row.start < end]))
-    # the entry with the beginning of a long cause can have expired
-    joined, oldest = {row for *_, rows in candidates for row in rows}, tables.extent(db)[0] or _OPEN
-    expired = (row for own in of_cause_id.values() for row in own if row.start < oldest - _HANDOVER_SECONDS)
-    candidates += ((row.end, row.start, None, [row]) for row in expired if row not in joined)
-    reader = _Reader(db, wanted, first)
-    candidates.sort(key=lambda candidate: candidate[:2], reverse=True)
-    ends = {entry.cause if entry else rows[0].id: end for end, _, entry, rows in reversed(candidates)}
+    rows = sorted(_rows(db, wanted.earliest_end), key=lambda row: (row.end, row.start))
+    reader = _Reader(db, wanted, min((row.start for row in rows), default=wanted.since))
+    ends = {row.id: row.end for row in rows}
     yield from filter(None, (reader.held(episode) for episode in held if ends.get(episode.id, 0) < episode.start))
-    for end, start, entry, rows in candidates:
-        if wanted.during and not any(start <= last and first <= end for first, last in wanted.during):
+    for row in reversed(rows):
+        if row.start > wanted.until:
             continue
-        outage = reader.outage(entry, rows) if start <= wanted.until and end >= earliest_end else None
-        if outage and (outage.end or _OPEN) >= wanted.since:
+        if wanted.during and not any(row.start <= last and first <= row.end for first, last in wanted.during):
+            continue
+        outage = reader.outage(row)
+        if outage and (outage.end or _OPEN) >= wanted.since and not _is_leftover(db, row):
             yield outage
+
+
+def _is_leftover(db: Connection, row: _Row) -> bool:
+    """Return whether an episode is a cause that was found only for a moment, while the paths of another returned."""
+    if not row.is_cause or row.end - row.start >= SETTLE_SECONDS:
+        return False
+
+    def as_entry(number: int, start: int, end: int) -> Entry:
+        brief = _brief(db, number)
+        return Entry("cause", time=start, first=start, seconds=end - start, nodes=brief.nodes if brief else ())
+
+    query = (
+        "SELECT rowid, start, end FROM episode_1"
+        " WHERE end BETWEEN ? AND ? AND is_cause AND end - start >= ? ORDER BY end"
+    )
+    repaired = db.execute(query, (row.start - RETURN_SECONDS, row.end, SETTLE_SECONDS)).fetchall()
+    return is_left_by_repair(as_entry(row.number, row.start, row.end), [as_entry(*cause) for cause in repaired])
 
 
 class _Reader:
@@ -264,7 +289,6 @@ class _Reader:
     def __init__(self, db: Connection, wanted: Wanted, since: int) -> None:
         self._db, self._wanted, self._narrowing = db, wanted, Narrowing(wanted)
         self._of_part = tables.causes_about(db, wanted.any_of, since)
-        self._of_lun = tables.causes_about(db, [wanted.lun] if wanted.lun else [], since)
         self._is_narrow = bool(wanted.node or wanted.lun or wanted.guest)
 
     def held(self, whole: Episode) -> Outage | None:
@@ -275,19 +299,24 @@ class _Reader:
         fits = has_harm and wanted.node in (None, *found.nodes) and found.id in (wanted.any_of or [found.id])
         return found if is_in_range and fits else None
 
-    def outage(self, cause: Entry | None, rows: Sequence[_Row]) -> Outage | None:
-        wanted, key = self._wanted, (cause.cause, cause.time) if cause else None
-        if wanted.any_of and not (key in self._of_part if cause else rows[0].id in wanted.any_of):
+    def outage(self, row: _Row) -> Outage | None:
+        """Return an episode of the file, None if a filter excludes it."""
+        wanted = self._wanted
+        if wanted.any_of and row.id not in wanted.any_of and (row.id, row.start) not in self._of_part:
             return None
-        found, has_lun = None, not wanted.lun or key in self._of_lun
-        if len(rows) == 1 and not self._is_narrow and wanted.named == Wanted(0, 0).named:
-            found = _brief(self._db, rows[0].number)
-        if rows and found is None:
-            episode = self._narrowing.of(reduce(Episode.continued, (_whole(self._db, row.number) for row in rows)))
-            if wanted.guest and not episode.hits and not episode.is_damaged:
-                return None
-            found = of_episode(episode, wanted.named)
-            may_have_lun = episode.is_damaged and not cause
-            has_lun = has_lun or may_have_lun or bool(episode.hits) or wanted.lun in episode.luns
-        found = of_cause(cause, found) if cause else found
-        return as_of_now(found, wanted) if found and has_lun and wanted.node in (None, *found.nodes) else None
+        needs_whole = self._is_narrow or wanted.named != Wanted(0, 0).named
+        if not needs_whole and (brief := _brief(self._db, row.number)):
+            return as_of_now(brief, wanted)
+        episode = self._narrowing.of(_whole(self._db, row.number))
+        if wanted.guest and not episode.hits and not episode.is_damaged:
+            return None
+        if wanted.lun and not episode.hits and not _may_concern(episode, wanted.lun):
+            return None
+        outage = of_episode(episode, wanted.named)
+        return as_of_now(outage, wanted) if wanted.node in (None, *outage.nodes) else None
+
+
+def _may_concern(episode: Episode, wwid: str) -> bool:
+    """Return whether an episode names a LUN, or has lost the names of its LUNs."""
+    luns = episode.luns.union(*(state.luns for state in episode.states))
+    return wwid in luns or (episode.is_damaged and not episode.is_bare and not luns)

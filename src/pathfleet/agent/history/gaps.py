@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from sqlite3 import Connection
-from typing import Final
 
 from msgspec.structs import replace
 
@@ -13,17 +12,13 @@ from pathfleet.core.history import merge
 from pathfleet.core.history.changes import CLOCK, REBOOT, CopiedEntry, Copy
 from pathfleet.core.history.episodes import STORE, Episode, Span
 from pathfleet.core.history.faults import uncovered
-from pathfleet.core.history.merge import MARGIN_SECONDS, Gap, OwnCause
-
-#: The windows that were copied. A failure of the store stays in the history, but is then no longer a gap.
-_SCHEMA: Final = "CREATE TABLE IF NOT EXISTS copied_1 (start INTEGER, end INTEGER)"
+from pathfleet.core.history.merge import MARGIN_SECONDS, Gap
 
 
 def find(db: Connection) -> list[Gap]:
     """Return the gaps that are over, the latest first."""
     gaps = [*_recorded_gaps(db).values()]
-    has_table = db.execute("SELECT 1 FROM sqlite_master WHERE name = 'copied_1'").fetchone()
-    copied = db.execute("SELECT start, end FROM copied_1").fetchall() if has_table else []
+    copied = db.execute("SELECT start, end FROM copied_1").fetchall()
     for failure in faults.past_spans(db, STORE):
         gaps += (Gap(start, end, "without-store") for start, end in uncovered(copied, *failure))
     return sorted(gaps, key=lambda gap: -gap.end)
@@ -52,11 +47,9 @@ def fill(db: Connection, gap: Gap, copy: Copy, written_until: int) -> bool:
             return False
         _shorten_gaps(db, window)
         _replace_changes(db, copy, window)
-        _replace_causes(db, copy, window, covered_until=covered[1], resumed=gap.end)
-        _merge_episodes(db, merge.seen_episodes(copy, covered, window), window, copy.until)
+        _merge_episodes(db, merge.seen_episodes(copy, covered, window), window, copy.until, resumed=gap.end)
         faults.add_watched(db, window)
         if gap.kind == "without-store":
-            db.execute(_SCHEMA)
             db.execute("DELETE FROM copied_1 WHERE end < ?", (written_until - tables.KEPT_SECONDS,))
             db.execute("INSERT INTO copied_1 VALUES (?, ?)", window)
     return True
@@ -77,10 +70,9 @@ def add_witnessed(db: Connection, gap: Gap, copy: Copy, peer: str, written_until
         window = merge.window_for(unseen, covered, entry_times, written_until)
         if window is None:
             return False
-        _replace_causes(db, witnessed, window, covered_until=covered[1], resumed=gap.end)
-        _merge_episodes(db, merge.seen_episodes(witnessed, covered, window), window, copy.until)
-    own_failures = faults.take_out(db, STORE, gap.start, gap.end)
-    faults.insert(db, [merge.with_harm_of(episode, failure) for episode in own_failures])
+        _merge_episodes(db, merge.seen_episodes(witnessed, covered, window), window, copy.until, resumed=gap.end)
+    own_failures = faults.during(db, STORE, gap.start, gap.end)
+    faults.exchange(db, own_failures, [merge.with_harm_of(episode, failure) for episode in own_failures])
     return True
 
 
@@ -110,33 +102,7 @@ def _replace_changes(db: Connection, copy: Copy, window: Span) -> None:
     node_events.add_reboots(db, [entry for entry in of_peer if entry.change.tag == REBOOT])
 
 
-def _replace_causes(db: Connection, copy: Copy, window: Span, *, covered_until: int, resumed: int) -> None:
-    first, last = window
-    by_cause = defaultdict[str, list[CopiedEntry]](list)
-    for entry in copy.entries:
-        if entry.change.cause and entry.time >= first:
-            by_cause[entry.change.cause].append(entry)
-    changing = {cause for cause, entries in by_cause.items() if entries[0].time <= last}
-    earlier = (episode for episode in copy.episodes if episode.is_cause and episode.start < first)
-    lasting = {episode.id for episode in earlier if episode.end is None or episode.end > last} - changing
-    for cause in sorted(changing | lasting):
-        of_peer, replaced = by_cause[cause], tables.cause_entries(db, cause, first, last)
-        if cause in lasting:
-            if not replaced:
-                continue
-            of_peer.insert(0, merge.beginning(replaced[min(replaced)], first))
-        inside = [entry for entry in replaced.values() if entry.time <= last]
-        following = next((entry for entry in replaced.values() if entry.time > last), None)
-        is_open_after = bool(following.change.before) if following else tables.is_open(db, cause)
-        is_open_before = bool(inside[0].change.before) if inside else is_open_after
-        own = OwnCause(is_open_before, inside, is_open_after, following, resumed)
-        entries = merge.merged_cause(own, of_peer, window, covered_until)
-        if entries and entries[-1] is following:  # it keeps its place among the entries of its second
-            del entries[-1], replaced[max(replaced)]
-        tables.replace_entries(db, replaced, entries)
-
-
-def _merge_episodes(db: Connection, inside: list[Episode], window: Span, now: int) -> None:
+def _merge_episodes(db: Connection, inside: list[Episode], window: Span, now: int, *, resumed: int) -> None:
     # the tables join failures of I/O by their times
     faults.add(db, [episode for episode in inside if episode.over], ())
     by_problem = defaultdict[str, list[Episode]](list)
@@ -146,5 +112,5 @@ def _merge_episodes(db: Connection, inside: list[Episode], window: Span, now: in
     for problem, of_peer in by_problem.items():
         start = min(episode.start for episode in of_peer)
         end = max(episode.end or now for episode in of_peer)
-        own = faults.take_out(db, problem, start, end)
-        faults.insert(db, merge.merged_episodes(own, of_peer, window))
+        own = faults.during(db, problem, start, end)
+        faults.exchange(db, own, merge.merged_episodes(own, of_peer, window, resumed))

@@ -11,6 +11,7 @@ from typing import Final
 from pathfleet.core.history.changes import Copy, Source
 from pathfleet.core.history.merge import MARGIN_SECONDS, Gap
 from pathfleet.errors import PathfleetError, StoreError, Unreachable
+from pathfleet.migrations import history
 
 log = logging.getLogger(__name__)
 
@@ -102,7 +103,7 @@ class GapFiller:
         after = max(gap.start - 2 * MARGIN_SECONDS, 0)
         while after < gap.end - MARGIN_SECONDS:
             asked_at = self._clock()
-            copy = await source(after)
+            copy = history.current_page(await source(after))
             earliest, latest = asked_at - _CLOCK_OFFSET_SECONDS, self._clock() + _CLOCK_OFFSET_SECONDS
             if copy.is_current and not earliest <= copy.until <= latest:
                 raise Unreachable("its clock differs from this node's")

@@ -7,7 +7,7 @@ import logging
 import sqlite3
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
 from operator import add
 from pathlib import Path
@@ -25,9 +25,8 @@ from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.rules import OF_STORE
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric.model import ids as san_ids
-from pathfleet.core.history.changes import HELD_SECONDS, Copy, History, Query, of_cell, of_head
-from pathfleet.core.history.changes import Source as Source  # noqa: PLC0414 - also a name of this module
-from pathfleet.core.history.episodes import STORE, Episode, Episodes
+from pathfleet.core.history.changes import HELD_SECONDS, Copy, History, Query, Source, of_cell, of_head
+from pathfleet.core.history.episodes import STORE, CauseState, Episode, Episodes
 from pathfleet.core.history.faults import Outages, Wanted
 from pathfleet.core.history.merge import Gap
 from pathfleet.core.history.no_alert import routing_of
@@ -36,6 +35,7 @@ from pathfleet.core.matrix.change import CellChange, NodeChange
 from pathfleet.core.matrix.matrix import Document
 from pathfleet.core.view.view import Change, ProblemsChange
 from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable
+from pathfleet.migrations import history as migration
 from pathfleet.store.common.worker import Worker
 from pathfleet.store.sqlite.database import SQLiteFile
 from pathfleet.system.process.mode_switch import Mode
@@ -61,6 +61,8 @@ _AGAIN: Final = 6
 #: While writes fail, this number of ended problems waits in memory.
 _UNWRITTEN: Final = 200
 _DEADLINE_SECONDS: Final = 10.0
+#: The migration of a full file goes on after the deadline of the call that began it.
+_MIGRATION_SECONDS: Final = 900.0
 _NODE_EVENTS_SECONDS: Final = 5.0
 _COPYING: Final = "changes are missing while this node copies the history from another; try again in a moment"
 _HELD: Final = "the latest changes are not in this list yet; try again in a minute"
@@ -71,6 +73,13 @@ _WRITTEN_SECONDS: Final = HELD_SECONDS + 30
 
 #: Returns the right time for one that a wrong clock may have given.
 _Correction = Callable[[int], int]
+
+
+def history_file(directory: Path, *, patience_seconds: float) -> SQLiteFile:
+    """Return the file of the history in a state directory."""
+    return SQLiteFile(
+        directory / NAME, tables.SCHEMA, version=tables.VERSION, read_only=False, patience_seconds=patience_seconds
+    )
 
 
 class Recorder:
@@ -112,9 +121,8 @@ class Recorder:
         #: The clock minus the time since boot, which never jumps.
         self._offset = clock() - _uptime()
         self._path = directory / NAME
-        self._file = SQLiteFile(
-            self._path, tables.SCHEMA, version=tables.VERSION, read_only=False, patience_seconds=_DEADLINE_SECONDS / 2
-        )
+        self._file = history_file(directory, patience_seconds=_DEADLINE_SECONDS / 2)
+        self._is_migrated = False
         self._worker = Worker(str(self._path), deadline_seconds=_DEADLINE_SECONDS, remedy="check its disk")
         #: Why changes are not recorded now, and what happened to the earlier ones.
         self._trouble: str | None = None
@@ -189,7 +197,7 @@ class Recorder:
         now = self._now() if self._is_recording else None
         written_until = self._written_until()
         page = await self._do(lambda: self._file.read(lambda db: continuation.page(db, after, now)))
-        return replace(page, written_until=written_until)
+        return migration.with_open_causes(replace(page, written_until=written_until))
 
     def _new_episodes(self) -> Episodes:
         return Episodes(lambda: routing_of(self._routes()), self._successor)
@@ -233,7 +241,7 @@ class Recorder:
         try:
             while True:
                 end = await self._do(lambda: self._file.read(continuation.end))
-                copy = await source(end)
+                copy = migration.current_page(await source(end))
                 if copy.until > end:
                     await self._do(partial(self._file.write, partial(continuation.append, copy=copy), kept=False))
                 if copy.until <= end or copy.present is not None:
@@ -260,8 +268,8 @@ class Recorder:
         self._episodes.correct_times(correct)
 
         def record(db: Connection, now: int) -> bool:
-            if seconds > 0:  # else the faults that last would seem longer by the jump
-                faults.correct_times(db, now, correct)
+            if seconds > 0:
+                faults.skip_time(db, seconds)
             self._undo_leap(db, now, seconds)
             tables.jump(db, now, seconds)
             self._began = now
@@ -351,8 +359,6 @@ class Recorder:
         found = {cause.id: _joined(cause, before.get(cause.id)) for cause in fabric.causes(now).causes}
         if self._is_alone():
             found = {name: cause for name, cause in found.items() if name in before or name == STORE}
-        if STORE in found and (problem := self._episodes.current.get(STORE)):  # it is a cause once it hides a node
-            found[STORE] = replace(found[STORE], since=problem.start)
         new = {name for name, cause in found.items() if name not in before and cause.state != "unsteady"}
         # an update in a large cluster takes seconds, so there a cause is late only if the last view could have had it
         late, self._viewed = min(now - FOUND_SECONDS, self._viewed or now), fabric.pinned_at
@@ -392,10 +398,6 @@ class Recorder:
         """Return whether a node only seemed silent, because its report arrived just after this node first looked."""
         return cause.kind == "report" and end <= max(self._began + STARTING_SECONDS, self._since(cause))
 
-    def _end_of(self, now: int, name: str) -> int | None:
-        """Return when a cause ended that nothing was known of for a while, None if it may go on."""
-        return None if name in self._causes or self._goes_on(name) else now
-
     def _goes_on(self, name: str) -> bool:
         """Return whether a former cause is hidden or has a successor. A stall ends when its part is down."""
         former = san_ids.CauseId.parse(name)
@@ -416,26 +418,38 @@ class Recorder:
             self._began = self._began or now  # causes are followed while writes fail
         if not tables.record(db, now, seen, whole=whole):
             return False
-        current, causes, episodes = self._episodes.current, [*self._ended], [*self._episodes.ended]
+        causes, episodes = [*self._ended], [*self._episodes.ended]
         self._uncommitted = len(causes), len(episodes)
-        for cause, end, unresolved in causes:
-            if not self._is_late_report(cause, end):
-                tables.record_causes(db, end, [replace(cause, since=min(self._since(cause), end))], lambda _: None)
-            tables.record_causes(db, now, [], {cause.id: end}.get, {cause.id: unresolved}.get)
-        self._later = self._unsettled(now)
-        settled = [
-            replace(each, since=min(self._since(each), now))
-            for name, each in self._causes.items()
-            if name not in self._later
-        ]
-        tables.record_causes(db, now, settled, partial(self._end_of, now), self._live.fabric.unresolved)
-        episodes += current.values()
-        faults.close_others(db, {episode.id for episode in episodes})
+        episodes += self._episodes.current.values()
+        if not self._is_recording:
+            faults.close_others(db, {episode.id for episode in episodes})
+        # the time of a cause does not follow from its problem, which a larger cause can hide
+        impacts = [episode for episode in episodes if episode.is_cause and not episode.states]
+        problems = [episode for episode in episodes if episode.states or not episode.is_cause]
         is_new_file = not continuation.end(db)  # it can have replaced a damaged one
-        faults.add(db, episodes, [(now if is_new_file else self._began, now)])
+        faults.add(db, problems, [(now if is_new_file else self._began, now)])
+        self._record_causes(db, causes, now)
+        for shown in impacts:
+            faults.add_impact(db, shown)
         faults.trim(db, tables.trim(db, now, size_limit=self._size_limit))
         tables.alive(db, now)
         return True
+
+    def _record_causes(self, db: Connection, ended: Iterable[tuple[CauseEntry, int, str | None]], now: int) -> None:
+        """Write when causes began and ended. That of the store is written with its problem."""
+        for cause, end, unresolved in ended:
+            if cause.id == STORE:
+                continue
+            if not self._is_late_report(cause, end):
+                faults.add_cause(db, cause.id, CauseState.of(cause, min(self._since(cause), end)), end)
+            faults.end_cause(db, cause.id, end, unresolved)
+        self._later = self._unsettled(now)
+        for cause in self._causes.values():
+            if cause.id != STORE and cause.id not in self._later:
+                faults.add_cause(db, cause.id, CauseState.of(cause, min(self._since(cause), now)), now)
+        for cause_id in faults.open_causes(db):  # those that ended during a gap
+            if cause_id not in self._causes and not self._goes_on(cause_id):
+                faults.end_cause(db, cause_id, now, self._live.fabric.unresolved(cause_id))
 
     async def _write(self, work: Callable[[Connection, int], bool]) -> bool:
         """Return whether the file has all changes now. An error is logged once."""
@@ -466,6 +480,7 @@ class Recorder:
 
         def run() -> T:
             try:
+                self._migrate()
                 return call()
             except (StoreUnavailable, msgspec.DecodeError) as error:
                 if not _is_damage(error):
@@ -474,6 +489,13 @@ class Recorder:
                 return call()
 
         return await self._worker.run(run)
+
+    def _migrate(self) -> None:
+        """Bring the file to the current format before its first use."""
+        if not self._is_migrated and self._file.read(migration.is_due):
+            with closing(history_file(self._path.parent, patience_seconds=_MIGRATION_SECONDS)) as file:
+                file.write(migration.migrate)
+        self._is_migrated = True
 
     def _move_aside(self, error: Exception) -> None:
         self._file.close()

@@ -1,20 +1,20 @@
 """The tables of the history: entries by time, the names that they concern, and the last known facts.
 
+The entries of causes are derived from their episodes, so only `faults.exchange` writes them.
+
 The thread waits for a busy interpreter after each row and each statement, so many LUNs go into one of these.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import cache
+from collections.abc import Iterable, Iterator, Sequence
 from sqlite3 import Connection
 from typing import Final, NamedTuple
 
 import msgspec
 from msgspec.structs import asdict, replace
 
-from pathfleet.core.fabric.model.ids import CauseId
 from pathfleet.core.history.changes import (
     CLOCK,
     SIMULATED,
@@ -29,18 +29,27 @@ from pathfleet.core.history.changes import (
     node_changes,
     steps,
 )
-from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.text import typed_names
 
-VERSION: Final = 1
+VERSION: Final = 2
 SCHEMA: Final = (
     "CREATE TABLE name (id INTEGER PRIMARY KEY, text TEXT NOT NULL UNIQUE)",
     # an id is the time in seconds with a number in that second; `about` has the ids of nodes, LUNs and other names
     "CREATE TABLE entry (id INTEGER PRIMARY KEY, change TEXT NOT NULL, about TEXT NOT NULL)",
     "CREATE TABLE about (name INTEGER, entry INTEGER, PRIMARY KEY (name, entry)) WITHOUT ROWID",
-    # a node has the LUN 0, a cause has the node 0
+    # a node has the LUN 0
     "CREATE TABLE present (lun INTEGER, node INTEGER, facts BLOB, PRIMARY KEY (lun, node)) WITHOUT ROWID",
     "CREATE TABLE alive (time INTEGER NOT NULL, stopped INTEGER NOT NULL)",
+    # `brief` is the episode as an outage, so that a list need not read each LUN and guest
+    (
+        "CREATE TABLE episode_1"
+        " (id TEXT, start INTEGER, end INTEGER, is_cause INTEGER, brief BLOB, whole BLOB, UNIQUE (id, start))"
+    ),
+    "CREATE INDEX episode_1_end ON episode_1 (end, start, id, is_cause)",
+    # the times in which episodes were recorded
+    "CREATE TABLE watched_1 (start INTEGER PRIMARY KEY, end INTEGER)",
+    # the windows that were copied during a failure of the store, which stays in the history but is no longer a gap
+    "CREATE TABLE copied_1 (start INTEGER, end INTEGER)",
 )
 
 KEPT_SECONDS: Final = 90 * 86400
@@ -120,7 +129,9 @@ def not_recorded(seconds: int, *, is_exact: bool) -> Change:
 def undoes_leap(db: Connection, now: int, seconds: int) -> bool:
     """Return whether a jump of the clock to `now` takes back its last jump ahead."""
     leap = _last_leap(db)
-    before = db.execute("SELECT max(id) FROM entry WHERE id < ?", (leap,)).fetchone()[0] or 0
+    # the entries of causes have been corrected already, together with their episodes
+    query = "SELECT id FROM entry WHERE id < ? AND json_extract(change, '$.cause') IS NULL ORDER BY id DESC LIMIT 1"
+    (before,) = db.execute(query, (leap,)).fetchone() or (0,)
     return bool(seconds < 0 and leap >> _NUMBERS > now and (leap - before >> _NUMBERS) + seconds > -JUMP_SECONDS)
 
 
@@ -216,10 +227,10 @@ def _present(db: Connection, names: Sequence[int] | None) -> dict[int, dict[int,
     """Return the facts by node and LUN: all, or those whose LUN and node are among `names`."""
     every = (
         "SELECT facts, nodes, group_concat(lun) FROM (SELECT lun, facts, group_concat(node) AS nodes FROM present"
-        " WHERE node != 0 GROUP BY lun, facts) GROUP BY facts, nodes"
+        " GROUP BY lun, facts) GROUP BY facts, nodes"
     )
     # the plus keeps SQLite from trying each pair of names
-    some = every.replace("node != 0", "node != 0 AND lun IN named AND +node IN named")
+    some = every.replace("FROM present", "FROM present WHERE lun IN named AND +node IN named")
     named = "WITH named AS (SELECT value FROM json_each(?)) "
     found: dict[int, dict[int, bytes]] = {}
     for facts, nodes, luns in db.execute(every) if names is None else db.execute(named + some, (_json(names),)):
@@ -233,55 +244,6 @@ def set_present(db: Connection, lun: int, nodes: Sequence[int], facts: bytes) ->
     """Set the last known facts of a LUN on several nodes."""
     query = "INSERT OR REPLACE INTO present SELECT ?, value, ? FROM json_each(?)"
     db.execute(query, (lun, facts, _json(nodes)))
-
-
-def _last_change(db: Connection, ids: Ids, cause: str, now: int) -> int:
-    query = (
-        "SELECT entry FROM about JOIN entry ON id = entry"
-        " WHERE name = ? AND entry < ? AND json_extract(change, '$.cause') = ? ORDER BY entry DESC LIMIT 1"
-    )
-    return next((number >> _NUMBERS for (number,) in db.execute(query, (ids[cause], now + 1 << _NUMBERS, cause))), 0)
-
-
-def record_causes(
-    db: Connection,
-    now: int,
-    causes: Iterable[CauseEntry],
-    end_of: Callable[[str], int | None],
-    unresolved: Callable[[str], str | None] = lambda _: None,
-) -> None:
-    """Record the causes that began or ended. `end_of` returns when a former cause ended, None if it may go on.
-
-    `unresolved` returns that field of its end.
-    """
-    query = "SELECT text, facts FROM present JOIN name ON id = lun WHERE node = 0"
-    known = {name: msgspec.json.decode(facts, type=Change) for name, facts in db.execute(query).fetchall()}
-    ids = Ids(db)
-    for cause in causes:
-        before = known.pop(cause.id, None)
-        if before is None or before.after != cause.state:
-            tag = "" if cause.maintenance is None else "planned"
-            change = Change("cause", cause.title, before.after if before else None, cause.state, cause.id, tag=tag)
-            names = (cause.id, CauseId.parse(cause.id).subject, *cause.ports)
-            # a cause that was hidden for a while returns with its first time, which can be before its recorded end
-            time = now if before or not cause.since else max(cause.since, _last_change(db, ids, cause.id, now))
-            add(ids, time, change, cause.nodes, cause.luns, names)
-            row = (ids[cause.id], msgspec.json.encode(change))
-            db.execute("INSERT OR REPLACE INTO present VALUES (?, 0, ?)", row)
-    for name, before in known.items():
-        end = end_of(name)
-        if end is None:
-            continue
-        number = ids[name]
-        last = (
-            "SELECT entry.about FROM entry JOIN about ON id = entry"
-            " WHERE name = ? AND json_extract(change, '$.cause') = ? ORDER BY id DESC LIMIT 1"
-        )
-        concerned = db.execute(last, (number, name)).fetchone() or (f"[[],[],[{number}]]",)
-        _insert(
-            db, end, Change("cause", before.text, before.after, None, name, unresolved(name), before.tag), *concerned
-        )
-        db.execute("DELETE FROM present WHERE lun = ? AND node = 0", (number,))
 
 
 def add(ids: Ids, time: int, change: Change, *concerned: Iterable[str]) -> None:
@@ -355,15 +317,16 @@ def gap_entries(db: Connection) -> dict[int, CopiedEntry]:
     return _with_names(db, reversed(_rows(db, (_GAP,), 0, _LAST)))
 
 
-def cause_entries(db: Connection, cause: str, first: int, last: int) -> dict[int, CopiedEntry]:
-    """Return by id the entries of a cause from one second to another, and the next one."""
+def remove_cause_entry(db: Connection, entry: CopiedEntry) -> None:
+    """Delete an entry of a cause, unless it has expired."""
     query = (
-        "SELECT entry.* FROM about CROSS JOIN entry ON id = entry WHERE name = ? AND entry >= ? AND entry < ?"
-        " AND json_extract(change, '$.cause') = ? ORDER BY entry LIMIT ?"
+        "SELECT id, entry.about FROM about CROSS JOIN entry ON id = entry WHERE name = ? AND entry >= ? AND entry < ?"
+        " AND json_extract(change, '$.cause') = ? AND json_extract(change, '$.after') IS ? LIMIT 1"
     )
-    name, end = Ids(db).get_known(cause), last + 1 << _NUMBERS
-    inside = db.execute(query, (name, first << _NUMBERS, end, cause, _LAST)).fetchall()
-    return _with_names(db, inside + db.execute(query, (name, end, _LAST, cause, 1)).fetchall())
+    cause = entry.change.cause or ""
+    second = entry.time << _NUMBERS, entry.time + 1 << _NUMBERS
+    if rows := db.execute(query, (Ids(db).get_known(cause), *second, cause, entry.change.after)).fetchall():
+        _delete(db, rows)
 
 
 def _with_names(db: Connection, rows: Iterable[tuple[int, str, str]]) -> dict[int, CopiedEntry]:
@@ -389,11 +352,6 @@ def replace_entries(db: Connection, numbers: Iterable[int], entries: Iterable[Co
 def has_entry(db: Connection, names: Sequence[str]) -> bool:
     """Return whether an entry concerns all of at most three names."""
     return bool(_rows(db, names[::-1], 0, 1))
-
-
-def is_open(db: Connection, cause: str) -> bool:
-    """Return whether a cause has begun and not ended."""
-    return bool(db.execute("SELECT 1 FROM present WHERE lun = ? AND node = 0", (Ids(db).get_known(cause),)).fetchone())
 
 
 def known_names(db: Connection) -> list[str]:
@@ -446,35 +404,7 @@ def gaps(db: Connection, since: int) -> Iterator[tuple[int, int]]:
     """Yield the start and the end of each gap that ended after a time."""
     for number, text, _ in _rows(db, (_GAP,), since << _NUMBERS, _LAST):
         gap, end = msgspec.json.decode(text, type=Change), number >> _NUMBERS
-        yield end - gap.gap_seconds, end
-
-
-def causes(db: Connection, since: int) -> list[Entry]:
-    """Return the changes of the causes that had not ended by a time, without their LUNs and the oldest first."""
-    texts = _Texts(db)
-
-    @cache
-    def entry(text: str, nodes: str) -> Entry:
-        names = tuple(typed_names.in_order(texts[node] for node in msgspec.json.decode(nodes, type=list[int])))
-        return Entry(**asdict(msgspec.json.decode(text, type=Change)), time=0, first=0, nodes=names)
-
-    later = (
-        "SELECT id, change, substr(about, 2, instr(about, ']') - 1) FROM entry"
-        " WHERE id >= ? AND json_extract(change, '$.kind') = 'cause' ORDER BY id"
-    )
-    found = {number: entry(text, nodes) for number, text, nodes in db.execute(later, (since << _NUMBERS,))}
-    lasted = dict(db.execute("SELECT text, 1 FROM name CROSS JOIN present ON id = lun WHERE node = 0"))
-    lasted |= {change.cause: change.before for change in reversed(found.values())}
-    earlier = (
-        "SELECT id, change, json_extract(entry.about, '$[0]') FROM about CROSS JOIN entry ON id = entry"
-        " WHERE name = ? AND entry < ? AND json_extract(change, '$.cause') = ? ORDER BY entry DESC"
-    )
-    for name in filter(lasted.get, lasted):
-        for number, text, nodes in db.execute(earlier, (Ids(db).get_known(name), since << _NUMBERS, name)):
-            found[number] = entry(text, nodes)
-            if not found[number].before:
-                break
-    return [replace(found[number], time=number >> _NUMBERS, first=number >> _NUMBERS) for number in sorted(found)]
+        yield end - (gap.missed or 0), end
 
 
 def causes_about(db: Connection, names: Iterable[str], since: int) -> set[tuple[str, int]]:

@@ -8,9 +8,9 @@ from typing import Final, Literal, TypeVar
 
 import msgspec
 from msgspec import Struct
-from msgspec.structs import force_setattr, replace
+from msgspec.structs import replace
 
-from pathfleet.core.doctor.problems import older
+from pathfleet.core.fabric.model.ids import CauseId
 from pathfleet.core.history.episodes import Episode, Span
 from pathfleet.core.maps.health import Flag
 from pathfleet.core.matrix.matrix import Cell, NodeHead, State
@@ -42,7 +42,7 @@ class Change(Struct, frozen=True):
     cause. `unresolved`: it ended without a known repair, and is `no-longer-expected` or only `closed`.
     `tag`: `flags` of a LUN changed, the `presence` of a node or its multipathd did, or a cause is `planned`.
     It is `reboot` after a node's boot, `clock` for a jump of the clock, and `simulated` in the past of a demo.
-    `missed`: the seconds before a gap's entry that were not recorded, None from releases up to 0.4.
+    `missed`: the seconds before a gap's entry that were not recorded, null if that is unknown.
     """
 
     kind: Kind
@@ -51,17 +51,8 @@ class Change(Struct, frozen=True):
     after: str | None = None
     cause: str | None = None
     unresolved: str | None = None
-    tag: str | None = None
+    tag: str = ""
     missed: int | None = None
-
-    def __post_init__(self) -> None:
-        if self.tag is None:
-            force_setattr(self, "tag", older.history_tag(self.kind, self.text))
-
-    @property
-    def gap_seconds(self) -> int:
-        """The length of a gap. For one of a release up to 0.4, it is the longest that fits its text."""
-        return older.gap_seconds(self.text) if self.missed is None else self.missed
 
 
 class Entry(Change, frozen=True, kw_only=True, rename="kebab"):
@@ -125,7 +116,7 @@ class Present(Struct, frozen=True):
 class Copy(Struct, frozen=True, rename="kebab"):
     """A page of a history, `until` a time. Only the last one has `present`. `is_current`: the node is recording.
 
-    `written_until`: later changes may not be in its file yet. It is null from release 0.5.
+    `episodes`: all that reach into it. `written_until`: later changes may not be in its file yet.
     """
 
     until: Time
@@ -278,6 +269,23 @@ def completed(before: bytes | None, after: bytes | None) -> bytes | None:
 
 def _applied(node: _Node) -> str | None:
     return node.error or (node.digest and f"{node.digest[:SHORT_DIGEST]} applied")
+
+
+def entries_of(episode: Episode) -> list[CopiedEntry]:
+    """Return the changes of a cause: its beginning, each later state, and its end. Other problems have none."""
+    entries = []
+    before = None
+    for state in episode.states:
+        time = state.since if before else episode.start
+        change = Change("cause", state.title, before, state.word, episode.id, tag=state.tag)
+        names = [episode.id, CauseId.parse(episode.id).subject, *state.ports]
+        entries.append(CopiedEntry(time, change, [list(state.nodes), list(state.luns), names]))
+        before = state.word
+    if entries and episode.end is not None:
+        last = entries[-1]
+        change = replace(last.change, before=before, after=None, unresolved=episode.unresolved)
+        entries.append(CopiedEntry(episode.end, change, last.about))
+    return entries
 
 
 def steps(before: bytes | None, seen: Sequence[Point]) -> list[Point]:

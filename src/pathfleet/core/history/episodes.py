@@ -19,10 +19,11 @@ from pathfleet.core.doctor.problems import reboots
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE
 from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, array_in_title, at_one_time
+from pathfleet.core.fabric.model.ids import Mode, mode_of
 from pathfleet.core.history.hits import Hit
 from pathfleet.core.history.no_alert import Alerting, Routing
 from pathfleet.core.logs.kinds import STOPPED, as_evidence, kind_of, rank
-from pathfleet.core.matrix.causes import LunsByNode, add_luns
+from pathfleet.core.matrix.causes import CauseEntry, LunsByNode, add_luns
 from pathfleet.core.report.cause_users import UsedLuns, guests_among, users_on
 from pathfleet.core.report.failed_io import FailedIo
 from pathfleet.core.report.log_events import Event, LogEvent
@@ -53,6 +54,8 @@ HARMS: Final[Mapping[str, tuple[Severity, str]]] = {
 _USE_KNOWN_SECONDS: Final = 20
 #: The id of the episode, the cause and the alert of any failure of the store.
 STORE: Final = "store"
+#: The tag of a cause that a maintenance window explains.
+PLANNED: Final = "planned"
 #: While paths go or return, their LUNs can have a problem without a cause for this time.
 _PASSING_SECONDS: Final[Mapping[Severity, int]] = {"error": 10, "warning": 25, "info": 25}
 #: A node with a wrong clock can date its failed I/O back by at most this time.
@@ -65,14 +68,35 @@ _ANSWER_SECONDS: Final = 5
 Span = tuple[Time, Time]
 
 
-class Episode(Struct, frozen=True, rename="kebab"):
-    """A problem for as long as `status` showed it. `alert`: the id of its alerts, or their code.
+class CauseState(Struct, frozen=True):
+    """A cause from one time on. `word` is its state, such as `down`. `tag` is that of its entries in the history."""
 
+    since: Time
+    word: str
+    title: str
+    tag: str = ""
+    nodes: tuple[str, ...] = ()
+    luns: tuple[str, ...] = ()
+    ports: tuple[str, ...] = ()
+
+    @classmethod
+    def of(cls, cause: CauseEntry, since: int) -> CauseState:
+        """Return the current state of a cause."""
+        tag = "" if cause.maintenance is None else PLANNED
+        return cls(since, cause.state, cause.title, tag, cause.nodes, cause.luns, cause.ports)
+
+
+class Episode(Struct, frozen=True, rename="kebab"):
+    """A problem for as long as `status` showed it, or a cause for as long as it lasted, even under a larger one.
+
+    `alert`: the id of its alerts, or their code.
     `hits` are by kind of impact. `muted`: all the time. `is_near_cause`: a cause began or ended at its time.
     Each failure of I/O is an episode that ends when it is found. It was `first_over` on a node, and `over` on all.
-    `alerting` is null from release 0.5. `part_of`: the cause that it ended in. `is_damaged`: its impact is lost.
+    `alerting` is null if unknown. `part_of`: the cause that it ended in. `is_damaged`: its impact is unknown.
     `events`: the messages with its reason.
     `reasons` and `array` are those of failed I/O. They are empty if unknown, as is the only array of a cluster.
+    `states` and `unresolved` are those of a cause, and make its entries in the history. `is_bare`: nothing but the
+    cause is recorded, so its severity is unknown too.
     """
 
     id: str
@@ -97,6 +121,25 @@ class Episode(Struct, frozen=True, rename="kebab"):
     events: tuple[LogEvent, ...] = ()
     reasons: frozenset[str] = frozenset()
     array: str = ""
+    states: tuple[CauseState, ...] = ()
+    unresolved: str | None = None
+    is_bare: bool = False
+
+    @classmethod
+    def of_cause(cls, cause_id: str, state: CauseState) -> Episode:
+        """Return a cause that lasts, without any impact yet."""
+        return cls(
+            id=cause_id,
+            is_cause=True,
+            title=state.title,
+            severity="warning",
+            alert=cause_id,
+            start=state.since,
+            nodes=frozenset(state.nodes),
+            is_damaged=True,
+            states=(state,),
+            is_bare=True,
+        )
 
     @property
     def is_passing(self) -> bool:
@@ -113,17 +156,51 @@ class Episode(Struct, frozen=True, rename="kebab"):
 
     def continued(self, later: Episode) -> Episode:
         """Return it together with a later time of the same problem. It keeps the title of its worst moment."""
+        if later.is_bare:
+            impact = self if later.end is None else self.ended(later.end)
+        elif self.is_bare:
+            impact = later
+        else:
+            impact = self._with_later_impact(later)
+        return replace(
+            impact,
+            is_cause=self.is_cause or later.is_cause,
+            start=min(self.start, later.start),
+            end=later.end,
+            states=_joined_states((*self.states, *later.states)),
+            unresolved=later.unresolved,
+        )
+
+    def with_impact_of(self, shown: Episode) -> Episode:
+        """Return a cause with the impact that it had while `status` showed it. It keeps its own times."""
+        both = replace(self.continued(shown), start=self.start, end=self.end, unresolved=self.unresolved)
+        return both if self.end is None else both.ended(self.end)
+
+    def with_guessed_state(self) -> Episode:
+        """Return a cause whose own record is lost, with the state that follows from its id."""
+        word = "unsteady" if mode_of(self.id) in (Mode.UNSTEADY, Mode.SLOW) else "down"
+        return replace(self, states=(CauseState(self.start, word, self.title, nodes=tuple(in_order(self.nodes))),))
+
+    def overlaps(self, other: Episode) -> bool:
+        """Return whether each of two episodes began before the other ended."""
+        return (self.end is None or self.end > other.start) and (other.end is None or other.end > self.start)
+
+    def unobserved_since(self, time: int) -> Episode:
+        """Return it after it has vanished while nothing was recorded. A cause can go on under a larger one."""
+        if self.states:
+            return replace(self, hits=_ended(self.hits, time), is_end_unseen=not self.is_bare)
+        return replace(self.ended(time), is_end_unseen=True)
+
+    def _with_later_impact(self, later: Episode) -> Episode:
         hits = _ended(self.hits, later.start)
         for kind, hit in later.hits.items():
             hits[kind] = hits.get(kind, hit).continued(hit)
         worst = min(self, later, key=lambda part: (SEVERITIES.index(part.severity), -len(part.luns), -len(part.nodes)))
         return replace(
             later,
-            is_cause=self.is_cause or later.is_cause,
             title=worst.title,
             severity=worst.severity,
             alert=self.alert if later.muted else later.alert,
-            start=min(self.start, later.start),
             nodes=self.nodes | later.nodes,
             luns=self.luns | later.luns,
             hits=hits,
@@ -153,6 +230,7 @@ class Episode(Struct, frozen=True, rename="kebab"):
             events=tuple(
                 replace(event, first=optional(event.first), last=optional(event.last)) for event in self.events
             ),
+            states=tuple(replace(state, since=correct(state.since)) for state in self.states),
         )
 
     def is_like(self, other: Episode) -> bool:
@@ -167,6 +245,15 @@ class Episode(Struct, frozen=True, rename="kebab"):
         both, first_over = first.continued(last), min(self.first_over or 0, other.first_over or 0)
         both = replace(both, reasons=self.reasons | other.reasons, array=last.array or first.array)
         return _titled(replace(both, end=max(self.end or 0, other.end or 0), first_over=first_over))
+
+
+def _joined_states(states: Iterable[CauseState]) -> tuple[CauseState, ...]:
+    """Return the states of a cause in the order of time, without one that repeats the one before."""
+    joined: list[CauseState] = []
+    for state in sorted(states, key=lambda state: state.since):
+        if not joined or joined[-1].word != state.word:
+            joined.append(state)
+    return tuple(joined)
 
 
 def _joined_events(earlier: Iterable[LogEvent], later: Iterable[LogEvent]) -> tuple[LogEvent, ...]:
@@ -422,4 +509,6 @@ def _of_problem(problem: Problem, examined: Examined, now: int) -> Episode:
         guests_unknown=frozenset(guests_unknown),
         muted=problem.mute is not None,
         events=problem.events,
+        # a failure of the store lasts as long as its problem, also while it hides no node and so is no cause
+        states=tuple(CauseState.of(cause, now) for cause in examined.causes if cause.id == problem.cause == STORE),
     )

@@ -16,7 +16,7 @@ from pathfleet.core.doctor.findings import Severity
 from pathfleet.core.doctor.harm import AS_THEIR_PROBLEM
 from pathfleet.core.fabric.answers.messages import LastOutage
 from pathfleet.core.history.changes import SIMULATED, Entry
-from pathfleet.core.history.episodes import HARMS, STORE, Episode, Span
+from pathfleet.core.history.episodes import HARMS, PLANNED, STORE, Episode, Span
 from pathfleet.core.history.hits import Hit
 from pathfleet.core.history.incidents.document import Incident
 from pathfleet.core.history.no_alert import NoAlertReason, is_before_alert
@@ -101,8 +101,8 @@ class Outage(Struct, frozen=True, rename="kebab"):
 class Outages(Struct, frozen=True, rename="kebab"):
     """The faults (`outages`) that reach into a range, and the `incidents` that they form. Both have the newest first.
 
-    `events`: windows, reboots and configuration changes. Releases before 0.7 return no `incidents`.
-    Nothing was recorded in the `gaps`. In `only-causes`, an older release recorded no impact and no other problems.
+    `events`: windows, reboots and configuration changes.
+    Nothing was recorded in the `gaps`. In `only-causes`, no impact and no other problems were recorded.
     Deliveries may be missing in `delivery-gaps`. `cut`: faults that had ended by this time are left out because of
     the limit. `names`: labels of LUNs by WWID. `trouble`, `unknown` and `unseen` are as in the history.
     """
@@ -149,7 +149,7 @@ class Wanted(Struct, frozen=True):
 
 def of_episode(episode: Episode, named: int = 3) -> Outage:
     """Return an episode with counts in the place of long lists."""
-    return Outage(
+    outage = Outage(
         episode.id,
         "cause" if episode.is_cause else "problem",
         episode.title,
@@ -168,6 +168,21 @@ def of_episode(episode: Episode, named: int = 3) -> Outage:
         alert_delay=episode.alerting.delay if episode.alerting else None,
         part_of=episode.part_of,
         events=episode.events,
+    )
+    return _as_cause(outage, episode) if episode.states else outage
+
+
+def _as_cause(outage: Outage, episode: Episode) -> Outage:
+    """Return an outage with the title of its beginning, unless it became planned or unplanned later."""
+    first = episode.states[0]
+    is_planned = first.tag == PLANNED
+    if episode.is_bare:
+        outage = replace(outage, severity="info" if is_planned else None)
+    return replace(
+        outage,
+        title=first.title if is_planned == (outage.severity == "info") else outage.title,
+        unresolved=episode.unresolved or (outage.unresolved if episode.end else None),
+        simulated=first.tag == SIMULATED,
     )
 
 
@@ -196,24 +211,6 @@ def _harm(episode: Episode, named: int) -> Iterator[PastHarm]:
             severity = episode.severity if kind in AS_THEIR_PROBLEM else usual_severity
             yield PastHarm(kind, text, severity, hit.start, hit.end, tuple(in_order(hit.nodes)), *luns, *of_guests)
         worse.append(hit)
-
-
-def of_cause(cause: Entry, recorded: Outage | None) -> Outage:
-    """Return a cause with what was `recorded` of its harm."""
-    name, is_planned = cause.cause or "", cause.tag == "planned"
-    end = None if cause.seconds is None else cause.time + cause.seconds
-    known = recorded or Outage(name, "cause", cause.text, 0, 0, cause.nodes, name, 0, "info" if is_planned else None)
-    title = cause.text if is_planned == (known.severity == "info") else known.title
-    unresolved = cause.unresolved or (known.unresolved if end else None)
-    return replace(
-        known,
-        title=title,
-        start=cause.time,
-        end=end,
-        shown_until=end,
-        unresolved=unresolved,
-        simulated=cause.tag == SIMULATED,
-    )
 
 
 class Narrowing(dict[str, bool]):
@@ -326,7 +323,7 @@ def unannounced(found: Outages, record: Deliveries, now: int) -> tuple[Span, ...
 def _reason_now(outage: Outage, now: int) -> NoAlertReason | None:
     if outage.no_alert_reason:
         return outage.no_alert_reason
-    if outage.muted:  # release 0.5 recorded only this
+    if outage.muted:  # an episode can lack its `alerting`
         return "muted"
     if (
         outage.end is None

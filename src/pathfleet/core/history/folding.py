@@ -1,6 +1,6 @@
 """Fold single changes: a cause or a maintenance window is one entry, with the changes that it explains.
 
-The module has the name of the released option `--incidents`. `incidents/` groups these causes into incidents.
+This is the option `--incidents` of the changes. `incidents/` groups whole faults into incidents.
 """
 
 from __future__ import annotations
@@ -17,11 +17,12 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core.history.changes import Entry
+from pathfleet.core.history.episodes import PLANNED
 
 #: Path checkers and sessions notice a failure or a repair within this time of each other.
 _NEAR_SECONDS: Final = 40
 #: Paths return within this time after a repair.
-_RETURN_SECONDS: Final = 10
+RETURN_SECONDS: Final = 10
 #: Nodes read their connections once a second, so a cause can be seen this long after its paths failed.
 _LATE_SECONDS: Final = 3
 #: More incidents of one cause are one entry.
@@ -51,19 +52,9 @@ def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = (
     return sorted((*rest, *_merged(unplanned, _APART), *map(of_window, planned)), key=lambda each: -each.time)
 
 
-def whole_causes(changes: Iterable[Entry]) -> list[Entry]:
-    """Return each cause once from its beginning to its end, whatever states it had. Both have the oldest first."""
-    lasting, ends = set[str | None](), []
-    for change in changes:
-        if not (change.before and change.after and change.cause in lasting):
-            ends.append(change)
-        (lasting.add if change.after else lasting.discard)(change.cause)
-    return _without_leftovers([cause for cause in _paired(ends) if cause.after])
-
-
 def _without_leftovers(causes: Sequence[Entry]) -> list[Entry]:
     longer = sorted((cause for cause in causes if (cause.seconds or 0) >= SETTLE_SECONDS), key=_end)
-    return [cause for cause in causes if not _is_left_by_repair(cause, longer)]
+    return [cause for cause in causes if not is_left_by_repair(cause, longer)]
 
 
 def _paired(changes: Iterable[Entry]) -> list[Entry]:
@@ -104,11 +95,14 @@ def _concerns(cause: Entry, change: Entry) -> bool:
     return has_luns and {*change.nodes}.issubset(cause.nodes)
 
 
-def _is_left_by_repair(cause: Entry, longer: Sequence[Entry]) -> bool:
-    """Return whether a cause was found only for a moment, while the paths of a longer one returned."""
+def is_left_by_repair(cause: Entry, longer: Sequence[Entry]) -> bool:
+    """Return whether a cause was found only for a moment, while the paths of a longer one returned.
+
+    `longer` has causes that settled, in the order of their ends.
+    """
     if cause.seconds is None or cause.seconds >= SETTLE_SECONDS:
         return False
-    low, high = (bisect_left(longer, time, key=_end) for time in (cause.time - _RETURN_SECONDS, _end(cause) + 1))
+    low, high = (bisect_left(longer, time, key=_end) for time in (cause.time - RETURN_SECONDS, _end(cause) + 1))
     repaired = (other for other in longer[low:high] if other.time < cause.time)
     return {node for each in repaired for node in each.nodes}.issuperset(cause.nodes or [""])
 
@@ -130,7 +124,7 @@ def _includes(window: MaintenanceWindow, cause: Entry) -> bool:
     """Return whether a cause is planned from start to end. One that outlasts the expiry is an incident."""
     end = math.inf if window.state == "active" else min(window.until, window.ended or math.inf)
     is_within = window.start - _NEAR_SECONDS <= cause.time and _end(cause) <= end + _NEAR_SECONDS
-    return is_within and cause.tag == "planned"
+    return is_within and cause.tag == PLANNED
 
 
 def _explains(cause: Entry, change: Entry) -> bool:

@@ -12,7 +12,7 @@ from typing import Final, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.history.changes import CopiedEntry, Copy
+from pathfleet.core.history.changes import Copy
 from pathfleet.core.history.episodes import STORE, Episode, Span
 from pathfleet.core.history.faults import uncovered, within
 
@@ -88,59 +88,6 @@ def window_for(gap: Gap, covered: Span, entry_times: Collection[int], written_un
     return (start, end) if is_quiet or latest_end < written_until else None
 
 
-class OwnCause(Struct, frozen=True):
-    """This node's entries about one cause: those `inside` a window, and the `following` one.
-
-    `resumed`: when the gap ended, which is after a window that fills only its first part.
-    """
-
-    is_open_before: bool
-    inside: Sequence[CopiedEntry]
-    is_open_after: bool
-    following: CopiedEntry | None
-    resumed: int
-
-
-def merged_cause(own: OwnCause, of_peer: Sequence[CopiedEntry], window: Span, covered_until: int) -> list[CopiedEntry]:
-    """Return the entries that replace `own`, so that beginnings and ends still alternate.
-
-    `of_peer` has the peer's entries from the start of the window on, at least one of them inside it.
-    """
-    start, end = window
-    entries = [entry for entry in of_peer if entry.time <= end]
-    first, last = entries[0], entries[-1]
-    if own.is_open_before and not first.change.before:
-        is_same_outage = first.time <= start + _SKEW_SECONDS
-        entries = entries[1:] if is_same_outage else [_unseen_end(first, start), *entries]
-    elif first.change.before and not own.is_open_before:
-        entries.insert(0, beginning(first, start))
-    following = [own.following] if own.following else []
-    if bool(last.change.after) == own.is_open_after:
-        return entries + following
-    if own.is_open_after and own.resumed > end:
-        if own.following and not own.following.change.after and own.following.time <= own.resumed + _SKEW_SECONDS:
-            return entries  # this node only found it gone
-        return [*entries, beginning(last, own.resumed), *following]
-    if own.is_open_after:
-        returns = [entry for entry in own.inside if not entry.change.before and entry.time >= last.time]
-        return (entries + returns[-1:] if returns else entries[:-1]) + following
-    ending = next((entry for entry in of_peer if end < entry.time <= covered_until and not entry.change.after), None)
-    if own.following and own.following.time < (ending.time if ending else covered_until):
-        return entries  # this node saw the same beginning later
-    return [*entries, ending or _unseen_end(last, end), *following]
-
-
-def _unseen_end(entry: CopiedEntry, time: int) -> CopiedEntry:
-    change = replace(entry.change, before=entry.change.after, after=None, unresolved="unseen")
-    return replace(entry, time=time, change=change)
-
-
-def beginning(entry: CopiedEntry, time: int) -> CopiedEntry:
-    """Return a beginning for the cause of another entry."""
-    state = entry.change.before or entry.change.after
-    return replace(entry, time=time, change=replace(entry.change, before=None, after=state, unresolved=None))
-
-
 def seen_episodes(copy: Copy, covered: Span, window: Span) -> list[Episode]:
     """Return the peer's episodes that reach into a window, without the parts in gaps of its own."""
     (first, last), (covered_from, covered_until) = window, covered
@@ -158,19 +105,22 @@ def seen_episodes(copy: Copy, covered: Span, window: Span) -> list[Episode]:
     return episodes
 
 
-def merged_episodes(own: Sequence[Episode], of_peer: Iterable[Episode], window: Span) -> list[Episode]:
-    """Return the episodes of one problem from both nodes. Only one that this node still follows stays open."""
+def merged_episodes(own: Sequence[Episode], of_peer: Iterable[Episode], window: Span, resumed: int) -> list[Episode]:
+    """Return the episodes of one problem from both nodes. Only one that this node still follows stays open.
+
+    `resumed`: when the gap ended, which is after a window that fills only its first part.
+    """
     episodes = [*of_peer]
     for episode in own:
         same_time = sorted((other for other in episodes if _overlap(episode, other)), key=lambda other: other.start)
         episodes = [other for other in episodes if other not in same_time]
-        episodes += _extended(same_time, episode, window) if same_time else [episode]
+        episodes += _extended(same_time, episode, window, resumed) if same_time else [episode]
     if any(episode.end is None for episode in own):
         return episodes
     return [episode if episode.end else _until(episode, window[1]) for episode in episodes]
 
 
-def _extended(of_peer: Sequence[Episode], own: Episode, window: Span) -> list[Episode]:
+def _extended(of_peer: Sequence[Episode], own: Episode, window: Span, resumed: int) -> list[Episode]:
     """Return the peer's episodes with the parts of an own one that lie outside the window."""
     first, last = window
     episodes = [*of_peer]
@@ -181,7 +131,8 @@ def _extended(of_peer: Sequence[Episode], own: Episode, window: Span) -> list[Ep
         return episodes
     latest = episodes[-1]
     if latest.end is not None and latest.end < last:
-        return [*episodes, _since(own, last)]
+        was_found_gone = own.end is not None and own.end <= resumed + _SKEW_SECONDS
+        return episodes if was_found_gone else [*episodes, _since(own, max(last, resumed))]
     return [*episodes[:-1], latest.continued(_since(own, last))]
 
 
@@ -192,9 +143,13 @@ def _overlap(one: Episode, other: Episode) -> bool:
 
 def _since(episode: Episode, start: int) -> Episode:
     hits = {kind: hit for kind, hit in episode.hits.items() if hit.end is None or hit.end >= start}
-    return replace(episode, hits=hits).with_corrected_times(lambda time: max(time, start))
+    earlier = [state for state in episode.states if state.since <= start]
+    states = (*earlier[-1:], *episode.states[len(earlier) :])
+    return replace(episode, hits=hits, states=states).with_corrected_times(lambda time: max(time, start))
 
 
 def _until(episode: Episode, end: int) -> Episode:
     hits = {kind: hit for kind, hit in episode.hits.items() if hit.start <= end}
-    return replace(episode, hits=hits, is_end_unseen=True).with_corrected_times(lambda time: min(time, end)).ended(end)
+    states = (*episode.states[:1], *(state for state in episode.states[1:] if state.since <= end))
+    cut = replace(episode, hits=hits, states=states, is_end_unseen=True, unresolved="unseen")
+    return cut.with_corrected_times(lambda time: min(time, end)).ended(end)

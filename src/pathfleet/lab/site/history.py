@@ -11,18 +11,16 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.agent.history import faults, tables
-from pathfleet.agent.history.recorder import NAME
+from pathfleet.agent.history.recorder import history_file
 from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.fabric.model.ids import CauseId
 from pathfleet.core.history.changes import SIMULATED, Change, grouped
-from pathfleet.core.history.episodes import Episode
+from pathfleet.core.history.episodes import CauseState, Episode
 from pathfleet.core.history.hits import Hit
 from pathfleet.core.maps.health import health_of
 from pathfleet.core.report.users import GUEST
 from pathfleet.lab.fabric.san import San
 from pathfleet.lab.site.story import PAST_SECONDS, Incident
 from pathfleet.lab.storage.lvm import Groups, Tools
-from pathfleet.store.sqlite.database import SQLiteFile
 
 #: By severity, the route of a notification and its delay in seconds.
 _ROUTES: Final = {"warning": ("storage-team", 120), "error": ("on-call", 12)}
@@ -36,14 +34,11 @@ def write_history(state_directory: Path, san: San, incidents: Sequence[Incident]
         ids, start = tables.Ids(db), now - PAST_SECONDS
         tables.add_start(ids, start, Change("gap", "the simulated past starts", tag=SIMULATED))
         for incident in incidents:
-            episode = _episode(san, incident)
-            _add_cause(ids, incident, episode)
+            faults.add(db, [_episode(san, incident)], [(start, now)])
             for group in grouped(_lun_changes(san, incident)):
                 tables.add(ids, group.time, group.change, group.nodes, group.luns)
-            faults.add(db, [episode], [(start, now)])
 
-    path = state_directory / NAME
-    with closing(SQLiteFile(path, tables.SCHEMA, version=tables.VERSION, read_only=False, patience_seconds=1)) as file:
+    with closing(history_file(state_directory, patience_seconds=1)) as file:
         file.write(fill, kept=False)
 
 
@@ -73,10 +68,12 @@ def _episode(san: San, incident: Incident) -> Episode:
             if user.kind == GUEST:
                 guests[user.name, node] = user.luns
     hit = Hit.of(incident.start, incident.end, luns, guests)
+    title = _marked(incident.title)
+    state = CauseState(incident.start, incident.state, title, SIMULATED, incident.nodes, hit.luns, incident.ports)
     return Episode(
         id=incident.cause,
         is_cause=True,
-        title=_marked(incident.title),
+        title=title,
         severity=incident.severity,
         alert=incident.cause,
         start=incident.start,
@@ -84,15 +81,8 @@ def _episode(san: San, incident: Incident) -> Episode:
         nodes=hit.nodes,
         luns=frozenset(hit.luns),
         hits={incident.harm: hit},
+        states=(state,),
     )
-
-
-def _add_cause(ids: tables.Ids, incident: Incident, episode: Episode) -> None:
-    names = incident.cause, CauseId.parse(incident.cause).subject, *incident.ports
-    about = incident.nodes, sorted(episode.luns), names
-    change = Change("cause", episode.title, cause=incident.cause, tag=SIMULATED)
-    tables.add(ids, incident.start, replace(change, after=incident.state), *about)
-    tables.add(ids, incident.end, replace(change, before=incident.state), *about)
 
 
 def _lun_changes(san: San, incident: Incident) -> Iterator[tuple[int, str, str, Change]]:

@@ -1,6 +1,5 @@
 """Code decides by kinds. Sentences that releases 0.3 and 0.4 test keep their wording, which `older` has copies of."""
 
-import msgspec
 import pytest
 from msgspec.structs import replace
 
@@ -111,7 +110,7 @@ def test_the_name_of_a_file_does_not_excuse_a_failed_listing(file):
     assert trouble("bash: multipath: command not found\n") is None
 
 
-def test_older_releases_understand_changes_in_the_history():
+def test_changes_in_the_history_have_their_tags():
     plain, flagged = (history.of_cell(Cell(State.OPTIMAL, 2, 2, "", flags)) for flags in ((), ("marginal",)))
     up, down = history.of_head(NodeHead("a", True, "running")), history.of_head(NodeHead("a", False, "unknown"))
     changes = [
@@ -121,9 +120,6 @@ def test_older_releases_understand_changes_in_the_history():
         *history.node_changes(up, down),
     ]
     assert [change.tag for change in changes] == ["", "flags", "flags", "presence", "presence"]
-    for change in changes:
-        stored = {key: value for key, value in msgspec.to_builtins(change).items() if key != "tag"}
-        assert msgspec.convert(stored, history.Change) == change
 
 
 @pytest.mark.parametrize(

@@ -80,21 +80,6 @@ def without_users(text: str, users: Sequence[AffectedUser] = ()) -> str:
     return f"{before}." if found else text
 
 
-def history_tag(kind: str, text: str) -> str:
-    """Return the tag of a change in the history."""
-    if kind == "lun" and re.search("(^|; )(now|no longer) ", text):
-        return "flags"
-    if kind == "cause" and text.startswith("Maintenance: "):
-        return "planned"
-    return "presence" if kind == "node" and text in ("", "multipathd") else ""
-
-
-def gap_seconds(text: str) -> int:
-    """Return the longest time that a gap in the history can have lasted. Its text is rounded down."""
-    found = re.search(r"([0-9]{1,12}) (s|min|h|d)( ahead)?$", text)
-    return (int(found[1]) + 1) * {"s": 1, "min": 60, "h": 3600, "d": 86400}[found[2]] - 1 if found else 0
-
-
 def is_unclear(why: str) -> bool:
     """Return whether a file of the boot was read, so that another capture does not help."""
     return why.endswith(("is not understood", "has no valid node.startup", "than its path", "to another program"))

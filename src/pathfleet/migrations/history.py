@@ -1,0 +1,208 @@
+"""The history of earlier releases: their file, and the pages that a node with 0.7 sends and needs.
+
+Version 1 of the file, which 0.2 to 0.7 write, has a cause twice. Its entries have its times, and `present` has it
+while it lasts. From 0.5 on, it also has an episode without `states` for each time that `status` showed it. Up to 0.4,
+a change has neither `tag` nor `missed`.
+"""
+
+from __future__ import annotations
+
+import re
+import zlib
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from functools import reduce
+from sqlite3 import Connection
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from pathfleet.core.fabric.model.ids import CauseId
+from pathfleet.core.history.changes import CLOCK, Change, CopiedEntry, Copy, Present, entries_of
+from pathfleet.core.history.episodes import PLANNED, STORE, CauseState, Episode
+from pathfleet.core.history.faults import of_episode
+
+_VERSION: Final = 2
+#: Version 1 made these tables at their first use.
+_TABLES: Final = (
+    (
+        "CREATE TABLE IF NOT EXISTS episode_1"
+        " (id TEXT, start INTEGER, end INTEGER, is_cause INTEGER, brief BLOB, whole BLOB, UNIQUE (id, start))"
+    ),
+    "CREATE INDEX IF NOT EXISTS episode_1_end ON episode_1 (end, start, id, is_cause)",
+    "CREATE TABLE IF NOT EXISTS watched_1 (start INTEGER PRIMARY KEY, end INTEGER)",
+    "CREATE TABLE IF NOT EXISTS copied_1 (start INTEGER, end INTEGER)",
+)
+#: The end of an episode that lasts.
+_OPEN: Final = 1 << 62
+#: The bits of an entry's id after its time.
+_NUMBERS: Final = 16
+_UNITS: Final = {"s": 1, "min": 60, "h": 3600, "d": 86400}
+#: The node of a cause in `present`.
+_NO_NODE: Final = [""]
+
+
+def is_due(db: Connection) -> bool:
+    """Return whether a file has an earlier format."""
+    return bool(db.execute("PRAGMA user_version").fetchone()[0] < _VERSION)
+
+
+def migrate(db: Connection) -> None:
+    """Bring a file to version 2. The entries of causes stay as they are."""
+    if not is_due(db):
+        return
+    for statement in _TABLES:
+        db.execute(statement)
+    untagged = db.execute("SELECT id, change FROM entry WHERE json_extract(change, '$.tag') IS NULL").fetchall()
+    for number, text in untagged:
+        change = msgspec.json.encode(_tagged(msgspec.json.decode(text, type=Change)))
+        db.execute("UPDATE entry SET change = ? WHERE id = ?", (change.decode(), number))
+    _join_causes(db)
+    db.execute("DELETE FROM present WHERE node = 0")
+    db.execute(f"PRAGMA user_version = {_VERSION}")
+
+
+def current_page(page: Copy) -> Copy:
+    """Return a page of another node's history in the current form."""
+    lasting = {name for facts in page.present or () if facts.nodes == _NO_NODE for name in facts.luns}
+    if page.present:
+        page = replace(page, present=[facts for facts in page.present if facts.nodes != _NO_NODE])
+    if any(episode.states for episode in page.episodes):
+        return page
+    entries = defaultdict[str, list[CopiedEntry]](list)
+    for entry in page.entries:
+        if entry.change.cause:
+            entries[entry.change.cause].append(entry)
+    episodes = [episode for episode in page.episodes if not episode.is_cause]
+    shown = [episode for episode in page.episodes if episode.is_cause]
+    for cause in sorted({*entries, *(episode.id for episode in shown)}):
+        own = [episode for episode in shown if episode.id == cause]
+        episodes += _joined(cause, entries[cause], own, is_lasting=cause in lasting)
+    return replace(
+        page,
+        entries=[replace(entry, change=_with_length(entry.change)) for entry in page.entries],
+        episodes=sorted(episodes, key=_end),
+    )
+
+
+def with_open_causes(page: Copy) -> Copy:
+    """Return a page with its open causes in `present`, without which 0.7 would never end them."""
+    if page.present is None:
+        return page
+    causes = [episode for episode in page.episodes if episode.states and episode.end is None]
+    facts = [Present(msgspec.json.encode(entries_of(cause)[-1].change), [cause.id], _NO_NODE) for cause in causes]
+    return replace(page, present=[*page.present, *facts])
+
+
+def _tagged(change: Change) -> Change:
+    """Return a change of 0.4 or older with the fields that follow from its text."""
+    if change.kind == "lun" and re.search("(^|; )(now|no longer) ", change.text):
+        return replace(change, tag="flags")
+    if change.kind == "cause" and change.text.startswith("Maintenance: "):
+        return replace(change, tag=PLANNED)
+    if change.kind == "node" and change.text in ("", "multipathd"):
+        return replace(change, tag="presence")
+    return _with_length(change)
+
+
+def _with_length(change: Change) -> Change:
+    """Return a gap of 0.4 or older with the longest time that fits its text, which is rounded down."""
+    if change.kind != "gap" or change.missed is not None:
+        return change
+    length = re.search(r"([0-9]{1,12}) (s|min|h|d)( ahead)?$", change.text)
+    if length is None:
+        return change
+    seconds = (int(length[1]) + 1) * _UNITS[length[2]] - 1
+    return replace(change, missed=seconds, tag=CLOCK if length[3] else "")
+
+
+def _join_causes(db: Connection) -> None:
+    """Replace the episodes of each cause in a file."""
+    names = {0: "", **dict(db.execute("SELECT id, text FROM name"))}
+    lasting = {names[number] for (number,) in db.execute("SELECT lun FROM present WHERE node = 0")}
+    entries = defaultdict[str, list[CopiedEntry]](list)
+    query = "SELECT * FROM entry WHERE json_extract(change, '$.cause') IS NOT NULL ORDER BY id"
+    for number, text, concerned in db.execute(query):
+        change = msgspec.json.decode(text, type=Change)
+        about = [[names[name] for name in group] for group in msgspec.json.decode(concerned, type=list[list[int]])]
+        entries[change.cause or ""].append(CopiedEntry(number >> _NUMBERS, change, about))
+    with_episodes = {cause for (cause,) in db.execute("SELECT id FROM episode_1 WHERE is_cause")}
+    for cause in sorted({*entries, *with_episodes}):
+        episodes = _joined(cause, entries[cause], _shown(db, cause), is_lasting=cause in lasting)
+        db.execute("DELETE FROM episode_1 WHERE id = ? AND is_cause", (cause,))
+        for episode in episodes:
+            contents = msgspec.json.encode(of_episode(episode)), zlib.compress(msgspec.json.encode(episode), 1)
+            values = cause, episode.start, _end(episode), episode.is_cause, *contents
+            db.execute("INSERT OR REPLACE INTO episode_1 VALUES (?, ?, ?, ?, ?, ?)", values)
+
+
+def _shown(db: Connection, cause: str) -> list[Episode]:
+    """Return the episodes of a cause in a file. A damaged one keeps only its times."""
+    episodes = []
+    query = "SELECT start, end, CAST(whole AS BLOB) FROM episode_1 WHERE id = ? AND is_cause ORDER BY start"
+    for start, end, packed in db.execute(query, (cause,)):
+        try:
+            episodes.append(msgspec.json.decode(zlib.decompress(packed or b""), type=Episode))
+        except (zlib.error, msgspec.DecodeError, UnicodeDecodeError):
+            bare = Episode.of_cause(cause, CauseState(start, "down", cause))
+            episodes.append(replace(bare, end=None if end == _OPEN else end, states=()))
+    return episodes
+
+
+def _joined(
+    cause: str, entries: Sequence[CopiedEntry], shown: Sequence[Episode], *, is_lasting: bool
+) -> list[Episode]:
+    """Return one episode for each time that a cause lasted, with the impact of the times that it was `shown`.
+
+    Its beginning can have expired, or be on an earlier page. Then its first episode has the only known start.
+    """
+    causes = _paired(cause, entries, min((episode.start for episode in shown), default=_OPEN))
+    if cause == STORE:
+        return _store_failures(causes, shown)
+    if is_lasting and shown and not entries:
+        causes = [Episode.of_cause(cause, shown[0].with_guessed_state().states[0])]
+    joined = []
+    for whole in causes:
+        first = bisect_left(shown, whole.start, key=_end)
+        overlapping = filter(whole.overlaps, shown[first : bisect_left(shown, _end(whole), key=_end) + 1])
+        joined.append(reduce(Episode.with_impact_of, overlapping, whole))
+    return joined
+
+
+def _end(episode: Episode) -> int:
+    return episode.end or _OPEN
+
+
+def _store_failures(causes: Sequence[Episode], shown: Sequence[Episode]) -> list[Episode]:
+    """Return the failures of the store. Their episodes have the true times, and get the states from the entries."""
+    failures = [cause for cause in causes if not any(map(cause.overlaps, shown))]
+    for episode in shown:
+        states = next((cause.states for cause in causes if cause.overlaps(episode)), ())
+        failures.append(replace(episode, is_cause=bool(states), states=states))
+    return failures
+
+
+def _paired(cause: str, entries: Iterable[CopiedEntry], first_shown: int) -> list[Episode]:
+    """Return a bare episode from each beginning to its end."""
+    episodes: list[Episode] = []
+    for entry in entries:
+        change = entry.change
+        if change.before and not episodes:
+            episodes.append(Episode.of_cause(cause, _state(entry, min(first_shown, entry.time), change.before)))
+        is_open = bool(episodes) and episodes[-1].end is None
+        if change.after:
+            later = Episode.of_cause(cause, _state(entry, entry.time, change.after))
+            episodes.append(episodes.pop().continued(later) if is_open else later)
+        elif is_open:
+            episodes[-1] = replace(episodes[-1].ended(entry.time), unresolved=change.unresolved)
+    return episodes
+
+
+def _state(entry: CopiedEntry, since: int, word: str) -> CauseState:
+    """Return the state of an entry, whose names are its nodes, its LUNs, and its id and subject before its ports."""
+    nodes, luns, names = entry.about
+    cause = entry.change.cause or ""
+    ports = [name for name in names if name not in (cause, CauseId.parse(cause).subject)]
+    return CauseState(since, word, entry.change.text, entry.change.tag, tuple(nodes), tuple(luns), tuple(ports))
