@@ -36,8 +36,7 @@ from pathfleet.agent.traffic.recorder import IoRecorder
 from pathfleet.agent.use.publisher import Reader, publish_users
 from pathfleet.agent.use.removals import release_unused
 from pathfleet.agent.use.unmounts import follow_unmounts
-from pathfleet.api.alerts.operations import elsewhere
-from pathfleet.api.alerts.without_store import ask_permit
+from pathfleet.api.alerts.operations import ask_permit, elsewhere
 from pathfleet.api.client.exchange import transport_errors
 from pathfleet.api.client.forward import Peers
 from pathfleet.api.client.relay import Relay

@@ -32,7 +32,7 @@ class Cluster:
         await asyncio.sleep(seconds)
         seen = await live.look(self.store)
         status = seen.document()
-        return status, verdict(status).line.split()[1], {each.kind for each in Conditions(self.store, seen).current()}
+        return status, verdict(status).line.split()[1], {each.kind for each in Conditions(seen).current()}
 
     async def command(self, *words):
         return await timelapse.beside(lambda: run("--config", str(self.demo.settings_file("pve1")), *words))

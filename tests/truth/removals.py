@@ -417,7 +417,7 @@ class Removals:
         self._outcome.log += [step] if step else []
         await self._cluster.after(seconds, examines=False)
         shown = self._shown()
-        alerts = {condition.id for condition in Conditions(self._cluster.store, self._cluster.live).current()}
+        alerts = {condition.id for condition in Conditions(self._cluster.live).current()}
         for vm in self._guests:
             if vm in self._half_done and not (vm in shown and shown[vm].plugin != "OK" and shown[vm].id in alerts):
                 self._violated("hidden work", vm.disk)

@@ -6,9 +6,10 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.alerts.conditions import Conditions
 from pathfleet.core.alerts.conditions import heir
-from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.situation import Now
 from pathfleet.core.report.users import GUEST, MOUNT, User, Users
 from pathfleet.lab.fabric.faults import inflict, relieve
 
@@ -18,7 +19,7 @@ FAILS, QUEUES, RUNS_OUT = (f"[defaults]\nno_path_retry = {each}" for each in ('"
 
 
 def now(site):
-    found, successor = Conditions(site.store, site.live).current(), site.live.fabric.successor
+    found, successor = Conditions(site.live).current(), site.live.fabric.successor
     return Now(int(time.time()), found, MAIL, frozenset(), lambda former: heir(former, found, successor))
 
 
@@ -43,7 +44,7 @@ class Reader:
             found = now(self.site)
             self.began = {each.id: self.began.get(each.id, found.time) for each in found.conditions}
             conditions = tuple(replace(each, since=each.since or self.began[each.id]) for each in found.conditions)
-            view = Conditions(self.site.store, self.site.live)
+            view = Conditions(self.site.live)
             found = replace(found, conditions=conditions, routes=ROUTES, harm=view.harm, expected=view.expected)
             self.record = follow(self.record, replace(found, subjects=view.subjects, queue=view.queue))
 

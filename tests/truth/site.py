@@ -45,7 +45,7 @@ class Site:
     async def passes(self, *pauses):
         for pause in pauses or (1, 10, 25, 35):
             await self.cluster.after(pause)
-            self.alerts |= {(each.id, each.severity) for each in Conditions(self.store, self.live).current()}
+            self.alerts |= {(each.id, each.severity) for each in Conditions(self.live).current()}
 
     async def breaks(self, *names):
         for name in names:

@@ -33,7 +33,7 @@ async def test_a_message_states_the_harm_then_each_cause_with_its_first_step(sit
     for name in ("switch-a", "cable:pve3-hba1"):
         inflict(site.cluster.san, "break", name)
     await site.cluster.after(1, 1, 11)
-    (message,) = follow(Record(), replace(now(site), harm=Conditions(site.store, site.live).harm)).messages
+    (message,) = follow(Record(), replace(now(site), harm=Conditions(site.live).harm)).messages
     error, *_, switch, step, port, warning = message.text.partition("\n\n")[0].splitlines()
     assert error.startswith("pve3 has no path to 2 LUNs")
     assert (switch, step) == ("Cause: Switch 1 of fabric A is down (y5c).", "First step: check its power and its log.")

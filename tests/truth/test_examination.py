@@ -96,7 +96,7 @@ async def test_a_change_without_any_sign_is_found_within_a_minute_and_the_value_
     assert (await cluster.store.values("pve1"))[examination.KEY] == before
     inflict(cluster.san, "reuse", "vm1")
     assert (await cluster.after(TURN_SECONDS + SECOND_LOOK_SECONDS))[1:] == ("CRITICAL", {"path-of-another-lun"})
-    conditions = Conditions(cluster.store, await live.look(cluster.store)).current()
+    conditions = Conditions(await live.look(cluster.store)).current()
     (other,) = {lun.successor for lun in cluster.san.fabric.luns.values() if lun.successor}
     assert [condition.other_lun for condition in conditions] == [other]
 

@@ -55,7 +55,7 @@ async def _commands(directory):
         assert moves in await out("maintenance", "start", "pve2", "--for", "1h", "--reason", "kernel", code=2)
         inflict(demo.san, "break", "pve3")
         await asyncio.sleep(120)
-        told = [condition.guests for condition in Conditions(store, await live.look(store)).current()]
+        told = [condition.guests for condition in Conditions(await live.look(store)).current()]
         assert "Guests in its last report: VM 103 (wiki)." in told
         assert (await out("status", "wiki")).startswith("VM 103 (wiki) on pve3: unknown")
         await out("name", "set", mail["luns"][0]["wwid"], "wiki")

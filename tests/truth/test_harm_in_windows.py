@@ -155,7 +155,7 @@ async def test_a_stall_on_the_other_controller_stops_the_work(site):
     assert actions(site) == {"stop the work"}
     (window,) = site.live.fabric.planned.windows
     assert "do not answer" in site.live.fabric.impact(window.components).reason
-    (page,) = Conditions(site.store, site.live).current()
+    (page,) = Conditions(site.live).current()
     assert page.remedy.startswith(f"Maintenance of {window.subject} is not safe now. Stop the work")
 
 

@@ -123,9 +123,9 @@ async def test_a_new_label_changes_only_the_words_of_an_alert(site):
     lun = site.cluster.san.topology.luns[0]
     inflict(site.cluster.san, "unmap", lun.name, "pve2")
     await site.passes()
-    (before,) = Conditions(site.store, site.live).current()
+    (before,) = Conditions(site.live).current()
     await used(site, (users.GROUP, "vgdata", lun.wwid))
-    (after,) = Conditions(site.store, site.live).current()
+    (after,) = Conditions(site.live).current()
     assert "LUN vgdata " in after.title != before.title
     assert (after.id, after.remedy, after.marks) == (before.id, before.remedy, before.marks)
 
@@ -161,7 +161,7 @@ def test_no_lun_is_called_by_a_name_that_another_one_has_on_some_node(tmp_path):
             assert (await site.live.lun_status(expected[last])).wwid == last
             inflict(cluster.san, "unmap", "last")
             await site.passes()
-            titles = [alert.title for alert in Conditions(store, site.live).current()]
+            titles = [alert.title for alert in Conditions(site.live).current()]
             assert f"LUN {expected[last]} is not presented to any node" in titles
 
     timelapse.run(work())
@@ -176,7 +176,7 @@ async def test_a_broken_cable_has_the_given_names_and_needs_no_new_labels(site):
         patch.delattr(change, "clues_of")
         inflict(site.cluster.san, "break", "pve2-hba0")
         await site.passes(35, 35)
-    (alert,) = Conditions(site.store, site.live).current()
+    (alert,) = Conditions(site.live).current()
     assert alert.title == "pve2 host1 (fabric left): link is down"
     assert f"The WWPN of pve2 host1 is {port_name(port)}." in alert.remedy
     assert port_name(port).split(":") == [port[place : place + 2] for place in range(2, 18, 2)]

@@ -40,7 +40,7 @@ async def test_planned_losses_are_no_alert_between_two_writes_of_a_node(site):
     async def put_and_look(store, key, value):
         await put(store, key, value)
         await site.live.read()
-        site.alerts |= {(condition.id, key) for condition in Conditions(site.store, site.live).current()}
+        site.alerts |= {(condition.id, key) for condition in Conditions(site.live).current()}
 
     await site.start("fabric:A")
     with pytest.MonkeyPatch.context() as patch:

@@ -105,7 +105,7 @@ async def test_paths_are_down_as_soon_as_their_port_is_and_unknown_on_a_silent_n
     assert [each.text.partition(":")[0] for each in lun.harm] == [f"pve2 runs on half its paths to LUN {lun.label}"]
     down = next(each for each in lun.nodes[1].paths if each.state == "down")
     where = "switch 1 of " * bool(down.switches) + down.fabric.replace(":", " ")
-    assert f"Its cable leads to {where} (" in Conditions(site.store, site.live).current()[0].remedy
+    assert f"Its cable leads to {where} (" in Conditions(site.live).current()[0].remedy
     inflict(site.cluster.san, "agent", "pve3")
     await site.passes(35, 35, 35)
     lun, _ = await agreeing(site)
@@ -164,7 +164,7 @@ async def test_a_name_is_in_the_texts_and_changes_nothing_else(site):
     lun = next(each for each in site.cluster.san.topology.luns if first.wwid == each.wwid)
     inflict(site.cluster.san, "unmap", lun.name, "pve2")
     await site.passes()
-    status, alerts = site.live.document(), Conditions(site.store, site.live).current()
+    status, alerts = site.live.document(), Conditions(site.live).current()
     assert all("LUN fast `one`" in text for text in (status.problems[0].title, status.harm[0].text, alerts[0].title))
     assert not any("fast" in each.remedy + each.action for each in (*status.problems, *alerts))
 
@@ -263,7 +263,7 @@ def test_a_lun_that_came_after_a_failure_names_the_broken_part():
         assert f"last known there: VM 102 (mail); last reported as down: {port}" in status
         assert (await admin.problem("single-point-of-failure"))["detail"].endswith(port)
         async with open_store(f"sqlite://{admin.directory}/store/cluster.db") as store:
-            conditions = Conditions(store, await look(store)).current()
+            conditions = Conditions(await look(store)).current()
         assert {condition.id: condition.settled for condition in conditions} == {
             "report:pve2": True,
             weak["id"]: True,  # the reason is only likely, so it holds back no alert

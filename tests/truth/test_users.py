@@ -39,7 +39,7 @@ async def _failures(directory):
         async def alerts(*fault):
             inflict(demo.san, *fault)
             await asyncio.sleep(20)
-            return " ".join(each.effect for each in Conditions(store, await live.look(store)).current())
+            return " ".join(each.effect for each in Conditions(await live.look(store)).current())
 
         await asyncio.sleep(10)
         written = (await store.values("pve2"))[users.KEY]
@@ -141,7 +141,7 @@ async def _stopped(directory):
         assert [each.name for each in status.causes[0].stopped] == ["VM 200 (cold)"]
         assert status.causes[0].effect.endswith("Stopped VM 200 (cold) on pve1 cannot start.")
         assert status.harm[0].text.endswith("; cannot start: VM 200 (cold)")
-        assert "VM 200" in Conditions(store, seen).current()[0].effect
+        assert "VM 200" in Conditions(seen).current()[0].effect
         files["nodes/pve1/lxc/203.conf"] = None
         await seen.read_guests()
         assert "203.conf cannot be read" in seen.document().causes[0].stopped_unknown[0]

@@ -10,7 +10,8 @@ import pytest
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.alerts import record, routes
-from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.decision import follow
+from pathfleet.core.alerts.situation import Now
 from pathfleet.core.config.configuration import FILE
 from pathfleet.core.wire import wire
 from pathfleet.errors import StoreError
@@ -75,7 +76,7 @@ async def test_alerts_wait_longer_while_nodes_apply_a_new_configuration() -> Non
             digest = (await config_files.read(here.store)).wanted_digest if applied == configuration else "old"
             await here.store.put("multipath-apply", wire.stamp({"digest": digest, "error": None}, int(time.time())))
             conditions = here.service.alerts.conditions
-            await conditions.read()
+            await here.live.refresh()
             await until(lambda: (said := here.live.columns["a"].published.applied) and said.digest == digest)
             return {each.delay for each in conditions.current() if each.kind == "luns-failed"}
 

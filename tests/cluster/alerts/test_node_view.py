@@ -5,10 +5,11 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.alerts.node_view import OwnView, Sighting
 from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.record import Record, RouteState
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.situation import Now
 from pathfleet.core.doctor import mutes
 from tests.cluster.alert_node import ERP, NOW, SPARE, WEB, muting, san, values
 

@@ -8,10 +8,12 @@ from pathlib import Path
 import pytest
 
 from pathfleet.cluster.alerts.store_failure import OUTAGE_SECONDS, TURN_SECONDS, Elsewhere, Outage
-from pathfleet.core.alerts.decision import OVER_SECONDS, Now, follow
+from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.overview import entries
 from pathfleet.core.alerts.record import Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.situation import Now
+from pathfleet.core.alerts.state import OVER_SECONDS
 from pathfleet.system.alerts.deliver import NotDelivered, PartlyDelivered
 from tests.truth.timelapse import in_simulated_time
 

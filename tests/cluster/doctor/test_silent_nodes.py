@@ -88,7 +88,7 @@ async def test_a_node_that_falls_silent_later_has_its_own_line(site: ManyNodes) 
 
 
 async def test_they_share_a_message_and_only_the_one_that_returns_is_resolved(site: ManyNodes) -> None:
-    story, conditions = Story(), Conditions(site.store, site.live, wall_clock=lambda: site.now)
+    story, conditions = Story(), Conditions(site.live, wall_clock=lambda: site.now)
     story.time = site.now
     for without in (RACK, RACK[1:]):
         for _ in range(6):

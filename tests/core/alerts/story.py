@@ -5,9 +5,10 @@ from __future__ import annotations
 from typing import Any
 
 from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.situation import Now
 
 SWITCH = Condition(
     "switch:A/1", "switch", "warning", "Switch 1 is down", "Half the paths.", "Check it.", delay=120, down="Switch 1"

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.clock_outliers import is_outlier
+from pathfleet.core.alerts.senders import is_outlier
 from pathfleet.core.matrix.column import Column, Published
 from pathfleet.core.report.fabric import FabricReport
 

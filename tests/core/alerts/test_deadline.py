@@ -13,11 +13,12 @@ from pathfleet.core.alerts.deadline import (
     undelivered_outages,
     with_places,
 )
-from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.outbox import due, refused
 from pathfleet.core.alerts.record import Alert, Item, Message, Record
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.situation import Now
 from pathfleet.core.report.examination import mark, marks
 
 ROUTES = {"mail": Route("mailto://z"), "pager": Route("x://y", only_errors=True)}

@@ -8,8 +8,8 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.decision import OVER_SECONDS
 from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
+from pathfleet.core.alerts.state import OVER_SECONDS
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
 
 

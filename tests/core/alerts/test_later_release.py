@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.later_release import later_senders
+from pathfleet.core.alerts.senders import later_senders
 from pathfleet.core.view.view import View
 from tests.cluster.alert_node import NOW, values
 

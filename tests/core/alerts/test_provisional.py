@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.impact import Impact
-from pathfleet.core.alerts.provisional import explained_by, outdated, unused_key
+from pathfleet.core.alerts.news import explained_by, outdated_errors, unused_key
 from pathfleet.core.alerts.record import Alert, Item
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.report.examination import mark, marks
@@ -37,11 +37,11 @@ GUESS = outage("first", overdue=["vm"], settled=False)
     ],
 )
 def test_only_a_recent_outage_can_get_a_better_cause(alert, now, may_change):
-    assert ("first" in outdated({"first": alert}, {}, now)) == may_change
+    assert ("first" in outdated_errors({"first": alert}, {}, now)) == may_change
 
 
 def test_a_cause_that_is_still_found_is_not_replaced():
-    assert outdated({"first": PROVISIONAL}, {"first": GUESS}, 1030) == {}
+    assert outdated_errors({"first": PROVISIONAL}, {"first": GUESS}, 1030) == {}
 
 
 @pytest.mark.parametrize(

@@ -11,10 +11,11 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts import outbox, record, routes
 from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.overview import overview
 from pathfleet.core.alerts.record import Alert, Item, Message, Record, Refusal, RouteState
 from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
+from pathfleet.core.alerts.situation import Now
 from pathfleet.core.alerts.text.length import Outline
 from pathfleet.errors import Malformed
 from pathfleet.store import FILE_LIMIT

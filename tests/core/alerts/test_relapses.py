@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.decision import with_relapses
 from pathfleet.core.alerts.record import Alert, Item, Record
-from pathfleet.core.alerts.relapses import noted
 from pathfleet.core.alerts.routes import PROXMOX, Route
 from pathfleet.core.alerts.situation import Now
 
@@ -17,7 +17,7 @@ DEGRADED = replace(FAILED, id="luns-degraded:W", kind="luns-degraded", severity=
 def is_left_to_proxmox(steps, **alerts):
     record = Record(alerts)
     for conditions in steps:
-        record, now = noted(record, replace(NOW, conditions=tuple(conditions)))
+        record, now = with_relapses(record, replace(NOW, conditions=tuple(conditions)))
     return now.conditions[-1].by_proxmox
 
 
@@ -57,4 +57,4 @@ def test_a_moment_of_health_does_not_count_while_the_alert_is_open(kind, is_left
     ],
 )
 def test_failures_take_no_room_in_the_record_unless_proxmox_sends_them(changes):
-    assert noted(Record(), replace(NOW, conditions=(FAILED,), **changes))[0] == Record()
+    assert with_relapses(Record(), replace(NOW, conditions=(FAILED,), **changes))[0] == Record()

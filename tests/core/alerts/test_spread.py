@@ -1,9 +1,10 @@
 """An error that further nodes find on their own is announced again."""
 
 from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.situation import Now
 
 
 def sent(kind, steps):

@@ -20,7 +20,6 @@ from starlette.responses import Response
 
 from pathfleet import web
 from pathfleet.api.alerts import operations as alerts
-from pathfleet.api.alerts import without_store
 from pathfleet.api.client import tasks
 from pathfleet.api.client.client import settings_mark
 from pathfleet.api.config import reading
@@ -75,7 +74,6 @@ def _document() -> bytes:
 OPERATIONS: tuple[Operation, ...] = (
     *accept.OPERATIONS,
     *alerts.OPERATIONS,
-    *without_store.OPERATIONS,
     *unused.OPERATIONS,
     *answers.OPERATIONS,
     *matrix.OPERATIONS,

@@ -9,31 +9,25 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts.aftermath import Aftermath, aftermath_of
-from pathfleet.core.alerts.clock_outliers import report_lag
 from pathfleet.core.alerts.conditions import Condition, expected_of, harm_of, of_problems, problems_of
 from pathfleet.core.alerts.deadline import ImpactClock
 from pathfleet.core.alerts.impact import LastMaps
 from pathfleet.core.alerts.record import Expected, Interruption, Item
+from pathfleet.core.alerts.senders import report_lag
 from pathfleet.core.alerts.text.subjects import subjects
 from pathfleet.core.doctor.harm import Harm, ProblemImpact
 from pathfleet.core.doctor.impacts import queue_of
 from pathfleet.core.wire.wire import REFRESH
-from pathfleet.store import Store
 
 
 class Conditions:
     """The problems that one node sees."""
 
-    def __init__(self, store: Store, live: Live, *, wall_clock: Callable[[], float] = time.time) -> None:
-        self._store = store
+    def __init__(self, live: Live, *, wall_clock: Callable[[], float] = time.time) -> None:
         self._live = live
         self._wall_clock = wall_clock
         self._impact_clock = ImpactClock()
         self._last_maps = LastMaps()
-
-    async def read(self) -> None:
-        """Read mutes and configuration now. Raises StoreError."""
-        await self._live.refresh()
 
     def current(self) -> tuple[Condition, ...]:
         """Return all current problems."""

@@ -29,10 +29,11 @@ from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts import node_impact, outbox, record
 from pathfleet.core.alerts.aftermath import aftermath_of
 from pathfleet.core.alerts.conditions import Condition, expected_of
-from pathfleet.core.alerts.decision import Now, follow
+from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.permits import Permit, Permits
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.situation import Now
 from pathfleet.core.report.notes import CLUSTER
 from pathfleet.core.view.view import Status
 from pathfleet.errors import PathfleetError

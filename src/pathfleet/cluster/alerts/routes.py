@@ -21,23 +21,25 @@ from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.store import removals
 from pathfleet.cluster.store.losses import refuse_lost
 from pathfleet.core.alerts import deliveries, outbox, routes
-from pathfleet.core.alerts.decision import message_id
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.record import Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.text.wording import message_id
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.wire.losses import BLANK
-from pathfleet.errors import BadRequest, Busy, Conflict, NotFound, PathfleetError, Refused, StoreError
+from pathfleet.errors import BadRequest, Busy, Conflict, Malformed, NotFound, PathfleetError, Refused, StoreError
 from pathfleet.store import Store, change_file
 from pathfleet.stored import LaterRelease
-from pathfleet.system.alerts.deliver import PartlyDelivered, Result, check_url
+from pathfleet.system.alerts.deliver import NotDelivered, PartlyDelivered, Result, check_url
 
 _LIKE_PROXMOX: Final = re.compile(r"\s*proxmox\b", re.IGNORECASE)
 _NAME: Final = "1 to 64 letters, digits, '.', '_' and '-', starting with a letter or digit"
 _ENDS_DEFAULT: Final = (
     f"this ends the default of sending through Proxmox VE; to use both, add the target `{routes.PROXMOX}` too"
 )
+#: By URL, because each check starts a process that loads Apprise.
+_exposures: dict[str, str | None] = {}
 
 
 class Sent(Struct, frozen=True):
@@ -235,3 +237,28 @@ async def named(store: Store, name: str) -> Route:
         hint = typed_names.hint(name, known)
         raise NotFound(f"there is no notification target {name!r}{hint}; `pathfleet alerts routes` lists them")
     return known[name]
+
+
+async def exposed_routes(store: Store) -> tuple[tuple[str, str], ...]:
+    """Return the routes whose secrets can travel without TLS, each with the reason.
+
+    Other checks report a file that cannot be read.
+    """
+    try:
+        file = await store.read(routes.FILE)
+        known = routes.decode(file.content if file else None)
+    except (StoreError, Malformed):
+        return ()
+    exposed = []
+    for name, route in sorted(known.items()):
+        if route.url not in _exposures and _may_have_secret(route.url):
+            with suppress(NotDelivered):  # its deliveries report that
+                _exposures[route.url] = (await check_url(route)).exposure
+        if why := _exposures.get(route.url):
+            exposed.append((name, why))
+    return tuple(exposed)
+
+
+def _may_have_secret(url: str) -> bool:
+    """Return whether a URL has more than a server."""
+    return bool(re.search(r"[@?]|/.", url.partition("://")[2]))

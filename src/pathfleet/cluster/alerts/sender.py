@@ -25,14 +25,14 @@ from pathfleet.cluster.alerts.store_failure import Outage
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts import deliveries, grouping, node_impact, outbox, record, routes, rows
-from pathfleet.core.alerts.clock_outliers import is_outlier
 from pathfleet.core.alerts.conditions import Condition, heir
 from pathfleet.core.alerts.deadline import undelivered_outages, waiting_outages
-from pathfleet.core.alerts.decision import Now, follow
-from pathfleet.core.alerts.later_release import has_running_agent, has_yielding_sender, later_senders
+from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.overview import UNREAD, Overview, overview
 from pathfleet.core.alerts.record import Alert, Record
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.senders import has_running_agent, has_yielding_sender, is_outlier, later_senders
+from pathfleet.core.alerts.situation import Now
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.column import Column
 from pathfleet.errors import Conflict, LockBusy, Malformed, StoreError
@@ -83,7 +83,7 @@ class ClusterSender:
         self.sent_alone: Callable[[], Record] = Record
         #: Returns whether the time of day has just been set. It notices that only when it is called.
         self.has_clock_stepped: Callable[[], bool] = lambda: False
-        self.conditions = Conditions(store, live, wall_clock=wall_clock)
+        self.conditions = Conditions(live, wall_clock=wall_clock)
         self._store = store
         self._live = live
         self.deliver = deliver

@@ -23,9 +23,11 @@ from pathfleet.cluster.alerts.routes import failing
 from pathfleet.core.alerts import outbox
 from pathfleet.core.alerts.clock_steps import on_this_clock
 from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.decision import Now, follow, message_id
+from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.record import Record, RouteState
+from pathfleet.core.alerts.situation import Now
+from pathfleet.core.alerts.text.wording import message_id
 from pathfleet.core.matrix.causes import STORE_TITLE
 from pathfleet.migrations.alerts import migrated
 from pathfleet.system.process.state_file import KeptFile

@@ -17,7 +17,7 @@ from itertools import product, zip_longest
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster.alerts.exposed_routes import exposed_routes
+from pathfleet.cluster.alerts.routes import exposed_routes
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.config.author import author

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, NoReturn
 
 from msgspec.structs import replace
 
-from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.store import losses, store_files
 from pathfleet.cluster.store.copies import Copies
@@ -346,7 +345,8 @@ class Live:
 
     async def _find_damage(self) -> None:
         """Find lost and damaged files, and routes of alerts that fail. Every reader can know the latter."""
-        self._failing_routes = record.failing_routes(await record_file.read(self._store))
+        kept = await self._store.read(record.FILE)  # the results of routes need no migration, which is slow to load
+        self._failing_routes = record.failing_routes(record.decode(kept.content if kept else None))
         try:
             files = await store_files.read(self._store, store_files.WATCHED)
             usable = await self._with_copies(store_files.WATCHED, files)

@@ -10,9 +10,9 @@ from typing import Final, TypeVar
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.clock_outliers import TOLERATED_SECONDS
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert, Interruption, Message, Record, Refusal, RouteState
+from pathfleet.core.alerts.senders import TOLERATED_SECONDS
 from pathfleet.core.alerts.situation import Now
 
 #: A smaller step changes no duration that matters.

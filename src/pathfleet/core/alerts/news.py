@@ -2,37 +2,43 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Mapping
 from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import deadline, failed_io_timing, grouping, provisional
+from pathfleet.core.alerts import deadline, failed_io_timing, grouping
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message
 from pathfleet.core.alerts.rows import Rows, heirs, titled, visible
 from pathfleet.core.alerts.situation import LOCAL, Now, item_of
-from pathfleet.core.alerts.state import State, state_of
+from pathfleet.core.alerts.state import State, in_state, state_of
 from pathfleet.core.alerts.text import outcome, wording
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric.model.ids import CauseId, Mode
+from pathfleet.core.report.examination import split
 
 #: Nodes find local problems one after the other. Further ones are announced at most this often.
 _SPREAD_SECONDS: Final = 60
 #: Proxmox VE renews its report every 10 s. An alert that was left to it is sent if the report lacks it for this time.
 _UNSHOWN_SECONDS: Final = 25
+#: Another cause that appears later than this after the message is another failure.
+_DIAGNOSED_SECONDS: Final = 120
+#: Even a settled cause can change this long after its start, such as when other nodes turn out to be silent.
+_YOUNG_SECONDS: Final = 60
 
 
 def with_better_causes(rows: Rows, paged: deadline.Paged, now: Now) -> tuple[Rows, list[Message]]:
     """Give young outages their better causes. Unless these have further users, that is an update and no page."""
-    outdated = provisional.outdated(rows, {condition.id: condition for condition in now.conditions}, now.time)
+    outdated = outdated_errors(rows, {condition.id: condition for condition in now.conditions}, now.time)
     if not outdated:
         return rows, []
     after = dict(rows)
     readers = [route for route in now.routes if route not in grouping.pagers(now.routes)]
     updated = {}
     for name, condition in _sendable(now).items():
-        formers = provisional.explained_by(condition, outdated, is_covered=paged.covers(condition))
+        formers = explained_by(condition, outdated, is_covered=paged.covers(condition))
         if rows[name].message or not formers:
             continue
         after = _taken_over(after, name, formers, now)
@@ -58,8 +64,9 @@ def _taken_over(rows: Rows, name: str, formers: list[str], now: Now) -> Rows:
         return rows
     first, *others = remaining
     after = dict(rows)
-    after[name] = provisional.continued(rows[name], [after.pop(first)], now.time)
-    after[name] = replace(after[name], part_of=None)
+    # `spread` gives its next message an id of its own
+    continued = replace(after.pop(first), kind=rows[name].kind, spread=now.time, part_of=None)
+    after[name] = in_state(continued, State.OPEN, now.time)
     for other, row in after.items():
         if other in others or row.part_of == first:
             after[other] = replace(row, part_of=name)
@@ -183,7 +190,7 @@ def _next_item(row: Alert, condition: Condition, rows: Rows, now: Now) -> Item:
     """Return a problem as a message has it. It keeps the key of its first message."""
     before = item_of(condition.id, row, now)
     return Item(
-        key=before.key if row.items else provisional.unused_key(before, rows),
+        key=before.key if row.items else unused_key(before, rows),
         id=condition.id,
         kind=condition.kind,
         severity=condition.severity,
@@ -209,3 +216,36 @@ def reminders(rows: Rows, reminded: Mapping[str, int], now: Now) -> dict[str, Me
 
 def _needs_reminder(row: Alert, route: str) -> bool:
     return route in row.to and state_of(row) in (State.OPEN, State.EASING) and row.kind != IO_FAILED
+
+
+def outdated_errors(alerts: Mapping[str, Alert], present: Mapping[str, Condition], now: int) -> dict[str, Alert]:
+    """Return the provisional or young errors whose cause is no longer found."""
+    return {name: alert for name, alert in alerts.items() if name not in present and _may_change(alert, now)}
+
+
+def _may_change(alert: Alert, now: int) -> bool:
+    if not alert.impact or alert.severity != "error" or alert.muted:
+        return False
+    if alert.provisional:
+        return now - alert.provisional <= _DIAGNOSED_SECONDS
+    return now - alert.since <= _YOUNG_SECONDS
+
+
+def explained_by(condition: Condition, errors: Mapping[str, Alert], *, is_covered: bool) -> list[str]:
+    """Return the errors whose whole outage a condition has. A part of one is what a repair has left.
+
+    Unless it `is_covered` by open errors, it is a larger failure, and continues only provisional ones.
+    """
+    if condition.impact is None or condition.cause is None:
+        return []
+    marks = condition.impact.marks
+    candidates = (name for name, alert in errors.items() if alert.provisional or is_covered)
+    return [name for name in candidates if marks.issuperset(split(errors[name].impact))]
+
+
+def unused_key(item: Item, alerts: Mapping[str, Alert]) -> str:
+    """Return the key for a new alert. A better cause may still have its usual one."""
+    key, used = item.key, {other.key for alert in alerts.values() for other in alert.items if other.id != item.id}
+    while key in used:
+        key = hashlib.sha256(key.encode()).hexdigest()[: len(key)]
+    return key

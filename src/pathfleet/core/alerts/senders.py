@@ -1,0 +1,74 @@
+"""Which nodes may send, and how late their reports can be.
+
+A node with a wrong clock leaves the alerts to the others. During an upgrade, so does each node with an earlier
+release, so that no release has to imitate another.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import Final
+
+from pathfleet.core.config.releases import Release, releases
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.wire.wire import REFRESH, STALE
+
+#: With a greater difference, nodes take each other's reports for stale.
+TOLERATED_SECONDS: Final = STALE - REFRESH
+
+
+def is_outlier(own: str, peers: Iterable[Column], offsets: Mapping[str, int], now: float) -> bool:
+    """Return whether a clock is far from that of most running agents. In a tie, the first node's counts."""
+    if not offsets:
+        return False
+    running = {own: offsets.get(own, 0)}
+    for column in peers:
+        offset, report = offsets.get(column.node, 0), column.published.fabric
+        if column.online and not column.has_stopped and report and abs(now + offset - report.time) <= STALE:
+            running[column.node] = offset
+
+    def agreeing(offset: int) -> int:
+        return sum(abs(other - offset) <= TOLERATED_SECONDS for other in running.values())
+
+    reference = max(sorted(running), key=lambda node: agreeing(running[node]))
+    return abs(running[reference] - running[own]) > TOLERATED_SECONDS
+
+
+def report_lag(columns: Mapping[str, Column], offsets: Mapping[str, int]) -> int:
+    """Return how many seconds late the slowest report that still counts has arrived. It looks like a clock behind."""
+    lags = [-offset for node, offset in offsets.items() if node in columns and not columns[node].doubt]
+    return max([0, *lags])
+
+
+def later_senders(own_version: str, senders: Collection[Column], offsets: Mapping[str, int], now: float) -> set[str]:
+    """Return the senders that run a later release, and are able to decide. `offsets`: those of the nodes' clocks."""
+    own_release = _release(own_version)
+    later = set()
+    for column in senders:
+        info = column.published.info
+        if info is None or _release(info.versions.pathfleet or "") <= own_release:
+            continue
+        if has_running_agent(column, now) and not is_outlier(column.node, senders, offsets, now):
+            later.add(column.node)
+    return later
+
+
+def has_yielding_sender(senders: Collection[Column]) -> bool:
+    """Return whether one of the senders leaves the alerts to another, and so would not step in if that one hangs."""
+    infos = (column.published.info for column in senders)
+    known = {_release(info.versions.pathfleet or "") for info in infos if info}
+    return len(known - {()}) > 1
+
+
+def has_running_agent(column: Column, now: float) -> bool:
+    """Return whether a node is online, and its agent has reported recently."""
+    info = column.published.info
+    if info is None or not column.online or column.is_unheard or column.has_stopped:
+        return False
+    return abs(now - info.time) <= STALE
+
+
+def _release(version: str) -> Release:
+    """Return a version without its patch number, which changes no rule."""
+    release, _ = releases([version])
+    return (release or ())[:2]
