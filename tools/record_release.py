@@ -42,19 +42,17 @@ def record(version: str, work: str) -> None:
     target = REPOSITORY / "tests/upgrade/releases" / version
     target.mkdir(exist_ok=True)
     if not (target / "data.tar.xz").exists():
-        record_session(version, target, work)
-    if not (target / "troubles.tar.xz").exists() and version not in ("0.1", "0.2", "0.3"):
+        record_session(target, work)
+    if not (target / "troubles.tar.xz").exists():
         record_troubles(target, work)
 
 
-def record_session(version: str, target: Path, work: str) -> None:
+def record_session(target: Path, work: str) -> None:
     """Record the interface, and the data after an admin's session."""
     from tests.upgrade import interface, session  # noqa: PLC0415 - they import the release
 
     (target / "withdrawn.txt").touch()
     (target / "declared.txt").write_text(interface.to_text(interface.declared()))
-    # 0.2 has moved most modules of 0.1
-    (target / "python.txt").write_text(interface.to_text(interface.python_names(only_exported=version == "0.1")))
     with session.running(Path(work)) as demo:
         (target / "session.txt").write_text(interface.to_text(session.observed(demo)))
         session.command("store backup {demo}/backup.json", demo)

@@ -17,9 +17,9 @@ from pathfleet.store import open_store
 from tests.executor.apply_bench import FRAGILE
 from tests.packaging.building import released_package
 from tests.patience import until
-from tests.system.receivers import webhook
+from tests.system.receivers import keys, webhook
+from tests.upgrade import previous
 from tests.upgrade.previous import Member
-from tests.upgrade.released import COMMITS
 
 pytestmark = [
     pytest.mark.real,
@@ -86,7 +86,7 @@ async def isolated(settings):
 
 async def test_an_outage_between_unpacking_and_restart_is_sent_and_ends(package, tmp_path):
     san = San(san_file.load(FRAGILE), sockets=lambda host: str(tmp_path / f"{host}.socket"), files=tmp_path / "files")
-    released, log = released_package(COMMITS["0.6"]), tmp_path / "agent.log"
+    released, log = released_package(previous.COMMIT), tmp_path / "agent.log"
     async with san.running(), webhook() as (url, received):
         member = Member(san.nodes["pve1"], tmp_path)
         async with isolated(member.environment) as host, open_store(member.environment["PATHFLEET_STORE"], node="x"):
@@ -123,7 +123,3 @@ async def status_of_impact(member):
 
 def is_page(message):
     return (message.get("event"), message.get("severity")) == ("begin", "error")
-
-
-def keys(messages, event):
-    return {alert["key"] for message in messages if message.get("event") == event for alert in message["alerts"]}

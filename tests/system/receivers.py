@@ -100,3 +100,8 @@ def server_tls(directory: Path) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(directory / "server.pem", directory / "server.key")
     return context
+
+
+def keys(messages: list[dict], event: str) -> set[str]:
+    """Return the keys of the alerts that a webhook has received with this event."""
+    return {alert["key"] for message in messages if message.get("event") == event for alert in message["alerts"]}

@@ -42,7 +42,7 @@ from tests.truth.remedies import Desk
 from tests.truth.routine import chapter as routine
 from tests.truth.shapes import SHAPES, drawn, with_quirks
 from tests.truth.stepped import Stepped, stepped
-from tests.upgrade import released
+from tests.upgrade import previous, released
 
 #: A history has a chapter if its number is a multiple of this. None shares a factor with the number of shapes.
 CHAPTERS = {
@@ -422,7 +422,6 @@ class Upgrades(_Chapter):
     """A history that begins with an earlier release. Between its faults, one node after the other gets this one."""
 
     def __init__(self, cluster, random, directory, version, *, has_quirks):
-        has_quirks &= version != "0.3"  # only an examination finds a LUN number that was given away
         super().__init__(cluster, random, directory, has_quirks=has_quirks, reader=ReaderOfReleases)
         self._version, cluster.versions = version, dict.fromkeys(self._san.nodes, version)
         self._guests.versions = self.watcher.versions = cluster.versions
@@ -455,14 +454,14 @@ class Upgrades(_Chapter):
 def outcome(seed, *, has_quirks=True, is_watched=True, chapters=CHAPTERS, release=None):
     """Run the history with this number. Its quirks and its chapters are drawn apart, so that it can run without them.
 
-    Unless it `is_watched`, it has no guests, alerts and remedies, and other steps. `release` replaces the one that
-    is drawn for the upgrades, and runs on all nodes during routine work.
+    Unless it `is_watched`, it has no guests, alerts and remedies, and other steps. `release` runs on all nodes
+    during routine work.
     """
     random, shape = Random(seed), [*SHAPES][seed % len(SHAPES)]
     content = drawn(shape, random)
     content = with_quirks(content, Random(f"quirks {seed}")) if has_quirks else content
     is_batched = Random(f"pace {seed}").random() < _BATCHED
-    version = release or Random(f"release {seed}").choice([*released.COMMITS])
+    version = previous.VERSION
     found = Outcome(log=[f"history {seed}, {shape}{', in batches' if is_batched else ''}: {content}"])
 
     async def run(chapter, directory):
@@ -519,7 +518,7 @@ def main():
     parser.add_argument("--seed", type=int)
     parser.add_argument("--jobs", type=int, default=1)
     parser.add_argument("--only", choices=CHAPTERS)
-    parser.add_argument("--release", choices=released.COMMITS, help="for the chapters upgrades and routine")
+    parser.add_argument("--release", choices=[previous.VERSION], help="for the chapter routine")
     options = parser.parse_args()
     logging.disable(logging.CRITICAL)
     gc.freeze()  # so that collections skip the modules

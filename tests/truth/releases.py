@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import msgspec
-from msgspec.structs import replace
 
 from pathfleet.agent.use import publisher
 from pathfleet.core.facts.node_facts import NodeFacts
-from tests.truth.guests import keeps_harm
 from tests.truth.messages import Reader
 from tests.truth.stepped import Stepped
 from tests.upgrade.released import Host
@@ -37,16 +35,8 @@ class Releases(Stepped):
         host = self.hosts[name]
         await host.publish(examines=examines)
         snapshot = host.agent.snapshot
-        if host.version == "0.3":
-            devices = {verdict.map.uuid: verdict.map.sysfs for verdict in snapshot.luns.verdicts if verdict.map.sysfs}
-        else:
-            devices = snapshot.devices
-        if keeps_harm(host.version):
-            self._watch_unchecked(name, host.collector, snapshot)
-        if host.version is None:
-            report = await self._read_users(name, host.collector, snapshot)
-        else:
-            report = replace(self.users(name, devices), by_open_devices=False)
+        self._watch_unchecked(name, host.collector, snapshot)
+        report = await self._read_users(name, host.collector, snapshot)
         async with host.store:
             await publisher._publish(host.store, report)
 

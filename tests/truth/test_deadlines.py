@@ -18,7 +18,6 @@ OUTAGE = Impact("pve2", "36001", "VM 104", start=100, end=200)
     ("outage", "background"),
     [
         ("node-cut-off", "fast-flapping"),
-        ("node-cut-off", "old-victim"),
         ("node-cut-off", "previous-victim"),
         ("array-dead", "previous-sender"),
         ("array-dead", "restarted-agents"),

@@ -89,23 +89,20 @@ def test_the_last_lun_of_a_sas_array_has_a_way_out():
 
 
 @pytest.mark.parametrize(
-    ("chapter", "seed", "release", "events"),
+    ("chapter", "seed", "events"),
     [
         (
             "outages",
             77,
-            None,
             ("in batches", "break box1 without a store", "error store", "error io-failed", "hung n1"),
         ),
-        ("upgrades", 0, "0.3", ("start with 0.3", "error array:", "upgrade n2", "upgrade n1", "error io-failed")),
-        ("upgrades", 62, "0.4", ("start with 0.4", "upgrade n", "upgrade n", "upgrade n")),
-        ("upgrades", 0, "0.5", ("start with 0.5", "error lun:", "upgrade n2", "upgrade n3", "error io-failed")),
-        ("upgrades", 0, "0.6", ("start with 0.6", "error lun:", "upgrade n2", "upgrade n3", "error io-failed")),
+        ("upgrades", 0, ("start with 0.7", "error lun:", "upgrade n2", "upgrade n3", "error io-failed")),
+        ("upgrades", 62, ("start with 0.7", "upgrade n", "upgrade n", "upgrade n")),
     ],
-    ids=["I/O fails for a moment without a store", "from 0.3", "from 0.4", "from 0.5", "from 0.6"],
+    ids=["I/O fails for a moment without a store", "an upgrade during an outage", "a rolling upgrade"],
 )
-def test_outputs_stay_true_through_outages_and_upgrades(chapter, seed, release, events):
-    found = histories.outcome(seed, chapters=[chapter], release=release)
+def test_outputs_stay_true_through_outages_and_upgrades(chapter, seed, events):
+    found = histories.outcome(seed, chapters=[chapter])
     assert not found.violations, "\n".join(found.log)
     log = iter(found.log)
     assert all(any(event in line for line in log) for event in events)
@@ -122,19 +119,3 @@ def test_only_open_devices_name_the_right_guests_after_disks_were_moved_and_adde
         "healthy guest in status",
         "healthy guest in an alert",
     }
-
-
-def test_a_waiting_alert_keeps_its_start_when_an_older_release_drops_it():
-    found = histories.outcome(527, chapters=["upgrades"], release="0.3")
-    assert not found.violations, "\n".join(found.log)
-
-
-def test_doctor_and_status_agree_on_a_session_without_disks_that_an_older_release_cannot_find():
-    found = histories.outcome(1550, chapters=["upgrades"], release="0.4")
-    assert not found.violations, "\n".join(found.log)
-
-
-def test_an_upgrade_does_not_revive_the_alert_about_failed_io():
-    found = histories.outcome(155, chapters=["upgrades"], release="0.5")
-    assert any("Not repeated: I/O to 2 LUNs in use failed" in line for line in found.log)
-    assert not found.violations, "\n".join(found.log)

@@ -2,10 +2,7 @@
 
 import asyncio
 import json
-import os
 import shlex
-import subprocess
-import sys
 import tempfile
 from functools import partial
 from pathlib import Path
@@ -30,7 +27,6 @@ from tests.truth import timelapse
 from tests.truth.admin import rehearse
 from tests.truth.admin import site as two_fabrics
 from tests.truth.site import FC, ISCSI, NVME, in_lab, named, topology
-from tests.upgrade import previous
 
 UUID = "uuid.7d1f0c52-93aa-4e0b-8c11-5be2f0a4d6c9"
 KNOWN = [("36001405aaaabbbbcccc0000000000001", "db"), ("36001405aaaabbbbcccc0000000000002", None), (UUID, None)]
@@ -167,20 +163,6 @@ async def test_a_name_is_in_the_texts_and_changes_nothing_else(site):
     status, alerts = site.live.document(), Conditions(site.live).current()
     assert all("LUN fast `one`" in text for text in (status.problems[0].title, status.harm[0].text, alerts[0].title))
     assert not any("fast" in each.remedy + each.action for each in (*status.problems, *alerts))
-
-
-def test_the_last_release_keeps_the_names_of_luns():
-    code = """
-import sys
-from pathfleet.core.fabric import edits, graph, notes
-san = graph.build((), notes.decode(sys.stdin.buffer.read()))
-assert not hasattr(notes, "LUN")
-san = graph.build((), edits.named(san, "cluster", "site"))
-sys.stdout.buffer.write(notes.encode(edits.unnamed(san, "left")))
-"""
-    environment = os.environ | {"PYTHONPATH": str(previous.source("bad5276"))}
-    written = subprocess.check_output([sys.executable, "-c", code], input=notes.encode(GIVEN), env=environment)
-    assert notes.decode(written).names == {f"lun:{UUID}": "Grüne Platte", "lun:gone": "old", "cluster": "site"}
 
 
 @pytest.mark.parametrize("array", [FC, NVME], ids=["fc", "nvme"])

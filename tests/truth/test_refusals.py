@@ -21,7 +21,6 @@ from tests.truth.deadlines.store import Failure
 from tests.truth.site import ISCSI, in_lab
 from tests.truth.timelapse import beside, in_simulated_time
 from tests.truth.two_hosts import messages_about, output, running
-from tests.upgrade import released
 
 NO_SPACE = "the array has no space left"
 IS_FULL = "Array EXAMPLE ARRAY is full: "
@@ -227,7 +226,7 @@ async def test_a_rejected_login_has_its_reason_in_status_alert_and_history(tmp_p
 
 
 @in_lab((ISCSI,))
-async def test_errors_that_go_on_are_one_outage_which_is_copied_and_read_by_release_0_5(site):
+async def test_errors_that_go_on_are_one_outage_which_is_copied(site):
     episodes = Episodes()
     await site.cluster.after(1)
     inflict(site.cluster.san, "full", "vm1")
@@ -240,12 +239,10 @@ async def test_errors_that_go_on_are_one_outage_which_is_copied_and_read_by_rele
         page = msgspec.json.encode(continuation.page(own, 0, now))
         continuation.append(peer, msgspec.json.decode(page, type=Copy))
         (outage,) = faults.find(peer, Wanted(0, now), is_recording=True).outages
-        old_tables = released.old("0.5", "agent.history_outages")
-        (old,) = old_tables.find(own, Wanted(0, now, node="pve1"), is_recording=True).outages
     assert any("(whatever uses the LUN)" in problem.title for problem in site.live.view.problems(now))
     (problem,) = [problem for problem in site.live.view.problems(now) if problem.code == "io-failed"]
     assert [event.kind for event in problem.events[:2]] == ["pool-full", "request-failed"]
     assert len(episodes.ended) <= 4
-    assert outage.title == old.title == f"I/O to 1 LUN in use failed on pve1, pve2, pve3: {NO_SPACE}"
+    assert outage.title == f"I/O to 1 LUN in use failed on pve1, pve2, pve3: {NO_SPACE}"
     assert outage.end - outage.start >= 100
     assert outage.events[0].count >= 50

@@ -19,6 +19,8 @@ def test_routine_work_pages_no_one_and_leaves_nothing_to_clear(seed, habits, act
     assert not outcome.violations, "\n".join(outcome.log)
 
 
-def test_the_judge_finds_the_false_page_of_an_earlier_release():
-    outcome = chapter.run(38, habits=[], acts=["remove-lun"], release="0.6")
+def test_the_judge_finds_a_false_page(monkeypatch):
+    monkeypatch.setattr("pathfleet.core.use.severity.may_miss_any", lambda *_: True)
+    monkeypatch.setattr("pathfleet.api.use.unused.is_removed", lambda *_: False)
+    outcome = chapter.run(38, habits=[], acts=["remove-lun"])
     assert outcome.violations.keys() >= {"error without harm: lun-not-served", "page without harm", "left to clear"}

@@ -1,4 +1,4 @@
-"""The source of an earlier release."""
+"""The source of the previous release."""
 
 from __future__ import annotations
 
@@ -6,10 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.upgrade.previous import COMMIT, source
+from tests.upgrade.previous import source
 
 
 @pytest.fixture(scope="module")
-def previous(request: pytest.FixtureRequest) -> Path:
-    """The package of 0.1 or of the commit that a test names."""
-    return source(getattr(request, "param", COMMIT))
+def previous() -> Path:
+    return source()

@@ -1,21 +1,13 @@
-"""What a release offers to programs, as lines `SUBJECT: WORD WORD…`, and what a later one has lost of it.
+"""What a release offers to programs, as lines `SUBJECT: WORD WORD…`, and what a later one has lost of it."""
 
-This module runs with every release, so it uses only what all of them have.
-"""
-
-import ast
-import enum
 import inspect
 import json
-import pkgutil
 import re
 from collections import defaultdict
-from importlib import import_module
 
 import click
 import msgspec
 
-import pathfleet
 from pathfleet import cli, errors
 from pathfleet.api.server import openapi
 from pathfleet.api.server.server import OPERATIONS
@@ -122,73 +114,3 @@ def _fields(schemas, subject, name, schema, seen=()):
         yield from _fields(schemas, f"{subject}.{name}", key, each, seen)
     if " .body" in f"{subject}.{name}":
         yield from ((f"{subject}.{name}", REQUIRED + key) for key in schema.get("required", ()))
-
-
-def python_names(*, only_exported=False):
-    """Return the public names of modules and classes with their parameters. `only_exported`: those in `__all__`."""
-    return grouped(_python_names(only_exported))
-
-
-def _public_modules():
-    """Return the modules in their released places, and the old names of those that moved."""
-    names = [found.name for found in pkgutil.walk_packages(pathfleet.__path__, "pathfleet.")]
-    moved = getattr(getattr(pathfleet, "_released", None), "MODULES", ())
-    return [name for name in (*names, *(f"pathfleet.{old}" for old in moved)) if "._" not in name]
-
-
-def _python_names(only_exported):
-    for public in _public_modules():
-        module = import_module(public)
-        body = ast.parse(inspect.getsource(module)).body if hasattr(module, "__file__") else []
-        for name in vars(module).get("__all__", () if only_exported else [*_defined(body), *_moved(module)]):
-            yield public, name + _form(module, name)
-        for node in () if only_exported else body:
-            if isinstance(node, ast.ClassDef) and not node.name.startswith("_"):
-                owner = getattr(module, node.name)
-                parameters = re.findall(r"\w+", _form(module, node.name))
-                names = [name for name in _defined(node.body) if hasattr(owner, name) and name not in parameters]
-                yield from ((f"{public}:{node.name}", name + _form(owner, name)) for name in names)
-
-
-def _moved(module):
-    """Return the names that a module answers to, but does not hold."""
-    return [name for name in getattr(module, "__all__", ()) if name not in vars(module)]
-
-
-def _defined(body):
-    names = []
-    for node in body:
-        targets = getattr(node, "targets", [node.target] if isinstance(node, ast.AnnAssign) else [])
-        if not ast.unparse(getattr(getattr(node, "value", None), "func", ast.Name(""))).endswith(_LOCAL):
-            names += [each.id for target in targets for each in ast.walk(target) if isinstance(each, ast.Name)]
-        names += [node.name] if hasattr(node, "name") else []
-        if isinstance(node, ast.ImportFrom):  # `import x as x` offers a name of a private module
-            names += [alias.name for alias in node.names if alias.asname == alias.name]
-    return [name for name in names if not name.startswith("_")]
-
-
-#: What these calls create serves only its own module.
-_LOCAL = ("TypeVar", "ParamSpec", "getLogger")
-
-
-def _form(owner, name):
-    """Return `=WORD` for a member of an enum, and `(a,b=,*,c)` for a function or class. `~` marks a coroutine."""
-    value = getattr(owner, name)
-    if isinstance(value, enum.StrEnum):
-        return f"={value}".replace(" ", "_")
-    is_function = inspect.isroutine(value) and callable(value)
-    if not (is_function or inspect.isclass(value)) or isinstance(value, enum.EnumType):
-        return ""
-    if not (getattr(value, "__module__", None) or "").startswith("pathfleet") or getattr(value, "_is_protocol", False):
-        return ""
-    try:
-        signature = inspect.signature(value)
-    except ValueError:  # an exception without its own constructor
-        return ""
-    bare = [
-        each.replace(annotation=each.empty, default=each.empty if each.default is each.empty else ...)
-        for each in signature.parameters.values()
-        if each.name != "self"
-    ]
-    text = str(inspect.Signature(bare)).replace("Ellipsis", "").replace(" ", "")
-    return text + "~" * inspect.iscoroutinefunction(value)

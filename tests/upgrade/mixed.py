@@ -16,6 +16,7 @@ from pathfleet.store import File
 from tests.fakes import Memory
 from tests.truth import timelapse
 from tests.truth.site import topology
+from tests.upgrade.previous import VERSION
 from tests.upgrade.released import Host, load
 
 _STEP_SECONDS = 10
@@ -89,8 +90,9 @@ def run(story, array, versions):
         timelapse.run(work(Path(directory)))
 
 
-def beside(version, is_first):
-    return (version, None, version) if is_first else (None, None, version)
+def beside(is_first):
+    """Return the releases of the hosts. The first host sends, unless it leaves that to a later release."""
+    return (VERSION, None, VERSION) if is_first else (None, None, VERSION)
 
 
 async def upgrade(cluster):

@@ -23,37 +23,43 @@ from tests.vm.image import lock
 
 REPOSITORY = Path(__file__).parents[2]
 CACHE = REPOSITORY / ".pytest_cache" / "released"
-#: The last commit of 0.1.0.
-COMMIT = "3da8766"
+VERSION = "0.7"
+#: Its last commit.
+COMMIT = "f6310d57"
 
 #: `config apply --follow` without its check for root, because the lab's files belong to the tests' user.
 _FOLLOW = """
 import asyncio, sys
 from pathlib import Path
-from pathfleet.cli import logs
-from pathfleet.cli.apply import follower_of
+from pathfleet import __version__
 from pathfleet.settings import load
+if __version__.startswith("0.7."):
+    from pathfleet.cli._config.apply import follower_of
+    from pathfleet.cli._services import logs
+else:
+    from pathfleet.cli.config.apply import follower_of
+    from pathfleet.cli.services import logs
 logs.to_stderr("info")
 asyncio.run(follower_of(load(), Path(sys.argv[1])).run())
 """
 
 
-def source(commit: str = COMMIT) -> Path:
-    """Return the directory of a release's package. All tests share it, so that Python compiles it once."""
+def source() -> Path:
+    """Return the directory of the release's package. All tests share it, so that Python compiles it once."""
     CACHE.mkdir(parents=True, exist_ok=True)
-    shared = CACHE / commit
+    shared = CACHE / COMMIT
     with lock(shared):
         if not shared.exists():
             with tempfile.TemporaryDirectory(dir=CACHE) as directory:
-                unpack(Path(directory), commit).rename(shared)
+                unpack(Path(directory)).rename(shared)
     return shared
 
 
-def unpack(directory: Path, commit: str) -> Path:
-    """Return the directory of a new copy of a release's package below `directory`."""
-    archive = subprocess.run(["git", "archive", commit, "src"], cwd=REPOSITORY, capture_output=True, check=False)
+def unpack(directory: Path) -> Path:
+    """Return the directory of a new copy of the release's package below `directory`."""
+    archive = subprocess.run(["git", "archive", COMMIT, "src"], cwd=REPOSITORY, capture_output=True, check=False)
     if archive.returncode != 0:
-        pytest.skip(f"the repository's history does not reach {commit}: `git fetch --unshallow`")
+        pytest.skip(f"the repository's history does not reach {COMMIT}: `git fetch --unshallow`")
     subprocess.run(["tar", "-x", "--no-same-owner", "-C", directory], input=archive.stdout, check=True)
     return directory / "src"
 

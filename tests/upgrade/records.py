@@ -11,6 +11,8 @@ import pytest
 from tests.upgrade import interface
 
 RELEASES = sorted((Path(__file__).parent / "releases").iterdir())
+#: Those with a record of their interface. The stored data of all releases is recorded.
+WITH_INTERFACE = [release for release in RELEASES if (release / "declared.txt").exists()]
 
 
 def unpacked(file, tmp_path):

@@ -1,6 +1,6 @@
 """An admin's session with a demo: the exit codes, JSON fields and metrics that a script sees.
 
-This module runs with every release. Only add steps, at places where they do not change the results of others.
+Only add steps, at places where they do not change the results of others.
 """
 
 import json

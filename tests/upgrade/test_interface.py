@@ -3,9 +3,9 @@
 import pytest
 
 from tests.upgrade import interface
-from tests.upgrade.records import RELEASES, assert_nothing_lost, recorded
+from tests.upgrade.records import WITH_INTERFACE, assert_nothing_lost, recorded
 
-each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
+each_release = pytest.mark.parametrize("release", WITH_INTERFACE, ids=lambda release: release.name)
 
 
 @each_release

@@ -1,4 +1,4 @@
-"""A node is upgraded from release 0.6 while it has no path."""
+"""A node is upgraded from the previous release while it has no path."""
 
 import asyncio
 from random import Random
@@ -8,21 +8,20 @@ import pytest
 from pathfleet.lab.use.workload import Workload
 from tests.truth.deadlines.cases import Scene, _topology, simulate
 from tests.truth.deadlines.fleet import Fleet
-from tests.upgrade import released
+from tests.upgrade import previous, released
 
 pytestmark = pytest.mark.system
 
 
-def messages_of_an_outage(programs):
-    """Return the messages from the loss of all paths to their repair. Guests and some programs use the LUNs."""
+def messages_of_an_outage():
+    """Return the messages from the loss of all paths to their repair. Guests and a program use the LUNs."""
 
     async def play(directory):
         fleet = Fleet.prepared(_topology("iscsi", retry="queue"), directory)
         scene, host = Scene(fleet, Random(0)), fleet.hosts[0]
-        fleet.versions[host] = "0.6"
+        fleet.versions[host] = previous.VERSION
         async with fleet.running():
-            for program in programs:
-                Workload(fleet.san, fleet.groups).open(program, "vm1", host)
+            Workload(fleet.san, fleet.groups).open("postgres", "vm1", host)
             await scene.start()
             fleet.inflict("break", scene.cables(host))
             await asyncio.sleep(90)
@@ -34,7 +33,7 @@ def messages_of_an_outage(programs):
             await asyncio.sleep(120)
         return sent, [arrival.message for arrival in fleet.received[len(sent) :]]
 
-    released.load("0.6")
+    released.load(previous.VERSION)
     return simulate(play, "during the upgrade")
 
 
@@ -43,13 +42,7 @@ def keys(messages, event):
 
 
 def test_an_outage_of_guests_is_sent_once():
-    (page,), after_repair = messages_of_an_outage(programs=[])
+    (page,), after_repair = messages_of_an_outage()
     assert "VM 101" in page.text
+    assert "program postgres" in page.text
     assert keys([page], "begin") <= keys(after_repair, "end")
-
-
-def test_a_program_that_the_old_release_did_not_see_is_named_in_the_same_alert():
-    (page, update), after_repair = messages_of_an_outage(programs=["postgres"])
-    assert "postgres" not in page.text
-    assert "program postgres" in update.text
-    assert keys([page], "begin") == keys([update], "begin") <= keys(after_repair, "end")

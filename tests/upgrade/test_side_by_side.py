@@ -6,35 +6,40 @@ import asyncio
 import base64
 import json
 import os
+import re
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
 
-from pathfleet.core.config.configuration import FILE, combined_digest
+from pathfleet.core.config.configuration import FILE
 from pathfleet.core.report import report
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.wire import wire
 from pathfleet.lab.fabric import faults, san_file
-from pathfleet.lab.fabric.clock import Clock
 from pathfleet.lab.fabric.san import San
 from pathfleet.store import open_store
+from pathfleet.system.maps.multipathd import Multipathd
 from tests.cli.commands import spawn
 from tests.executor.apply_bench import FRAGILE, lab, wwid
 from tests.patience import PROCESS_SECONDS, until
+from tests.system.receivers import keys, webhook
 from tests.upgrade.previous import Member
 
 pytestmark = pytest.mark.xdist_group("upgrade")  # one worker compiles the previous release
 
+ALERT_SECONDS = 90
+ROLLOUT_SECONDS = 180
+either_first = pytest.mark.parametrize("cluster", ["pve1", "pve2"], indirect=True, ids=lambda name: f"{name} first")
 CFG = b"defaults: defaults\n\tno-path-retry 7\n"
 
 
 class Cluster(NamedTuple):
-    """`pve1` has the previous release and `pve2` this one. `lun` is a WWID."""
+    """One node has the previous release, and the other one this. `lun` is a WWID."""
 
     san: San
     old: Member
@@ -43,17 +48,18 @@ class Cluster(NamedTuple):
     lun: str
 
 
-@pytest.fixture
-async def cluster(tmp_path: Path, previous: Path) -> AsyncIterator[Cluster]:
+@pytest.fixture(params=["pve2"])
+async def cluster(request: pytest.FixtureRequest, tmp_path: Path, previous: Path) -> AsyncIterator[Cluster]:
+    """The parameter is the upgraded node."""
     san = San(
         san_file.load(FRAGILE),
         sockets=lambda host: str(tmp_path / f"{host}.socket"),
         files=tmp_path / "files",
-        clock=Clock(speed=1000),
     )
     async with san.running():
-        first, second = san.nodes.values()
-        old, new = Member(first, tmp_path, previous), Member(second, tmp_path)
+        (waiting,) = san.nodes.keys() - {request.param}
+        old = Member(san.nodes[waiting], tmp_path, previous)
+        new = Member(san.nodes[request.param], tmp_path)
         url = old.environment["PATHFLEET_STORE"]
         async with open_store(url, node="operator"):
             pass  # commands do not create a store
@@ -72,8 +78,7 @@ async def seen(member: Member) -> dict[str, dict[str, int]]:
 async def standings(member: Member) -> dict[str, Any]:
     """Return the state of the configuration on each node, as a member shows it."""
     nodes = (await member.json("config", "status"))["nodes"]
-    # the previous release has another word for this state
-    return {node["node"]: node | {"state": node["state"].replace("in-force", "applied")} for node in nodes}
+    return {node["node"]: node for node in nodes}
 
 
 def all_applied(nodes: dict[str, Any]) -> bool:
@@ -83,7 +88,8 @@ def all_applied(nodes: dict[str, Any]) -> bool:
 #: Reads a report and writes it again.
 _REWRITE = """
 import base64, json, sys, msgspec
-from pathfleet.core import report, wire
+from pathfleet.core._report import report
+from pathfleet.core._store import wire
 said = report.decode({key: base64.b64decode(value) for key, value in json.load(sys.stdin).items()})
 contents = report.contents(said.maps, limit=32000)
 print(json.dumps({key: base64.b64encode(wire.stamp(each, 7)).decode() for key, each in contents.items()}))
@@ -111,63 +117,7 @@ def test_each_release_reads_the_reports_of_the_other(previous: Path, count: int)
     assert (said.maps, len(rewritten) > 1) == (maps, len(written) > 1)
 
 
-async def test_both_releases_show_the_same_matrix(cluster: Cluster) -> None:
-    def usable(paths: int) -> Callable[[dict[str, dict[str, int]]], bool]:
-        return lambda luns: [*luns.values()] == [{"pve1": 4, "pve2": paths}] * 3
-
-    for member in (cluster.old, cluster.new):
-        await until(partial(seen, member), usable(4), seconds=PROCESS_SECONDS)
-    faults.inflict(cluster.san, "break", "pve2-hba0")
-    for member in (cluster.new, cluster.old):
-        await until(partial(seen, member), usable(2), seconds=PROCESS_SECONDS)
-    for asking, asked, why in (
-        (
-            cluster.old,
-            cluster.new,
-            "which accepts no requests from releases before 0.2: upgrade pathfleet on node pve1",
-        ),
-        (cluster.new, cluster.old, "node pve1 has pathfleet 0.1.0, which is too old for this request: upgrade it"),
-    ):
-        # the agent of 0.1 learns only at its next poll that a node is online
-        ran = await until(
-            partial(asking.run, "node", asked.name), lambda ran: "is offline" not in ran.err, seconds=PROCESS_SECONDS
-        )
-        assert why in ran.err
-
-
-async def test_both_releases_apply_the_changes_of_either(cluster: Cluster) -> None:
-    assert (await cluster.old.run("config", "lun", "add", cluster.lun)).code == 0
-    for member in (cluster.old, cluster.new):
-        await until(partial(standings, member), all_applied, seconds=PROCESS_SECONDS)
-    refused = await cluster.new.run("config", "lun", "set", cluster.lun, "nodes=pve1")
-    assert (refused.code, "pve1 has 0.1.0" in refused.err) == (69, True)
-    assert (await cluster.new.run("config", "set", "no-path-retry=9", "--yes")).code == 0
-    for member in (cluster.old, cluster.new):
-        await until(partial(standings, member), all_applied, seconds=PROCESS_SECONDS)
-
-
-async def test_an_error_of_the_previous_release_does_not_stop_other_nodes(cluster: Cluster) -> None:
-    newer = CFG + b"\tof-a-newer-release 1\n"
-    async with open_store(cluster.url, node="operator") as store:
-        revision = await store.swap(FILE, newer, None)
-
-        def told(nodes: dict[str, Any]) -> bool:
-            has = {name: (node["state"], node["digest"]) for name, node in nodes.items() if name != "operator"}
-            return has == {"pve1": ("failed", None), "pve2": ("applied", combined_digest(newer, b""))}
-
-        for member in (cluster.old, cluster.new):
-            nodes = await until(partial(standings, member), told, seconds=PROCESS_SECONDS)
-            assert "of-a-newer-release" in nodes["pve1"]["error"]
-        assert "no property `of-a-newer-release`" in nodes["pve2"]["left-out"]
-        await store.swap(FILE, CFG, revision)
-        await until(
-            partial(standings, cluster.new),
-            lambda nodes: all_applied(nodes) and "pve1" in nodes,
-            seconds=PROCESS_SECONDS,
-        )
-
-
-async def test_an_upgrade_and_a_downgrade_keep_the_configuration_and_names(tmp_path: Path, previous: Path) -> None:
+async def test_an_upgrade_and_a_downgrade_keep_the_configuration(tmp_path: Path, previous: Path) -> None:
     async with lab(tmp_path, FRAGILE.replace("count = 2", "count = 1")) as (host,):
         lun = wwid(host, "vm1")
         async with open_store(f"sqlite://{tmp_path}/cluster.db", node="operator") as store:
@@ -186,24 +136,17 @@ async def test_an_upgrade_and_a_downgrade_keep_the_configuration_and_names(tmp_p
                     lambda nodes: nodes["pve1"]["state"] == "applied",
                     seconds=PROCESS_SECONDS,
                 )
-                assert "db" in await host.names()
+                assert "no_path_retry 7" in await host.multipathd.effective()
+                assert re.search(r'alias "?db', await host.multipathd.effective())
 
 
-@pytest.mark.parametrize(
-    ("previous", "sees_disks"),
-    [("661ef4e", False), ("b36002b4", True), ("262db778", True), ("100426b9", True)],
-    ids=["0.2", "0.4", "0.5", "0.6"],
-    indirect=["previous"],
-)
-async def test_the_last_release_shares_matrix_causes_and_configuration(cluster, sees_disks):
+async def test_both_releases_share_matrix_and_causes(cluster):
     members = (cluster.old, cluster.new)
     await until(
         partial(seen, cluster.old),
         lambda luns: luns.get(cluster.lun) == {"pve1": 4, "pve2": 4},
         seconds=PROCESS_SECONDS,
     )
-    assert (await cluster.new.run("config", "set", "no-path-retry=9", "--no-canary", "--yes")).code == 0
-    await until(partial(standings, cluster.old), all_applied, seconds=PROCESS_SECONDS)
     faults.inflict(cluster.san, "break", "pve2-hba0")
     for member, other in (members, members[::-1]):
         await until(
@@ -217,9 +160,49 @@ async def test_the_last_release_shares_matrix_causes_and_configuration(cluster, 
             seconds=PROCESS_SECONDS,
         )
         assert (await member.json("node", other.name))["source"] == "agent"
-    limits = (await cluster.new.json("impact", "fabric:A"))["limits"]
-    unseen = "The release of pathfleet on pve1 does not report disks that are used without a map."
-    assert (unseen not in limits) == sees_disks
     for words, code in (("status --one-line", 1), ("maps", 0), ("impact fabric:B", 2), ("node pve2", 0)):
         ran = await spawn(*words.split(), **cluster.old.environment | {"PYTHONPATH": ""})  # beside the old agent
         assert (ran.code, ran.err, bool(ran.out)) == (code, "", True), words
+
+
+@either_first
+async def test_a_change_of_either_release_rolls_out_to_both(cluster):
+    members = (cluster.old, cluster.new)
+    for number, writer in enumerate(members, start=77):
+        ran = await writer.run("config", "set", f"no-path-retry={number}", "--yes")
+        assert ran.code == 0, ran.err
+        for member in members:
+            await until(partial(standings, member), all_applied, seconds=ROLLOUT_SECONDS)
+            effective = await Multipathd(cluster.san.nodes[member.name].multipathd_socket).effective()
+            assert f"no_path_retry {number}" in effective
+
+
+@either_first
+async def test_an_outage_pages_and_either_release_acknowledges_it(cluster):
+    async def errors(member):
+        return [problem for problem in (await member.json("status"))["problems"] if problem["severity"] == "error"]
+
+    def change_ports(change):
+        for port in ("hba0", "hba1"):
+            change(cluster.san, "break", f"{cluster.old.name}-{port}")
+        cluster.old.tree.write()
+
+    members = (cluster.old, cluster.new)
+    async with webhook() as (url, received):
+        await until(
+            partial(seen, cluster.new), lambda luns: len(luns.get(cluster.lun, ())) == 2, seconds=PROCESS_SECONDS
+        )
+        assert (await cluster.old.run("alerts", "routes", "add", "pager", url, "--only-errors")).code == 0
+        change_ports(faults.inflict)
+        paged = await until(lambda: keys(received, "begin"), seconds=ALERT_SECONDS)
+
+        for writer, reader in (members, members[::-1]):
+            (outage,) = await until(partial(errors, writer), lambda found: len(found) == 1, seconds=PROCESS_SECONDS)
+            ran = await writer.run("accept", outage["id"], "--days", "1", "--yes")
+            assert ran.code == 0, ran.err
+            await until(partial(errors, reader), lambda found: found[0]["mute"], seconds=PROCESS_SECONDS)
+            assert (await reader.run("doctor", "unmute", outage["code"], "--subject", outage["subject"])).code == 0
+            await until(partial(errors, writer), lambda found: not found[0]["mute"], seconds=PROCESS_SECONDS)
+
+        change_ports(faults.relieve)
+        await until(lambda: paged <= keys(received, "end"), seconds=ALERT_SECONDS)

@@ -1,4 +1,4 @@
-"""A cluster with many troubles, so that a release writes the formats that a healthy one lacks. It needs 0.7."""
+"""A cluster with many troubles, so that a release writes the formats that a healthy one lacks."""
 
 import asyncio
 import shutil

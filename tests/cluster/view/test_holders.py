@@ -326,7 +326,7 @@ async def test_an_executor_reads_only_itself_and_the_canary(cluster):
 
 async def test_a_node_of_the_last_release_works_beside_them(cluster):
     _, plain = await cluster.pair()
-    package = previous.source("661ef4e")
+    package = previous.source()
     old = previous.Member(cluster.san.nodes["real3"], cluster.directory, package)
     old.environment["PATHFLEET_STORE"] = cluster.url
 

@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
-import sys
-
 import pytest
 from msgspec.structs import replace
 
@@ -20,15 +16,6 @@ from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.storage import storagecfg
 from tests.core.doctor.clusters import PROBLEMS
 from tests.core.examined import NOW, OTHER, SIZE, WWID, column, disk, facts, healthy, info
-from tests.upgrade import previous
-
-#: The last commit of release 0.3.
-RELEASED = "bad5276"
-_REWRITE = """
-import sys
-from pathfleet.core.doctor import mutes
-sys.stdout.buffer.write(mutes.encode(mutes.decode(sys.stdin.buffer.read())))
-"""
 
 
 def degraded(active=3, luns=(WWID,), nodes=("a",)):
@@ -99,18 +86,6 @@ def test_nothing_is_left_of_an_acceptance_without_its_problem(code, examined):
     (mute,) = stored(examined, code)
     assert accepting.without(mute, accepting.absent(mute, healthy(facts={}), Fabric())) is None
     assert accepting.absent(mute, healthy(facts={}, store_trouble="it is down"), Fabric()) == {}
-
-
-def test_acceptances_outlast_a_node_of_the_last_release_that_writes_the_file():
-    cases = KINDS[-6:]
-    dated = stored(down("error", luns=(OTHER,)), "part-down", NOW + 60)
-    known = [*(mute for code, examined in cases for mute in stored(examined, code)), replace(dated[0], subject="x")]
-    environment = {**os.environ, "PYTHONPATH": str(previous.source(RELEASED))}
-    command = [sys.executable, "-c", _REWRITE]
-    written = subprocess.run(command, input=mutes.encode(known), env=environment, capture_output=True, check=True)
-    after = mutes.decode(written.stdout)
-    assert {each.plugin for code, examined in cases for each in problems(examined, code, after)} == {"OK"}
-    assert [(each.until, each.accepted) for each in after if each.subject == "x"] == [(NOW + 60, None)]
 
 
 def test_a_further_disk_outside_its_map_ends_the_acceptance():

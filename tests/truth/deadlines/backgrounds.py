@@ -8,6 +8,7 @@ from pathfleet.core.config.rollout.stages import LOCK
 from tests.truth.deadlines.fleet import HANGING, REFUSING
 from tests.truth.deadlines.store import Failure
 from tests.truth.routine import acts
+from tests.upgrade import previous
 
 
 async def nothing(scene):
@@ -269,10 +270,8 @@ async def rebooted_victim(scene):
 
 
 WITH_RELEASE = {
-    "old-sender": partial(old_sender, release="0.5"),
-    "old-victim": partial(old_victim, release="0.5"),
-    "previous-sender": partial(old_sender, release="0.6"),
-    "previous-victim": partial(old_victim, release="0.6"),
+    "previous-sender": partial(old_sender, release=previous.VERSION),
+    "previous-victim": partial(old_victim, release=previous.VERSION),
 }
 #: Leases of etcd expire in real time, so no agent may be killed there.
 ON_ETCD = {"stepped-clocks-etcd": stepped_clocks, "emptied-store-etcd": emptied_store}

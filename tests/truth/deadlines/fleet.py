@@ -129,19 +129,19 @@ class Fleet(Demo):
         module = partial(old, version)
         self._connect_to_lab(module)
         node = copy.copy(node)
-        node.sysfs = module("lab.node").LabSysfs(node.kernel)
-        demo = module("lab.demo")
+        node.sysfs = module("lab.host.node").LabSysfs(node.kernel)
+        demo = module("lab.demo.demo")
         settings = demo.Demo._settings(self, node.name)
         self.stores[node.name] = self._store_of(version, settings.store_url, node.name)
         # the kernel's counters outlive an agent
-        counters = self._counters.setdefault(node.name, module("lab.traffic").LabCounters(node))
+        counters = self._counters.setdefault(node.name, module("lab.host.traffic").LabCounters(node))
         self._patch.setattr(demo, "LabCounters", lambda _: counters)
         member = module("member").Member(
             settings,
             demo.collector_of(node, self._directory / node.name),
             uevents=node.uevents,
-            notifier=module("system.notify").Notifier(None),
-            users=module("lab.storage").Tools(self.groups, node.kernel).users,
+            notifier=module("system.services.sd_notify").Notifier(None),
+            users=module("lab.storage.lvm").Tools(self.groups, node.kernel).users,
             tidy=lambda: None,
         )
         if node.name in self.later_hosts:
@@ -150,7 +150,7 @@ class Fleet(Demo):
 
     def _connect_to_lab(self, module):
         """Give the modules of a release the routes and the stores of this fleet."""
-        delivery = module("system.deliver")
+        delivery = module("system.alerts.deliver")
         self._patch.setattr(delivery, "_run", partial(self._deliver, delivery.Result))
         self._patch.setattr(module("member"), "open_store", lambda _, node, **__: self.stores[node])
 

@@ -90,7 +90,7 @@ class _Faults:
 def faulty_store(version, url, node):
     """Return the store of a release, or of this source if `version` is None."""
 
-    class FaultyStore(_Faults, old(version, "store.sqlite").SQLiteStore):
+    class FaultyStore(_Faults, old(version, "store.sqlite.engine").SQLiteStore):
         unavailable = old(version, "errors").StoreUnavailable
 
     return FaultyStore.from_url(url, node=node)

@@ -7,7 +7,7 @@ import pytest
 from pathfleet import __version__
 from tests.packaging.building import package_in, released_package
 from tests.patience import block_until
-from tests.upgrade.released import COMMITS
+from tests.upgrade import previous
 from tests.vm import installation
 from tests.vm.cluster.cluster import HEALTHY_SECONDS, all_are, say
 from tests.vm.cluster.outages import CUT_FABRICS, MOUNT_POINT, PATIENCE_SECONDS, in_use
@@ -15,7 +15,6 @@ from tests.vm.guest import target
 
 pytestmark = pytest.mark.usefixtures("shared", "webhook")
 
-LAST_RELEASE = [*COMMITS][-1]
 LUN = target.wwid(1)
 #: The delay of the error about a node that falls silent in an outage. An emulated restart can take longer.
 SILENT_SECONDS = 60
@@ -40,7 +39,7 @@ def restart_seconds(node):
 def old(running):
     """The node with the last release. The last test upgrades it."""
     node = running.nodes[0]
-    install(running, node, released_package(COMMITS[LAST_RELEASE]), LAST_RELEASE)
+    install(running, node, released_package(previous.COMMIT), previous.VERSION)
     return node
 
 

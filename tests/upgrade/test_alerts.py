@@ -1,4 +1,4 @@
-"""Other words for a problem neither end an acknowledgment of release 0.5 nor repeat its alert."""
+"""Beside the real source of the previous release, each alert is sent once and mutes hold, whichever node is first."""
 
 import time
 
@@ -16,8 +16,11 @@ from pathfleet.store import File
 from tests.core.doctor.clusters import VOLUME
 from tests.core.examined import SIZE, disk, facts, lvm
 from tests.truth.site import FC, ISCSI, NVME
-from tests.upgrade.mixed import run, upgrade
+from tests.upgrade.mixed import ORDERS, beside, kinds, run, upgrade
+from tests.upgrade.previous import VERSION
 from tests.upgrade.released import old
+
+pytestmark = pytest.mark.system
 
 PORT = "array1-ct0-p0"
 
@@ -44,15 +47,16 @@ CHECKSUMMED = [
 
 
 def evidence(version, code, node_facts):
-    decoded = msgspec.json.decode(msgspec.json.encode(node_facts), type=old(version, "core.facts").NodeFacts)
+    decoded = msgspec.json.decode(
+        msgspec.json.encode(node_facts), type=old(version, "core.facts.node_facts").NodeFacts
+    )
     matches = old(version, "core.doctor.local").examination(decoded).matches
     return [(match.subject, match.key, match.seen) for match in matches if match.code == code]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(("code", "node_facts"), CHECKSUMMED, ids=[code for code, _ in CHECKSUMMED])
 def test_evidence_with_a_checksum_keeps_its_words(code, node_facts):
-    assert evidence(None, code, node_facts) == evidence("0.5", code, node_facts) != []
+    assert evidence(None, code, node_facts) == evidence(VERSION, code, node_facts) != []
 
 
 def test_each_rule_that_lists_parts_has_a_case():
@@ -105,7 +109,7 @@ def problems(cluster):
 def acknowledge_all(cluster):
     """Acknowledge all problems with the release of the first node."""
     host, now = cluster.hosts["pve1"], int(time.time())
-    acceptance = old(host.version, "core.doctor.problems").acceptance
+    acceptance = old(host.version, "core.doctor.diagnosis").acceptance
     examined, current = host.live.view.examined(now), problems(cluster)
     acknowledgments = [acceptance(problem, examined, now + 9000, "known") for problem in current]
     cluster.memory.files[mutes.FILE] = File(old(host.version, "core.doctor.mutes").encode(acknowledgments), "known")
@@ -115,7 +119,6 @@ def acknowledged(cluster):
     return {problem.id for problem in problems(cluster) if problem.mute}
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("name", STORIES)
 def test_an_acknowledgment_survives_the_upgrade(name):
     array, arrange = STORIES[name]
@@ -130,11 +133,10 @@ def test_an_acknowledgment_survives_the_upgrade(name):
         assert acknowledged(cluster) >= ids != set()
         assert cluster.told("begin") == before
 
-    run(story, array, ["0.5"] * 3)
+    run(story, array, [VERSION] * 3)
 
 
-@pytest.mark.system
-@pytest.mark.parametrize("name", [name for name in STORIES if name != "login-without-session"])  # advice in 0.5
+@pytest.mark.parametrize("name", STORIES)
 def test_a_rolling_upgrade_sends_no_alert_again(name):
     array, arrange = STORIES[name]
 
@@ -147,10 +149,9 @@ def test_a_rolling_upgrade_sends_no_alert_again(name):
         await upgrade(cluster)
         assert [message.title for message in cluster.sent] == before != []
 
-    run(story, array, ["0.5"] * 3)
+    run(story, array, [VERSION] * 3)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("is_acknowledged", [False, True])
 def test_a_boot_that_renumbers_the_hbas_changes_only_the_title(is_acknowledged, monkeypatch):
     def renumbered(*fields, host, **more):
@@ -172,3 +173,40 @@ def test_a_boot_that_renumbers_the_hbas_changes_only_the_title(is_acknowledged, 
         assert (port.id in acknowledged(cluster), cluster.sent) == (is_acknowledged, before)
 
     run(story, FC, [None] * 3)
+
+
+@ORDERS
+@pytest.mark.parametrize("name", ["no path", "no controller", "switch and multipathd", "no map and no login"])
+def test_a_fault_is_sent_once_and_the_upgrade_repeats_nothing(name, is_first):
+    array, arrange = STORIES[name]
+
+    async def story(cluster):
+        await arrange(cluster)
+        await cluster.after(240, step=20)
+        before = cluster.told("begin")
+        assert set(before.values()) == {1}
+        await upgrade(cluster)
+        assert cluster.told("begin") == before
+        assert not cluster.told("end")
+
+    run(story, array, beside(is_first))
+
+
+@ORDERS
+def test_an_acknowledgment_of_either_release_holds_until_the_problem_gets_worse(is_first):
+    async def story(cluster):
+        inflict(cluster.san, "break", "switch-a")
+        await cluster.after(20)
+        acknowledge_all(cluster)
+        await cluster.after(200, step=20)
+        assert cluster.sent == []
+        inflict(cluster.san, "break", "cable:pve3-hba1")
+        await cluster.after(180, step=20)
+        assert "switch" in kinds(cluster.opened)
+        assert set(cluster.told("begin").values()) == {1}
+        for part in ("switch-a", "cable:pve3-hba1"):
+            relieve(cluster.san, "break", part)
+        await cluster.after(180, step=20)
+        assert not cluster.opened
+
+    run(story, FC, beside(is_first))

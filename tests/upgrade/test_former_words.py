@@ -1,4 +1,4 @@
-"""Codes and commands of 0.1 do what they did there."""
+"""Former codes and hidden commands keep working."""
 
 import asyncio
 import json
