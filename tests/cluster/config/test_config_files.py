@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pathfleet.cluster.config import config_files
-from pathfleet.cluster.config.plan import BadOverrides, Current
+from pathfleet.cluster.config.plan import BadOverrides, Current, trimmed
 from pathfleet.core.config import configuration, record
 from pathfleet.core.config.renames import Rename
 from pathfleet.core.config.rollout import stages
@@ -260,8 +260,8 @@ async def test_invalid_character_in_overrides_is_rejected(store: MemoryStore) ->
 
 @given(st.text())
 def test_trimming_is_idempotent(text: str) -> None:
-    once = config_files.trimmed(text)
-    assert config_files.trimmed(once) == once
+    once = trimmed(text)
+    assert trimmed(once) == once
     assert once == "" or once.endswith("\n")
 
 

@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.client.node_tasks import Step, Stopped
 from pathfleet.cluster.config import config_files, effects, progress
-from pathfleet.cluster.config import write as config_write
 from pathfleet.cluster.config.plan import Plan
+from pathfleet.cluster.config.writers import writer_of
 from pathfleet.cluster.platform.proxmox_change import Timing, Unwatched, write
 from pathfleet.cluster.view import live
 from pathfleet.core.config import configuration
@@ -140,7 +140,7 @@ async def test_an_interrupted_change_is_unfinished_only_if_it_cannot_be_undone(
     plan, told = await planned(cluster), During("applied them", interrupt)
     made = progress.Progress()
     with progress.collected(made):
-        work = asyncio.create_task(config_write.write(cluster.store, cluster, plan, effects.Review(), told))
+        work = asyncio.create_task(writer_of(plan).write(cluster.store, cluster, effects.Review(), told))
     with pytest.raises(asyncio.CancelledError if can_undo else Stopped):
         await work
     assert made.has_changed != can_undo

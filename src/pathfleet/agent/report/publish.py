@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from pathfleet.agent.boot.clock_steps import ClockSteps
 from pathfleet.agent.io_errors.failed_io import Failures
 from pathfleet.agent.report.pacing import Pacing
+from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view.node_values import NodeValues
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report import boot, failed_io, node, nvme, proxmox, report, users
@@ -99,7 +100,7 @@ class Publisher:
 
     async def leave(self) -> None:
         """Announce that no further reports follow. Only pmxcfs needs that: it has no heartbeats. Never raises."""
-        if self._info and self._store.is_proxmox:
+        if self._info and not platform_of(self._store).has_heartbeats:
             with suppress(TimeoutError):
                 async with asyncio.timeout(_LEAVE_SECONDS):
                     await self._values.write(node.KEY, node.content(replace(self._info, stopped=True)))

@@ -14,6 +14,7 @@ from pathfleet.api.client.client import NoAnswerInTime
 from pathfleet.api.client.exchange import Agent
 from pathfleet.api.client.forward import trusted
 from pathfleet.cluster.fabric.window_start import RollCall
+from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.fabric.impact.answer import Impact
 from pathfleet.core.fabric.san import Fabric
@@ -96,9 +97,10 @@ async def _silent_among(
     """
     if not suspects:
         return frozenset()
-    seconds = _REPORT_SECONDS if store.is_proxmox else ONLINE_SECONDS + _PAUSE_SECONDS
+    has_heartbeats = platform_of(store).has_heartbeats
+    seconds = ONLINE_SECONDS + _PAUSE_SECONDS if has_heartbeats else _REPORT_SECONDS
     on_wait(f"no response from the agent on {listed(in_order(suspects))}; checking for up to {seconds:g} s if it runs")
-    if store.is_proxmox:  # it has no heartbeats
+    if not has_heartbeats:
         return await _without_new_report(live, suspects, seconds)
     await asyncio.sleep(seconds)  # the heartbeat of a killed agent expires
     return frozenset()

@@ -68,7 +68,7 @@ async def index(call: Call) -> MultipathIndex:
         current.digest,
         current.overrides_digest,
         current.combined_digest,
-        current.by_proxmox,
+        current.proxmox_configures,
     )
 
 

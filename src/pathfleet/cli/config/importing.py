@@ -90,7 +90,7 @@ def import_(ctx: click.Context, node_files: Path | None, without: tuple[str, ...
             ctx,
             prepare,
             how,
-            choose=None if made.plan.before.by_proxmox else partial(_ask_for_renames, how),
+            choose=None if made.plan.before.proxmox_configures else partial(_ask_for_renames, how),
             show_more=partial(_print, made),
         )
     except AliasTaken as error:

@@ -226,7 +226,7 @@ def _give_map(ctx: click.Context, wwid: str, alias: str | None, how: How, additi
         return
     if not _is_allowed(ctx, wwid, alias):
         addition.change = _allow(ctx, wwid, alias, how)
-    if this_node.in_store(ctx, config_files.read, writing=False).by_proxmox:
+    if this_node.in_store(ctx, config_files.read, writing=False).proxmox_configures:
         return  # the change itself has watched the nodes
     addition.rollout = _rollout.follow(ctx)
     standings = {node.state for node in addition.rollout.nodes}

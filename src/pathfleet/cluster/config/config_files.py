@@ -7,19 +7,19 @@ unless a file has changed since. A cleared file stays in the store, empty, becau
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from contextlib import AsyncExitStack
 
 from msgspec.structs import replace
 
 from pathfleet.cluster.config import namespaces, old_releases, rollout_state
-from pathfleet.cluster.config.plan import Current, Plan, Published, examined
+from pathfleet.cluster.config.plan import Current, Edit, Plan, Published, examined
 from pathfleet.cluster.config.record import recorded
 from pathfleet.cluster.platform import proxmox
+from pathfleet.cluster.platform.proxmox_files import ProxmoxFiles
 from pathfleet.cluster.store import losses
 from pathfleet.cluster.view import live
 from pathfleet.core.config import configuration, renames
-from pathfleet.core.config import proxmox as proxmox_files
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
 from pathfleet.core.config.record import Files
 from pathfleet.core.config.renames import Rename
@@ -30,19 +30,16 @@ from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.text.typed_names import UnknownLun, lun_hint
 from pathfleet.core.text.words import SHORT_DIGEST
-from pathfleet.errors import BadRequest, Conflict, Malformed
+from pathfleet.errors import Conflict, Malformed
 from pathfleet.store import File, Store
 from pathfleet.store.common.extras import extras, values_with
 
-#: Returns the changed text of multipath.cfg, like the functions of `core.config.configuration`.
-Edit = Callable[[str], str]
-
 
 async def read(store: Store) -> Current:
-    """Return both files. Raises StoreError."""
+    """Return both files, in the form of the software that applies them. Raises StoreError."""
     file, overrides = await store.read(FILE), await store.read(OVERRIDES_FILE)
-    by_proxmox = await proxmox.configures(store)
-    return Current(_content(file), _content(overrides), _revision(file), _revision(overrides), by_proxmox)
+    form = ProxmoxFiles if await proxmox.configures(store) else Current
+    return form(_content(file), _content(overrides), _revision(file), _revision(overrides))
 
 
 async def read_to_show(store: Store) -> Current:
@@ -72,43 +69,23 @@ async def plan(store: Store, edit: Edit, *, digest: str | None = None) -> Plan:
     before = await read(store)
     refuse_stale(FILE, before.digest, digest)
     try:
-        after = _edited(before, before.overrides, edit)
+        after = before.edited(edit)
     except UnknownLun as error:
         refuse_label(error.text, (await live.look(store)).labels)
         raise
     return await _examined(store, before, after)
 
 
-def _edited(before: Current, overrides: str, edit: Edit) -> Current:
-    text = before.text
-    if before.by_proxmox:
-        text, overrides = proxmox_files.edited(text, overrides, edit)
-        return replace(before, content=_written(text), overrides_content=_encoded(overrides))
-    return replace(before, content=_written(edit(text)))
-
-
 async def plan_overrides(store: Store, text: str, *, digest: str | None = None) -> Plan:
     """Return a planned change of the overrides, without trailing spaces. Raises BadOverrides, Conflict, StoreError."""
     before = await read(store)
     refuse_stale(OVERRIDES_FILE, before.overrides_digest, digest)
-    if before.by_proxmox:
-        proxmox_files.refuse_luns(text)
-    return await _examined(store, before, replace(before, overrides_content=_encoded(text)), strict=True)
+    return await _examined(store, before, before.with_overrides(text), strict=True)
 
 
 async def plan_both(store: Store, before: Current, text: str, overrides: str) -> Plan:
     """Return a planned change of both files from `before`. Raises BadOverrides, Unread, StoreError."""
-    if before.by_proxmox:
-        proxmox_files.refuse_luns(overrides)
-        after = _edited(before, overrides, lambda shown: _with_defaults_of(shown, text))
-    else:
-        after = replace(before, content=_written(text), overrides_content=_encoded(overrides))
-    return await _examined(store, before, after, strict=True)
-
-
-def _with_defaults_of(shown: str, text: str) -> str:
-    known = configuration.parse(shown).defaults
-    return configuration.set_defaults(text, known) if known else text
+    return await _examined(store, before, before.with_both(text, overrides), strict=True)
 
 
 async def plan_files(store: Store, before: Current, files: Files, *, digest: str | None = None) -> Plan:
@@ -117,19 +94,19 @@ async def plan_files(store: Store, before: Current, files: Files, *, digest: str
     Raises Conflict, BadOverrides, Unread, StoreError.
     """
     refuse_stale("the configuration", before.combined_digest, digest)
-    after = replace(before, content=files.content, overrides_content=files.overrides)
-    if before.by_proxmox and after.content != before.content and after.configuration.has_defaults:
-        after = _edited(after, after.overrides, lambda same: same)  # Proxmox VE would drop them from multipath.cfg
+    after = before.with_files(files)
     return await _examined(store, before, after, strict=before.overrides_content != files.overrides)
 
 
 async def _examined(store: Store, before: Current, after: Current, *, strict: bool = False) -> Plan:
     # Proxmox VE does not need pathfleet on the members
-    if not after.by_proxmox and (
+    if not after.proxmox_configures and (
         news := old_releases.news(after.configuration) - old_releases.news(before.configuration)
     ):
         await old_releases.refuse_unread(store, news)
-    await namespaces.refuse_properties(store, before.configuration, after.configuration, by_proxmox=after.by_proxmox)
+    await namespaces.refuse_properties(
+        store, before.configuration, after.configuration, by_proxmox=after.proxmox_configures
+    )
     planned = await asyncio.to_thread(examined, before, after, await published(store), strict=strict)
     return replace(planned, dangers=await _storages_losing_luns(store, before, after))
 
@@ -149,9 +126,8 @@ async def plan_clear(store: Store, *, digest: str | None = None) -> Plan:
     """Return a plan to empty both files. `digest` is the combined one. Raises Conflict, StoreError."""
     before = await read(store)
     refuse_stale("the configuration", before.combined_digest, digest)
-    if before.by_proxmox:
-        proxmox_files.refuse_unsupported(configuration.parse(""), before.configuration)
     after = replace(before, content=b"", overrides_content=b"")
+    after.refuse_unsupported(before)
     dangers = await _storages_losing_luns(store, before, after)
     return Plan(
         before,
@@ -254,23 +230,6 @@ def _conflict(name: str, why: str = "") -> Conflict:
     return Conflict.advising(
         f"{name} has changed since it was read{why}; nothing was written", "read it again, merge and retry"
     )
-
-
-def trimmed(text: str) -> str:
-    """Return a text without spaces at the end of lines and without empty lines at its end."""
-    body = "\n".join(line.rstrip() for line in text.split("\n")).rstrip()
-    return f"{body}\n" if body else ""
-
-
-def _encoded(overrides: str) -> bytes:
-    try:
-        return trimmed(overrides).encode()
-    except UnicodeEncodeError as error:
-        raise BadRequest({"content": f"character {error.start + 1} cannot be written as UTF-8"}) from error
-
-
-def _written(text: str) -> bytes:
-    return text.encode(errors="surrogateescape")
 
 
 def _content(file: File | None) -> bytes:

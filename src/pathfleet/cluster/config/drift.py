@@ -101,25 +101,23 @@ async def look(store: Store, ask: Ask | None = None, *, briefly: bool = False) -
         store.all_values() if extras(store).may_have_proxmox else extras(store).values_of(members, applied.KEY)
     )
     members, values = await forgotten.current(store, members, values)
+    names = typed_names.in_order({*members, *values})
+    reports = {name: (members.get(name, Member(online=False)), values.get(name, {})) for name in names}
     now, digest = int(time.time()), current.wanted_digest
-    changed = await _changed_at(store) if current.by_proxmox else 0
-
-    def row(name: str) -> NodeDrift:
-        member, of_node = members.get(name, Member(online=False)), values.get(name, {})
-        if current.by_proxmox:
-            return _row_by_proxmox(name, member, of_node, now, changed)
-        return _row(name, member, of_node, digest, now)
-
-    rows = {name: row(name) for name in typed_names.in_order({*members, *values})}
-    rows = rows if current.by_proxmox else _with_waits(rows, known, digest)
-    if ask is not None and not (briefly and (len(rows) > _BRIEFLY or not (digest or current.by_proxmox))):
+    if current.proxmox_configures:
+        changed = await _changed_at(store)
+        rows = {name: _row_by_proxmox(name, *report, now, changed) for name, report in reports.items()}
+    else:
+        rows = _with_waits({name: _row(name, *report, digest, now) for name, report in reports.items()}, known, digest)
+    is_worth_asking = len(rows) <= _BRIEFLY and (digest or current.proxmox_configures)
+    if ask is not None and (is_worth_asking or not briefly):
         which = [name for name, row in rows.items() if row.state is Standing.APPLIED or not briefly]
         compared = await _compared(current, which, ask)
         for name in which:
             rows[name] = found = _with_differences(rows[name], compared[name])
             if briefly and found.state is Standing.DRIFTED:
                 rows[name] = replace(found, state=Standing.APPLIED, reason=_DIFFERS)
-    return ClusterDrift(digest, list(rows.values()), current.by_proxmox)
+    return ClusterDrift(digest, list(rows.values()), current.proxmox_configures)
 
 
 async def _compared(current: Current, nodes: Iterable[str], ask: Ask) -> dict[str, _Compared | str]:
@@ -129,7 +127,7 @@ async def _compared(current: Current, nodes: Iterable[str], ask: Ask) -> dict[st
 
     answers, errors = await asked(nodes, ask)
     # most nodes give the same answer
-    cases = {node: (each, node if current.by_proxmox else None) for node, each in answers.items()}
+    cases = {node: (each, current.variant_of(node)) for node, each in answers.items()}
     found = await asyncio.to_thread(lambda: {each: of(*each) for each in {*cases.values()}})
     return {
         **{node: str(error) for node, error in errors.items()},

@@ -14,19 +14,18 @@ from msgspec.structs import replace
 from pathfleet.cluster.client.node_tasks import Nodes, ask
 from pathfleet.cluster.config import change_plan, map_users
 from pathfleet.cluster.config.change_plan import Harm
-from pathfleet.cluster.config.plan import Current, Plan
+from pathfleet.cluster.config.plan import Plan
 from pathfleet.cluster.config.review import HiddenOn, OutrankedOn, ReplacedOn, Review, ValuesOn, together
-from pathfleet.cluster.platform import proxmox
+from pathfleet.cluster.config.writers import configured, writer_of
 from pathfleet.cluster.storage import lun_list
 from pathfleet.cluster.storage.bad_time import cautions
 from pathfleet.core.config import effects, renames
 from pathfleet.core.config.drift import Difference
-from pathfleet.core.config.effects import Configured, Effects, Setup
+from pathfleet.core.config.effects import Effects, Setup
 from pathfleet.core.config.hiding import Hiding, Paths
 from pathfleet.core.config.map_names import Seen
 from pathfleet.core.config.outranking import Outranked
 from pathfleet.core.config.renames import Rename
-from pathfleet.core.config.retired import is_allowed
 from pathfleet.core.matrix import column
 from pathfleet.core.storage import tasks
 from pathfleet.core.text import typed_names
@@ -45,7 +44,6 @@ _OLDER: Final = "its release of pathfleet does not report effects, and renames m
 #: Reports lack the names of paths. These stand for them, so that a blacklist of other devices is known to be harmless.
 _SCSI_DISKS: Final = (*(f"sd{letter}" for letter in ascii_lowercase), "sdaa", "sdzz", "sdaaa")
 _NO_DAEMON: Final = "multipathd does not respond there, so only its files were compared"
-_WITHOUT_PROXMOX: Final = "Proxmox VE does not report there, and needs version 9.3 or later to apply this change"
 
 
 class AliasTaken(BadRequest):
@@ -91,7 +89,7 @@ async def preview(
     warnings = *plan.warnings, *map(str, seen.replaced), *offer, *seen.warnings
     chosen = choose(seen) if choose else seen.renames
     planned = await asyncio.to_thread(change_plan.of, plan, seen, harm, chosen, warnings)
-    return Changed(False, *digests, lines, warnings, seen, after.by_proxmox, planned)
+    return Changed(False, *digests, lines, warnings, seen, after.proxmox_configures, planned)
 
 
 async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -> tuple[Review, Harm]:
@@ -100,18 +98,18 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
         return Review(), Harm()
     file = await store.read(renames.FILE)
     confirmed = renames.decode(file.content if file else None)
-    older = await proxmox.older_nodes(store) if plan.after.by_proxmox else []
+    writer = writer_of(plan)
+    unable = await writer.unable_nodes(store)
     answers, errors = await ask(
-        nodes, typed_names.in_order({*(await store.members()).nodes} - {*older}), tasks.ReadSetup()
+        nodes, typed_names.in_order({*(await store.members()).nodes} - {*unable}), tasks.ReadSetup()
     )
-    found = await asyncio.to_thread(_effects, plan, answers, confirmed, naming)
+    found = await asyncio.to_thread(writer.effects, answers, confirmed, naming)
     nodes_of = _nodes_of(answers)
     _refuse_taken_aliases(found, nodes_of)
     estimated = await _by_last_reports(store, plan, errors) if errors else {}
-    # Proxmox VE renames maps without pathfleet
-    renaming = found | estimated if plan.after.by_proxmox else found
+    renaming = found if writer.can_keep_names else found | estimated
     new = await map_users.of_renamed(store, nodes, {node: there.renames for node, there in renaming.items()})
-    unknown = {node: _why(error) for node, error in errors.items()} | dict.fromkeys(older, _WITHOUT_PROXMOX)
+    unknown = {node: _why(error) for node, error in errors.items()} | unable
     unknown |= {node: _NO_DAEMON for node, setup in answers.items() if setup.effective is None and plan.is_import}
     added = plan.after.configuration.wwids.keys() - plan.before.configuration.wwids.keys() if len(answers) > 1 else ()
     hidden = _hidden(answers, found)
@@ -126,7 +124,7 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
         on_one_node={wwid: min(nodes_of[wwid]) for wwid in sorted(added) if len(nodes_of.get(wwid, ())) == 1},
         dangers={node: there.dangers for node, there in found.items() if there.dangers},
         cautions=(*bad_time, *harm.dangers, *harm.unchecked),
-        implied=_implied(plan, new, errors),
+        implied=writer.implied_renames(new, errors),
         initramfs=await _with_initramfs(store, plan, answers),
         hidden=hidden,
         replaced=await asyncio.to_thread(_replaced, plan, answers) if plan.is_first else (),
@@ -172,7 +170,7 @@ def _by_name(
                 *(each for each in again.effects if each.about != "names"),
             ),
         )
-        for node, again in _effects(plan, named, {}, None).items()
+        for node, again in writer_of(plan).effects(named, {}, None).items()
     }
 
 
@@ -208,11 +206,10 @@ def _unlisted(plan: Plan, answers: Mapping[str, Setup]) -> tuple[str, ...]:
 
 
 def _replaced(plan: Plan, answers: Mapping[str, Setup]) -> tuple[ReplacedOn, ...]:
-    configured = cache(_configured)
+    cached = cache(configured)
     on: dict[tuple[str, str, str], list[str]] = {}
     for node, setup in answers.items():
-        only = node if plan.after.by_proxmox else None
-        before, after = (configured(files, setup.version, only) for files in (plan.before, plan.after))
+        before, after = (cached(files, setup.version, files.variant_of(node)) for files in (plan.before, plan.after))
         for value in effects.replaced(setup, before, after):
             on.setdefault(value, []).append(node)
     return tuple(ReplacedOn(nodes, *value) for value, nodes in on.items())
@@ -236,28 +233,13 @@ async def _by_last_reports(store: Store, plan: Plan, silent: Collection[str]) ->
         maps = _map_names(values.get(node, {}))
         scsi = Paths({wwid: _SCSI_DISKS for wwid in maps if not wwid.startswith(("eui.", "uuid.", "nvme."))})
         setups[node] = Setup(Seen(maps), listed=tuple(maps), owned=allowed, paths=(scsi,))
-    return await asyncio.to_thread(_effects, plan, setups, {}, None)
+    return await asyncio.to_thread(writer_of(plan).effects, setups, {}, None)
 
 
 def _map_names(values: Mapping[str, bytes]) -> dict[str, str]:
     theirs = column.read(values).proxmox
     mapped = (each for each in (theirs.luns if theirs else ()) if each.paths_total and not each.native)
     return lun_list.map_names(values) | {each.wwid: each.name or each.wwid for each in mapped}
-
-
-def _implied(plan: Plan, found: Collection[Rename], silent: Collection[str]) -> tuple[Rename, ...]:
-    if not plan.after.by_proxmox:
-        return ()
-    old, new = plan.before.luns().wwids, plan.after.luns().wwids
-
-    def changes(wwid: str, name: str) -> bool:
-        return old.get(wwid, {}).get(name) != new.get(wwid, {}).get(name)
-
-    return tuple(
-        each
-        for each in found
-        if each.node in silent or (changes(each.wwid, "nodes") and not changes(each.wwid, "alias"))
-    )
 
 
 def _nodes_of(answers: Mapping[str, Setup]) -> dict[str, set[str]]:
@@ -281,38 +263,6 @@ def _outranked(found: Mapping[str, Effects]) -> tuple[OutrankedOn, ...]:
         return replace(cause, luns=luns, is_total=all(each.is_total for each in settings))
 
     return tuple(OutrankedOn([*nodes], joined(cause, nodes.values())) for cause, nodes in on.items())
-
-
-def _effects(
-    plan: Plan, answers: Mapping[str, Setup], confirmed: renames.Confirmed, naming: str | None
-) -> dict[str, Effects]:
-    if plan.after.by_proxmox:
-        return {
-            node: effects.of_proxmox(setup, *(_configured(each, None, node) for each in (plan.before, plan.after)))
-            for node, setup in answers.items()
-        }
-    versions = {setup.version for setup in answers.values()}
-    before, after = ({each: _configured(files, each) for each in versions} for files in (plan.before, plan.after))
-    allowed = plan.after.configuration
-    added = allowed.wwids.keys() - plan.before.configuration.wwids.keys()
-
-    def of_others(node: str) -> frozenset[str]:
-        return frozenset(wwid for wwid in added if not is_allowed(allowed, wwid, node))
-
-    return {
-        node: effects.of(
-            setup,
-            before[setup.version],
-            replace(after[setup.version], of_others=of_others(node)),
-            confirmed=confirmed.get(node, {}),
-            naming=naming,
-        )
-        for node, setup in answers.items()
-    }
-
-
-def _configured(current: Current, version: str | None, node: str | None = None) -> Configured:
-    return Configured(current.drop_ins(version, node), frozenset(current.luns(node).wwids))
 
 
 def _values(answers: Mapping[str, Setup], found: Mapping[str, Effects]) -> tuple[ValuesOn, ...]:

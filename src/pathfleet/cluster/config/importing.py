@@ -60,11 +60,11 @@ async def plan(
     reports = (await config_files.published(store)).values()
     oldest, _ = releases(info.versions.multipath_tools or "" for info in reports if info)
     merged = merge.merge(_proposal(files, without, oldest), current.configuration, current.overrides)
-    if not current.by_proxmox and (why := await old_releases.why_unread(store, "0.3")):
+    if not current.proxmox_configures and (why := await old_releases.why_unread(store, "0.3")):
         merged = merge.without(merged, old_releases.NEWEST, f"{why}, and import again")
-    if current.by_proxmox:
+    if current.proxmox_configures:
         merged = merge.for_proxmox(merged, current.configuration)
-    if store.is_proxmox:
+    if platform_of(store).may_configure_multipath:
         merged = await _fitted(store, nodes, merged, current)
     planned = await config_files.plan_both(store, current, merge.text(merged, current.text), merged.overrides)
     planned = replace(
@@ -85,7 +85,7 @@ async def _fitted(store: Store, nodes: Nodes | None, merged: proposal.Proposal, 
     changes = fit(new, examined, setups, is_final=False, guests=await platform_of(store).guests())
     wwids = {wwid: values for wwid, values in merged.wwids.items() if wwid not in changes.left_out}
     warnings = [*merged.warnings, *changes.warnings]
-    if changes.nodes and not current.by_proxmox and (why := await old_releases.why_unread(store, "0.2")):
+    if changes.nodes and not current.proxmox_configures and (why := await old_releases.why_unread(store, "0.2")):
         warnings.append(f"the LUNs that only some nodes see are left out, because they need `nodes`: {why}")
         wwids = {wwid: values for wwid, values in wwids.items() if wwid not in changes.nodes}
     else:

@@ -19,7 +19,7 @@ from pathfleet.cluster.client.node_tasks import Nodes, Step, Tell, ask, asked, s
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.change_plan import guests_losing_names, renaming
 from pathfleet.cluster.config.map_users import of_renamed
-from pathfleet.cluster.config.plan import BadOverrides, Current, Plan, for_proxmox, refuse_rejected
+from pathfleet.cluster.config.plan import Current, Plan
 from pathfleet.cluster.config.review import Review, together
 from pathfleet.cluster.platform import proxmox, proxmox_change
 from pathfleet.cluster.platform.platform import platform_of
@@ -100,20 +100,18 @@ async def plan(store: Store, nodes: Nodes) -> Planned:
     Raises Refused if Proxmox VE does not configure multipath, or cannot take over; StoreError.
     """
     before = await config_files.read(store)
-    if not before.by_proxmox:
+    if not before.proxmox_configures:
         raise Refused(
             "Proxmox VE does not configure multipath in this cluster, so the configuration of pathfleet stays in use;"
             " upgrade a node to Proxmox VE 9.3 or later first"
         )
     if unread := out_of_reach(before.configuration.wwids):
         raise Refused(unread)
-    try:
-        refuse_rejected(before.overrides)
-    except BadOverrides as error:
-        line, why = error.findings[0].line, error.findings[0].message
+    if rejections := before.rejections():
+        line, why = rejections[0].line, rejections[0].message
         raise Refused(
             f"custom configuration, line {line}: {why}; correct that first: `pathfleet config overrides edit`"
-        ) from error
+        )
     setups, errors = await ask(nodes, typed_names.in_order((await store.members()).nodes), ReadSetup())
     older = await proxmox.older_nodes(store)
     examined = (await live.look(store)).view.examined(time.time())
@@ -121,7 +119,7 @@ async def plan(store: Store, nodes: Nodes) -> Planned:
     found = migration(before.text, before.overrides, setups, fitting)
     after = replace(before, content=found.content.encode(errors="surrogateescape"))
     if found.overrides != before.overrides:
-        after = replace(after, overrides_content=for_proxmox(found.overrides))
+        after, _ = replace(after, overrides_content=found.overrides.encode()).as_stored(before)
     found = replace(found, renames={node: each for node, each in found.renames.items() if node not in older})
     left = [node for node, setup in setups.items() if setup.names.ours != DropIns()]
     staying = {node: str(error) for node, error in errors.items()}

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
+from typing import ClassVar, Self
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import configuration, properties, proxmox, proxmox_rules, render, reservations
+from pathfleet.core.config import configuration, properties, render, reservations
 from pathfleet.core.config.advice import QUEUEING, queues_indefinitely
-from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE, Configuration
+from pathfleet.core.config.configuration import FILE, Configuration
 from pathfleet.core.config.language.keywords import WITHOUT_EFFECT
 from pathfleet.core.config.language.lint import lint
 from pathfleet.core.config.language.syntax import Diagnostic
@@ -19,16 +20,16 @@ from pathfleet.core.config.render import DropIns
 from pathfleet.core.config.rollout.map_changes import some
 from pathfleet.core.maps import arrays
 from pathfleet.core.report.node import NodeInfo
-from pathfleet.core.storage.proxmox_tasks import TEXT_LIMIT, writable
 from pathfleet.errors import BadRequest
 from pathfleet.store import checked_content
 
 #: The release of multipath-tools and the arrays of each node, None for an invalid report.
 Published = dict[str, NodeInfo | None]
+#: Returns the changed text of multipath.cfg, like the functions of `core.config.configuration`.
+Edit = Callable[[str], str]
 
 #: This release supports every property. The warnings of a plan name what other nodes leave out.
 _EVERYTHING = "0.14.99"
-_UNREAD = "if Proxmox VE cannot read that either, it removes it when it writes the file"
 
 
 class BadOverrides(BadRequest, code="bad-overrides"):
@@ -47,14 +48,20 @@ class BadOverrides(BadRequest, code="bad-overrides"):
 class Current(Struct, frozen=True):
     """Both files as they are, or as a change leaves them. A missing file is empty and has no revision.
 
-    `by_proxmox`: Proxmox VE applies them, and the defaults are in the overrides.
+    This is the form that the executors of pathfleet apply. `ProxmoxFiles` overrides what differs in Proxmox VE.
     """
+
+    proxmox_configures: ClassVar[bool] = False
+    #: What happens to a line of multipath.cfg that has an error, and to one that is only skipped.
+    outcomes: ClassVar[tuple[str, str]] = (
+        "nodes do not apply the file until you correct that",
+        "nodes apply the rest",
+    )
 
     content: bytes = b""
     overrides_content: bytes = b""
     revision: str | None = None
     overrides_revision: str | None = None
-    by_proxmox: bool = False
 
     @property
     def text(self) -> str:
@@ -78,8 +85,8 @@ class Current(Struct, frozen=True):
 
     @property
     def defaults(self) -> dict[str, str]:
-        """The properties for all LUNs. Proxmox VE has them in the overrides."""
-        return proxmox.defaults_in(self.overrides) if self.by_proxmox else self.configuration.defaults
+        """The properties for all LUNs."""
+        return self.configuration.defaults
 
     @property
     def digest(self) -> str:
@@ -101,15 +108,54 @@ class Current(Struct, frozen=True):
         """The digest that nodes must report, None if nothing is configured."""
         return None if self.configuration.empty and not self.overrides.strip() else self.combined_digest
 
-    def luns(self, node: str | None = None) -> Configuration:
-        """Return the LUNs that a node applies, or any node. Only Proxmox VE limits a LUN to its `nodes`."""
-        return proxmox.on_node(proxmox.as_read(self.text), node) if self.by_proxmox else self.configuration
+    def variant_of(self, _node: str) -> str | None:
+        """Return the value of `node` for `luns` and `drop_ins`. It is None here, because all nodes get the same."""
+        return None
+
+    def luns(self, node: str | None = None) -> Configuration:  # noqa: ARG002 - all nodes apply all LUNs
+        """Return the LUNs that a node applies, or any node."""
+        return self.configuration
 
     def drop_ins(self, version: str | None, node: str | None = None) -> DropIns:
         """Return the drop-ins of a node with this version of multipath-tools."""
-        if self.by_proxmox:
-            return DropIns(proxmox.settings_of(self.luns(node), self.overrides))
-        return render.render(self.configuration, self.overrides, self.combined_digest, version=version)
+        return render.render(self.luns(node), self.overrides, self.combined_digest, version=version)
+
+    def lines_by_file(self) -> dict[str, list[str]]:
+        """Return what a diff compares: the drop-ins and the allowlist of the nodes."""
+        baseline = (self.drop_ins(_EVERYTHING).baseline or "").splitlines()
+        return {
+            # the header has the digest, which always changes
+            render.BASELINE_FILE: [line for line in baseline if not line.startswith("#")],
+            render.OVERRIDES_FILE: self.overrides.splitlines(),
+            "wwids": [f"/{wwid}/" for wwid in self.configuration.wwids],
+        }
+
+    def edited(self, edit: Edit) -> Self:
+        """Return the files after an edit of multipath.cfg. Raises what `edit` does."""
+        return replace(self, content=edit(self.text).encode(errors="surrogateescape"))
+
+    def with_overrides(self, text: str) -> Self:
+        """Return the files with other overrides, without trailing spaces. Raises BadRequest."""
+        return replace(self, overrides_content=encoded_overrides(text))
+
+    def with_both(self, text: str, overrides: str) -> Self:
+        """Return the files with other texts. Raises BadRequest."""
+        return self.with_overrides(overrides).edited(lambda _: text)
+
+    def with_files(self, files: Files) -> Self:
+        """Return the files with an earlier content."""
+        return replace(self, content=files.content, overrides_content=files.overrides)
+
+    def refuse_unsupported(self, before: Current) -> None:
+        """Raise Refused if the change from `before` cannot be made in this form."""
+
+    def as_stored(self, _before: Current) -> tuple[Self, list[str]]:
+        """Return the files as a change will store them, with a warning for each difference. Raises BadRequest."""
+        return self, []
+
+    def rejections(self) -> tuple[Diagnostic, ...]:
+        """Return the errors in the overrides that multipathd would accept, but not the software that writes them."""
+        return ()
 
 
 class Plan(Struct, frozen=True):
@@ -141,11 +187,12 @@ class Plan(Struct, frozen=True):
         before, after = self.before, self.after
         if before.wanted_digest is None:
             return after.wanted_digest is not None
-        return not after.by_proxmox and before.configuration.empty and not after.configuration.empty
+        return not after.proxmox_configures and before.configuration.empty and not after.configuration.empty
 
     def diff(self) -> list[str]:
-        """Return the unified diff of the drop-ins and the allowlist of the nodes."""
-        before, after = _files(self.before), _files(self.after)
+        """Return the unified diff of the files that nodes get."""
+        before = self.before.lines_by_file()
+        after = self.after.lines_by_file()
         return [
             line.rstrip("\n")
             for name in before
@@ -153,16 +200,18 @@ class Plan(Struct, frozen=True):
         ]
 
 
-def _files(current: Current) -> dict[str, list[str]]:
-    if current.by_proxmox:
-        return {FILE: current.text.splitlines(), OVERRIDES_FILE: current.overrides.splitlines()}
-    baseline = (current.drop_ins(_EVERYTHING).baseline or "").splitlines()
-    return {
-        # the header has the digest, which always changes
-        render.BASELINE_FILE: [line for line in baseline if not line.startswith("#")],
-        render.OVERRIDES_FILE: current.overrides.splitlines(),
-        "wwids": [f"/{wwid}/" for wwid in current.configuration.wwids],
-    }
+def trimmed(text: str) -> str:
+    """Return a text without spaces at the end of lines and without empty lines at its end."""
+    body = "\n".join(line.rstrip() for line in text.split("\n")).rstrip()
+    return f"{body}\n" if body else ""
+
+
+def encoded_overrides(overrides: str) -> bytes:
+    """Return the content of the file with these overrides. Raises BadRequest."""
+    try:
+        return trimmed(overrides).encode()
+    except UnicodeEncodeError as error:
+        raise BadRequest({"content": f"character {error.start + 1} cannot be written as UTF-8"}) from error
 
 
 def examined(before: Current, after: Current, known: Published, *, strict: bool = False) -> Plan:
@@ -172,8 +221,8 @@ def examined(before: Current, after: Current, known: Published, *, strict: bool 
     """
     for content in (after.content, after.overrides_content):
         checked_content(content)
-    if after.by_proxmox and after.content != before.content:
-        proxmox.refuse_unsupported(after.configuration, before.configuration)
+    if after.content != before.content:
+        after.refuse_unsupported(before)
     findings = check(after, known)
     if strict and any(finding.severity == "error" for finding in findings):
         raise BadOverrides(findings)
@@ -185,20 +234,10 @@ def examined(before: Current, after: Current, known: Published, *, strict: bool 
         for found in findings
         if is_edited or found.code != "hides-by-name"
     ]
-    if after.by_proxmox and after.overrides_content != before.overrides_content:
-        if not after.overrides.isascii():
-            warnings.append(
-                "custom configuration: Proxmox VE can store only ASCII, so other characters in comments are replaced"
-            )
-        after = replace(after, overrides_content=for_proxmox(after.overrides))
-    for problems, outcome in (
-        (configured.problems, "nodes do not apply the file until you correct that"),
-        (configured.skipped, "nodes apply the rest"),
-    ):
-        warnings += [
-            f"{FILE}, line {each.line}: {each.message}; {_UNREAD if after.by_proxmox else outcome}"
-            for each in problems
-        ]
+    after, differences = after.as_stored(before)
+    warnings += differences
+    for problems, outcome in zip((configured.problems, configured.skipped), after.outcomes, strict=True):
+        warnings += [f"{FILE}, line {problem.line}: {problem.message}; {outcome}" for problem in problems]
     warnings += [*_risky(before.configuration, configured), *_twins(before.configuration, configured)]
     versions = _versions(known)
     for version in sorted({*versions.values()}, key=lambda version: version or ""):
@@ -221,27 +260,6 @@ def _backported(configured: Configuration, version: str | None) -> list[str]:
             if properties.may_be_backported(version, row, value):
                 names.add(f"{name} {value}" if value in row.newer_words else name)
     return sorted(names)
-
-
-def for_proxmox(overrides: str) -> bytes:
-    """Return the overrides as Proxmox VE will store them. Raises BadRequest if it cannot."""
-    text = writable(overrides)
-    if len(text) > TEXT_LIMIT:
-        why = f"pathfleet passes at most {TEXT_LIMIT} characters to Proxmox VE; shorten the custom configuration"
-        raise BadRequest({"content": why})
-    refuse_rejected(text)
-    return text.encode()
-
-
-def refuse_rejected(overrides: str) -> None:
-    """Raise BadOverrides if Proxmox VE rejects them."""
-    if findings := _rejected(overrides):
-        raise BadOverrides(findings)
-
-
-def _rejected(overrides: str) -> tuple[Diagnostic, ...]:
-    found = proxmox_rules.in_overrides(overrides)
-    return tuple(Diagnostic("rejected-by-proxmox", "error", line, 1, why) for line, why in found)
 
 
 def _refuse_taken_alias(findings: Collection[Diagnostic], before: Current, known: Published) -> None:
@@ -297,11 +315,12 @@ def check(current: Current, known: Published) -> tuple[Diagnostic, ...]:
         allow_listed=tuple(configured.wwids),
         aliases=configured.aliases,
         arrays={wwid: array for wwid, array in of_luns.items() if array},
-        has_defaults=current.by_proxmox,
+        has_defaults=current.proxmox_configures,
     )
-    if not current.by_proxmox or any(each.severity == "error" for each in found):
+    if any(finding.severity == "error" for finding in found):
         return found
-    return tuple(sorted((*found, *_rejected(current.overrides)), key=lambda each: each.line))
+    rejections = current.rejections()
+    return tuple(sorted((*found, *rejections), key=lambda finding: finding.line)) if rejections else found
 
 
 def _versions(known: Published) -> dict[str, str | None]:

@@ -41,7 +41,7 @@ async def detail(store: Store, number: int) -> Detail:
     old, new = (found.versions.get(digest) for digest in (change.before, change.after))
     if old is None or new is None:
         return Detail(change, None)
-    before, after = (Current(each.content, each.overrides, by_proxmox=current.by_proxmox) for each in (old, new))
+    before, after = (replace(current, content=kept.content, overrides_content=kept.overrides) for kept in (old, new))
     return Detail(change, await asyncio.to_thread(Plan(before, after).diff))
 
 

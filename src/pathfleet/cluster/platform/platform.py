@@ -1,7 +1,7 @@
 """What the software that manages the cluster adds to pathfleet, or takes over from it.
 
 `Platform` is plain Linux. Whether Proxmox VE also configures multipath differs by node and by time, so that is data
-in the reports, which `cluster.platform.proxmox` reads.
+in the reports. `config_files.read` asks `cluster.platform.proxmox` once, and returns the files in that form.
 """
 
 from __future__ import annotations
@@ -27,6 +27,10 @@ class Platform:
     keeps_members = False
     #: The platform reads and writes storage.cfg too, and knows no `multipath` storage.
     owns_storages = False
+    #: Some of its releases configure multipath, and then expect each LUN on all nodes that its entry names.
+    may_configure_multipath = False
+    #: The store notices when an agent stops.
+    has_heartbeats = True
     #: It has an HA manager, notifications and accounts that pathfleet can use.
     has_ha = has_notifications = has_accounts = False
 
@@ -65,6 +69,8 @@ class Platform:
 
 class _Proxmox(Platform):
     keeps_members = owns_storages = has_ha = has_notifications = has_accounts = True
+    may_configure_multipath = True
+    has_heartbeats = False
 
     def can_read(self, file: str) -> bool:
         return os.geteuid() == 0 or not file.startswith("priv/")

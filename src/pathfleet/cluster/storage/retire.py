@@ -103,16 +103,17 @@ def _served(uses: Mapping[str, MapUse], earlier: Iterable[Work]) -> tuple[str, .
 
 async def _remove(store: Store, nodes: Nodes, usage: Usage, tell: Tell, scope: Scope) -> Retired:
     wwid, uses = usage.target.luns[0], usage.uses
-    where, by_proxmox = [*uses], (await config_files.read(store)).by_proxmox
+    where = [*uses]
+    proxmox_configures = await proxmox.configures(store)
     for node, use in uses.items():
         tell(Step(node, "does not use the LUN" if use.device else "has no map of the LUN"))
     view = await live.look(store)
-    if by_proxmox and not scope.leaves_entry:
+    if proxmox_configures and not scope.leaves_entry:
         await _unlist(store, nodes, wwid, scope, tell)
     paths = await _flush(nodes, wwid, [node for node, use in uses.items() if use.device], tell)
     retired = await _delete(nodes, wwid, where, paths, tell)
     # Late, because each node then reconfigures, and multipathd would create new maps of remaining paths.
-    if not (by_proxmox or scope.leaves_entry):
+    if not (proxmox_configures or scope.leaves_entry):
         await _disallow(store, wwid, scope, tell)
     elif not (scope.keeping or scope.leaves_entry):
         await _forget(nodes, wwid, where, tell)

@@ -104,7 +104,7 @@ async def plan_retirement(
         refusals.append(error)
     current = await config_files.read(store)
     has_entry = wwid in current.configuration.wwids
-    steps = [*_steps(scope, usage.uses, by_proxmox=current.by_proxmox, has_entry=has_entry)]
+    steps = [*_steps(scope, usage.uses, proxmox_configures=current.proxmox_configures, has_entry=has_entry)]
     plan = replace(
         plan,
         changes=sentences(steps),
@@ -164,7 +164,7 @@ async def _refuse_state(store: Store, usage: Usage, scope: Scope) -> None:
     """Raise Refused for an entry that cannot change, for a namespace, and for a map that is cut off from its array."""
     wwid, uses = usage.target.luns[0], usage.uses
     current = await config_files.read(store)
-    if wwid in current.configuration.wwids and (current.by_proxmox or scope.keeping):
+    if wwid in current.configuration.wwids and (current.proxmox_configures or scope.keeping):
         await entry_change(store, wwid, scope)
     if usage.configured:  # the refusal that names the guest matters more
         return
@@ -274,8 +274,8 @@ def _where(scope: Scope) -> str:
     return ", ".join(scope.where) if scope.keeping or scope.without else "all nodes"
 
 
-def _steps(scope: Scope, uses: Mapping[str, MapUse], *, by_proxmox: bool, has_entry: bool) -> Iterator[Step]:
-    if by_proxmox and has_entry and not (scope.keeping or scope.leaves_entry):
+def _steps(scope: Scope, uses: Mapping[str, MapUse], *, proxmox_configures: bool, has_entry: bool) -> Iterator[Step]:
+    if proxmox_configures and has_entry and not (scope.keeping or scope.leaves_entry):
         yield Step(None, "remove the entry of Proxmox VE, and wait until all nodes have applied that")
     for node, use in uses.items():
         if use.device is not None:
@@ -284,7 +284,7 @@ def _steps(scope: Scope, uses: Mapping[str, MapUse], *, by_proxmox: bool, has_en
         yield Step(node, "delete the path devices of the LUN")
     if scope.keeping and not scope.leaves_entry:
         yield Step(None, f"if the LUN is on the allowlist, set its nodes to {','.join(scope.keeping)}")
-    elif not scope.leaves_entry and (has_entry or by_proxmox):  # there each node has a list of its own
+    elif not scope.leaves_entry and (has_entry or proxmox_configures):  # there each node has a list of its own
         yield Step(None, "remove the LUN from the allowlist")
     yield Step(None, f"stop expecting the LUN on {_where(scope)}")
     for node in scope.where:

@@ -15,10 +15,10 @@ from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import Nodes, Tell
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config import record as config_record
-from pathfleet.cluster.config import write as config_write
 from pathfleet.cluster.config.author import written_by
 from pathfleet.cluster.config.effects import Changed, preview
 from pathfleet.cluster.config.plan import Current, Plan
+from pathfleet.cluster.config.writers import writer_of
 from pathfleet.cluster.fabric import notes as fabric_notes
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.storage import unfinished_work
@@ -256,22 +256,22 @@ def _configuration(backup: Backup, current: Current) -> tuple[record.Files, list
     """
     text, overrides = ((backup.files.get(name) or b"").decode(errors="surrogateescape") for name in _CONFIGURATION)
     luns, there = configuration.parse(text).wwids, current.configuration.wwids
-    lost = [*proxmox.ignored(luns, there)] if current.by_proxmox and luns != there else []
+    lost = [*proxmox.ignored(luns, there)] if current.proxmox_configures and luns != there else []
     text = proxmox.without(text, lost)
-    if current.by_proxmox and not backup.by_proxmox:
+    if current.proxmox_configures and not backup.by_proxmox:
         proxmox.refuse_luns(overrides)
         text, overrides = proxmox.edited(text, overrides, lambda same: same)
-    elif backup.by_proxmox and not current.by_proxmox and (defaults := proxmox.defaults_in(overrides)):
+    elif backup.by_proxmox and not current.proxmox_configures and (defaults := proxmox.defaults_in(overrides)):
         text, overrides = configuration.set_defaults(text, defaults), proxmox.with_defaults(overrides, {}, defaults)
     content = text.encode(errors="surrogateescape")
-    if current.by_proxmox and configuration.parse(text).wwids == current.configuration.wwids:
+    if current.proxmox_configures and configuration.parse(text).wwids == current.configuration.wwids:
         content = current.content  # Proxmox VE writes the same LUNs in its own order
     warnings = [f"{each} is not restored, because Proxmox VE does not support it" for each in lost]
     return record.Files(content, overrides.encode(errors="surrogateescape")), warnings
 
 
 async def _write(store: Store, nodes: Nodes, planned: Restoration, tell: Tell, *, no_canary: bool) -> None:
-    """Write a plan, which confirms its renames of maps. Raises what `cluster.config.write.write` does."""
+    """Write a plan, which confirms its renames of maps. Raises what `Writer.write` does."""
     for each in planned.others:
         if await store.read(each.name) != each.before:
             raise Conflict(f"{each.name} has changed meanwhile, and nothing was restored; run the command again")
@@ -282,8 +282,8 @@ async def _write(store: Store, nodes: Nodes, planned: Restoration, tell: Tell, *
             await _replace(store, others.pop(record.FILE))
         if planned.configuration.changes:  # before the rest, because Proxmox VE can still reject it
             review = planned.shown.review
-            await config_write.write(
-                store, nodes, planned.configuration, review, tell, no_canary=no_canary, confirmed=review.renames
+            await writer_of(planned.configuration).write(
+                store, nodes, review, tell, no_canary=no_canary, confirmed=review.renames
             )
         if others:  # on Proxmox VE, the end of the entry also makes agents read the private routes again
             subjects = ", ".join(store_files.SUBJECTS.get(name, name) for name in others)

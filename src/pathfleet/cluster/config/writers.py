@@ -1,0 +1,154 @@
+"""Who writes a change of the configuration and brings it to the nodes: pathfleet, or Proxmox VE."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.cluster.client.node_tasks import Nodes, Tell
+from pathfleet.cluster.config import config_files
+from pathfleet.cluster.config.plan import Current, Plan
+from pathfleet.cluster.config.review import Review
+from pathfleet.cluster.platform import proxmox, proxmox_change
+from pathfleet.cluster.storage.unfinished_work import tracked
+from pathfleet.core.config import effects
+from pathfleet.core.config.effects import Configured, Effects, Setup
+from pathfleet.core.config.renames import Confirmed, Rename
+from pathfleet.core.config.retired import is_allowed
+from pathfleet.core.config.rollout.map_changes import some
+from pathfleet.core.storage.unfinished_work import Work
+from pathfleet.errors import Refused
+from pathfleet.store import Store
+
+_WITHOUT_PROXMOX: Final = "Proxmox VE does not report there, and needs version 9.3 or later to apply this change"
+
+
+class Writer:
+    """Writes a plan to the store, from where the executors roll it out."""
+
+    #: A map keeps its name until its new one is confirmed. Otherwise even nodes that do not respond rename it.
+    can_keep_names = True
+    #: Each node waits before it applies the change while I/O is queued.
+    waits_for_queued_io = True
+    #: The warning about renames that are not confirmed.
+    without_confirmation = "maps keep their names, because `renames` does not confirm new ones"
+
+    def __init__(self, plan: Plan) -> None:
+        self._plan = plan
+        self._work = Work("configure", {"DIGEST": plan.after.files.digest[:12]})
+
+    async def unable_nodes(self, _store: Store) -> dict[str, str]:
+        """Return the online nodes that will not apply the change, each with the reason. Raises StoreError."""
+        return {}
+
+    def effects(self, setups: Mapping[str, Setup], confirmed: Confirmed, naming: str | None) -> dict[str, Effects]:
+        """Return the effects on each node. `confirmed` are earlier renames, `naming` is a LUN that gets its alias."""
+        plan = self._plan
+        versions = {setup.version for setup in setups.values()}
+        before = {version: configured(plan.before, version) for version in versions}
+        after = {version: configured(plan.after, version) for version in versions}
+        allowed = plan.after.configuration
+        added = allowed.wwids.keys() - plan.before.configuration.wwids.keys()
+        by_node = {}
+        for node, setup in setups.items():
+            of_others = frozenset(wwid for wwid in added if not is_allowed(allowed, wwid, node))
+            wanted = replace(after[setup.version], of_others=of_others)
+            names = confirmed.get(node, {})
+            by_node[node] = effects.of(setup, before[setup.version], wanted, confirmed=names, naming=naming)
+        return by_node
+
+    def implied_renames(self, _renames: Collection[Rename], _silent: Collection[str]) -> tuple[Rename, ...]:
+        """Return those renames that need no confirmation. `silent` are the nodes that did not respond."""
+        return ()
+
+    async def write(
+        self,
+        store: Store,
+        _nodes: Nodes,
+        _review: Review,
+        _tell: Tell,
+        *,
+        no_canary: bool = False,
+        confirmed: Collection[Rename] = (),
+    ) -> None:
+        """Write the plan, whose effects were reviewed. `confirmed` are the maps that may get another name.
+
+        Raises Conflict if a file has changed since the plan was made; StoreError.
+        """
+        before, after = self._plan.before.files, self._plan.after.files
+        is_one_file = before.content == after.content or before.overrides == after.overrides
+        async with tracked(store, self._work, is_atomic=is_one_file):
+            await config_files.write(store, self._plan, no_canary=no_canary, confirmed=confirmed)
+
+
+class _ProxmoxWriter(Writer):
+    """Gives a plan to Proxmox VE, which applies it on all nodes at once."""
+
+    can_keep_names = False
+    waits_for_queued_io = False
+    without_confirmation = "Proxmox VE renames maps without a confirmation"
+
+    async def unable_nodes(self, store: Store) -> dict[str, str]:
+        return dict.fromkeys(await proxmox.older_nodes(store), _WITHOUT_PROXMOX)
+
+    def effects(self, setups: Mapping[str, Setup], _confirmed: Confirmed, _naming: str | None) -> dict[str, Effects]:
+        before, after = self._plan.before, self._plan.after
+        return {
+            node: effects.of_proxmox(setup, configured(before, None, node), configured(after, None, node))
+            for node, setup in setups.items()
+        }
+
+    def implied_renames(self, renames: Collection[Rename], silent: Collection[str]) -> tuple[Rename, ...]:
+        """Return the renames on silent nodes, and those that follow from a change of `nodes` alone."""
+        old, new = self._plan.before.luns().wwids, self._plan.after.luns().wwids
+
+        def changes(wwid: str, name: str) -> bool:
+            return old.get(wwid, {}).get(name) != new.get(wwid, {}).get(name)
+
+        return tuple(
+            rename
+            for rename in renames
+            if rename.node in silent or (changes(rename.wwid, "nodes") and not changes(rename.wwid, "alias"))
+        )
+
+    async def write(
+        self,
+        store: Store,
+        nodes: Nodes,
+        review: Review,
+        tell: Tell,
+        *,
+        no_canary: bool = False,
+        confirmed: Collection[Rename] = (),
+    ) -> None:
+        """Also raises Refused for a rename that is neither confirmed nor implied, and as `proxmox_change.write`."""
+        if missing := unconfirmed(review, (*confirmed, *review.implied)):
+            raise Refused(
+                f"nothing was changed, because Proxmox VE would rename maps ({listed(missing)}); confirm these renames"
+            )
+        async with tracked(store, self._work, ends=(proxmox_change.Unwatched,)):
+            await proxmox_change.write(store, nodes, self._plan, tell, no_canary=no_canary, renames=review.renames)
+
+
+def writer_of(plan: Plan) -> Writer:
+    """Return the writer for the form in which the files of a plan were read."""
+    return _ProxmoxWriter(plan) if plan.before.proxmox_configures else Writer(plan)
+
+
+def configured(files: Current, version: str | None, node: str | None = None) -> Configured:
+    """Return what these files give a node with this version of multipath-tools."""
+    return Configured(files.drop_ins(version, node), frozenset(files.luns(node).wwids))
+
+
+def unconfirmed(review: Review, confirmed: Collection[Rename]) -> list[Rename]:
+    """Return the renames of a review that are not among the confirmed ones."""
+    # a confirmation through the API does not repeat the users of the map
+    given = {replace(rename, used_by=(), needed_by=()) for rename in confirmed}
+    return [rename for rename in review.renames if replace(rename, used_by=(), needed_by=()) not in given]
+
+
+def listed(renames: Collection[Rename]) -> str:
+    """Return the first of these maps with their nodes."""
+    return some([f"{rename.before} on {rename.node}" for rename in renames])
