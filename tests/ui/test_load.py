@@ -12,7 +12,7 @@ from pathfleet.core.load.rings import LoadRings, Point
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.faults import inflict
-from pathfleet.lab.site.past_loads import past_day
+from pathfleet.lab.site.samples import past_of_luns
 from tests.lab.demos import ALIASED
 from tests.ui.pages import accessible, accessible_in_both_themes, fits, picture
 
@@ -28,7 +28,7 @@ def prepared(tmp_path, monkeypatch):
 async def test_a_slow_guest_leads_to_its_lun_and_its_noisy_neighbor(page, tmp_path, monkeypatch):
     demo = prepared(tmp_path, monkeypatch)
     for host in demo.san.nodes:
-        write_file(tmp_path / host / NAME, past_day(demo.san, host, int(time.time())).content())
+        write_file(tmp_path / host / NAME, past_of_luns(demo.san, host, int(time.time())).content())
     inflict(demo.san, "noisy", "vm1", "pve1")
     await page.set_viewport_size(LAPTOP)
     async with demo.running():

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from pathfleet.agent.fabric.losses_by_host import LossesByHost
+from pathfleet.agent.fabric.losses import LossesByHost
 from pathfleet.core.fabric.outage_log import Entry, Log
 from pathfleet.system.fabric.connections import Connections
 from pathfleet.system.fabric.iscsid import Iscsid

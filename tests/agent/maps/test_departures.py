@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.agent.maps.departures import Departures
+from pathfleet.agent.maps.known_maps import Departures
 from pathfleet.core.maps.health import Facts, judge
 from pathfleet.core.maps.maps import Map, Path, PathGroup
 from pathfleet.system.maps.uevents import LOST, Uevent

@@ -16,7 +16,6 @@ from pathfleet.errors import Malformed, Unreachable
 from pathfleet.executor.logs import journal as _journal
 from pathfleet.executor.server.service import TaskSocket
 from pathfleet.system.logs import journalctl
-from pathfleet.system.logs import journald as _journald
 from pathfleet.system.logs.journalctl import Journalctl
 from pathfleet.system.process import program
 from pathfleet.system.services.executor import Executor
@@ -38,8 +37,8 @@ def _without_pauses(monkeypatch):
 @pytest.fixture(autouse=True)
 def _on_any_machine(monkeypatch, tmp_path):
     """Neither its speed nor its own journald matters."""
-    watch = _journald.Watch
-    monkeypatch.setattr(_journald, "Watch", lambda _: watch(tmp_path))
+    watch = journalctl.JournaldWatch
+    monkeypatch.setattr(journalctl, "JournaldWatch", lambda _: watch(tmp_path))
     monkeypatch.setattr(journalctl, "_SEARCH_SECONDS", 60)
     monkeypatch.setattr(journalctl, "_KILL_SECONDS", 60)
 
@@ -143,9 +142,8 @@ async def test_of_a_long_boot_only_file_systems_are_read_in_full(journald, open_
 async def test_journalctl_ends_with_a_killed_executor(journald):
     script = f"""
 import asyncio
-from pathfleet.system.logs.journalctl import Journalctl
-from pathfleet.system.logs.journald import Watch
-Watch._hanging = Watch._dropping = lambda *_: None
+from pathfleet.system.logs.journalctl import Journalctl, JournaldWatch
+JournaldWatch._hanging = JournaldWatch._dropping = lambda *_: None
 async def main():
     async for lines in Journalctl({journald.journalctl}).follow(""):
         print(len(lines), flush=True)

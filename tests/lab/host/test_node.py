@@ -18,9 +18,8 @@ from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.clock import Clock
 from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.lab.fabric.san import San
-from pathfleet.lab.host.node import Node
+from pathfleet.lab.host.node import Channel, LabUevents, Node
 from pathfleet.lab.host.sysfs_tree import Tree
-from pathfleet.lab.host.uevents import Channel, LabUevents
 from pathfleet.store import Store, open_store
 from pathfleet.system.facts import examine_disks
 from pathfleet.system.maps.multipathd import Multipathd

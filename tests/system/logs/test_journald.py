@@ -1,7 +1,7 @@
 import pytest
 
 from pathfleet.core.logs.journal import Entry
-from pathfleet.system.logs.journald import Watch
+from pathfleet.system.logs.journalctl import JournaldWatch
 
 MAIN, VENDOR = "etc/systemd/journald.conf", "usr/lib/systemd/journald.conf.d/a.conf"
 
@@ -25,7 +25,7 @@ def write(root, files):
 )
 def test_settings_that_drop_messages(tmp_path, files, setting):
     write(tmp_path, files)
-    obstacle = Watch(tmp_path).obstacle(None, 0)
+    obstacle = JournaldWatch(tmp_path).obstacle(None, 0)
     assert (obstacle and obstacle.split()[-1]) == setting
 
 
@@ -33,7 +33,7 @@ def test_settings_that_drop_messages(tmp_path, files, setting):
     ("state", "waits", "hangs"), [("D", 5, True), ("T", 5, True), ("D", 6, False), ("S", 5, False)]
 )
 def test_a_reader_hangs_if_it_is_blocked_and_has_not_run(tmp_path, state, waits, hangs):
-    watch = Watch(tmp_path)
+    watch = JournaldWatch(tmp_path)
     for count, expected in (5, False), (waits, hangs):
         write(tmp_path, {"proc/7/status": f"State:\t{state}\nPid:\t7\nvoluntary_ctxt_switches:\t{count}\n"})
         assert bool(watch.obstacle(7, 0)) == expected

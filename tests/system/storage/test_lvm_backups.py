@@ -3,7 +3,7 @@
 import pytest
 
 from pathfleet.core.facts.node_facts import GroupBackup
-from pathfleet.system.storage.lvm_backups import group_backups
+from pathfleet.system.facts.examine_lvm import group_backups
 
 BACKUP = """\
 description = "Created *after* executing 'vgreduce prod /dev/mapper/old'"

@@ -11,8 +11,7 @@ from typing import Any, Protocol, runtime_checkable
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.agent.fabric.link_losses import LinkLosses, LossReader
-from pathfleet.agent.fabric.losses_by_host import LossesByHost, RecoveryReader
+from pathfleet.agent.fabric.losses import LinkLosses, LossesByHost, LossReader, RecoveryReader
 from pathfleet.agent.fabric.storage_ports import StoragePorts
 from pathfleet.agent.maps.known_maps import Reports
 from pathfleet.core.fabric import observation

@@ -11,11 +11,11 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.capture.bundle import facts
-from pathfleet.capture.bundle.model import LINES_LIMIT, Capture, Doubt, Kind, Output, paths
+from pathfleet.capture.bundle.model import LINES_LIMIT, MAPS_LIMIT, OBJECTS_LIMIT, Capture, Doubt, Kind, Output, paths
 from pathfleet.capture.bundle.users import mounts_on, with_openers
 from pathfleet.capture.logs import report_logs, script_log
 from pathfleet.capture.logs.events import with_log
-from pathfleet.capture.maps import messages, repeated_listings, reply, subsystems, topology
+from pathfleet.capture.maps import messages, repeated_listings, subsystems, topology
 from pathfleet.capture.maps.fail_counts import with_fail_counts
 from pathfleet.capture.maps.topology import Topology
 from pathfleet.capture.sources.inputs import TIMEOUTS
@@ -24,7 +24,7 @@ from pathfleet.capture.sysfs import listings, volumes
 from pathfleet.capture.sysfs.kernel import with_kernel
 from pathfleet.capture.sysfs.tree import Tree
 from pathfleet.core.config.language import effective
-from pathfleet.core.maps import dmstatus
+from pathfleet.core.maps import dmstatus, maps
 from pathfleet.core.maps.health import ends_of
 from pathfleet.core.maps.maps import Daemon, refusal, version_in
 from pathfleet.core.maps.ports import Port
@@ -36,6 +36,9 @@ from pathfleet.system.storage.stack import Mounts, unescaped
 Outputs = Mapping[str, Sequence[Output]]
 
 _CONFIG_LIMIT: Final = 2 * 1024 * 1024
+#: multipathd prints the outer braces on lines of their own, which a mail or a wiki may indent.
+_REPLY_START = re.compile(rb"(?:^|multipathd>) *+(?=\{\s*+\")", re.MULTILINE)
+_REPLY_END = re.compile(rb"(?s:.*)[\]}]\s*+\}")
 
 
 def assemble(name: str, kind: Kind, outputs: Outputs, time: int | None = None) -> Capture:
@@ -137,7 +140,7 @@ def _parsed(output: Output) -> Topology:
     text = output.text
     if re.search(r'"(?:major_version|maps?|uuid)" ?:', text) or text.lstrip().startswith("{"):
         try:
-            return Topology([*reply.parse(text)])
+            return Topology([*parse_reply(text)])
         except CannotTell as error:
             why = output.at(output.line + text.rstrip().count("\n"), str(error))
             return topology.unlisted(why, text, is_cut=isinstance(error, CutShort))
@@ -205,3 +208,24 @@ def _lacks(capture: Capture, outputs: Outputs, tree: Tree, *, has_disks: bool) -
         "time": capture.time is None,
     }
     return [key for key, applies in lacks.items() if applies]
+
+
+def parse_reply(text: str) -> tuple[maps.Map, ...]:
+    """Return the maps of a saved `multipathd show maps json`. Text around it is skipped. Raises CannotTell."""
+    found = maps.decode(_reply(text.encode()))
+    if len(found) > MAPS_LIMIT:
+        raise CannotTell(f"the file has more than {MAPS_LIMIT} maps, which is the limit")
+    return found
+
+
+def _reply(text: bytes) -> bytes:
+    """Return a saved reply as multipathd sent it. Raises CannotTell."""
+    if text.count(b"{") > OBJECTS_LIMIT:
+        raise CannotTell(f"the file has more than {OBJECTS_LIMIT} maps, path groups and paths, which is the limit")
+    if text.count(b'"major_version"') > 1:
+        raise CannotTell("the file has several replies of multipathd; save each in a file of its own")
+    start, end = _REPLY_START.search(text), _REPLY_END.match(text)
+    # fields outside these braces belong to a reply that is cut short
+    if start and end and not re.search(rb'" ?:', text[: start.end()] + text[end.end() :]):
+        return text[start.end() : end.end()]
+    return text

@@ -14,7 +14,7 @@ from pathfleet.capture.bundle.assemble import assemble
 from pathfleet.capture.bundle.model import CAPTURES_LIMIT, LINES_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture, Output
 from pathfleet.capture.logs.pasted import blocks, joining, sieve
 from pathfleet.capture.logs.report_logs import SUPPORTCONFIG_TITLE, Excerpter
-from pathfleet.capture.outputs import ansible, mail, terminal
+from pathfleet.capture.outputs import ansible, terminal
 from pathfleet.capture.outputs.pieces import COMMANDS_LIMIT as COMMANDS_LIMIT  # noqa: PLC0414 - a public name of this module
 from pathfleet.capture.outputs.pieces import lines_like, pieces
 from pathfleet.capture.sources.inputs import BOOT, FILE, shows_luns, subject_of, subject_of_file
@@ -42,6 +42,15 @@ _DECORATION: Final = re.compile(
 )
 _DECORATION_MARKS: Final = (*"\x1b>[\r\u200b\ufeff\x1a", "```", "{code", "{noformat")
 _TYPOGRAPHY: Final = {0xA0: " ", 0x2018: "'", 0x2019: "'"}
+_QUOTE_DEPTH_LIMIT: Final = 8
+#: Quoted lines, of which a wrapped one may lack its mark; or all that follows the header of an earlier mail.
+_EARLIER_MAIL: Final = re.compile(
+    r"^(?P<quoted>(?>>.*+\n?(?:[^>\n].*+\n(?=>)|\n++(?=>))?)++)"
+    r"|^(?:--++ ?Original Message.*+(?:\nFrom:.*+)?|From: .*+\n(?:Sent|Gesendet): )(?P<below>(?s:.*+))",
+    re.MULTILINE,
+)
+_QUOTE_MARKS: Final = ("\n>", "Original Message", "\nSent: ", "\nGesendet: ")
+_LISTING: Final = re.compile(r"\bsize=(?:3D)?[0-9]|nvme-subsys[0-9]|\"major_version\"")
 
 
 def read(content: bytes, name: str) -> list[Capture]:
@@ -80,10 +89,10 @@ def _captures(text: str, name: str, *, has_log: bool = False) -> tuple[list[Capt
     if is_json and replies:
         parts = [Output(rest.text.translate(_TYPOGRAPHY))]
     else:
-        parts = [replace(each, text=_plain(each.text)) for each in mail.oldest_first(rest)]
+        parts = [replace(each, text=_plain(each.text)) for each in _oldest_first(rest)]
     asked, hosts = terminal.read(parts, name, _documents)
     found += asked
-    if line := mail.attachment(rest.text):
+    if line := _attachment(rest.text):
         found.append(Capture(name, "unreadable", trouble=rest.at(line, "an attachment is not read; save it first")))
     if not (found or has_log):
         found.append(assemble(name, "text", {"maps": parts}))
@@ -222,3 +231,35 @@ def of_supportconfig(lines: Iterable[str], file: str) -> Iterator[tuple[str, Out
                 raise CannotTell(
                     f"{file} has more than {SIZE_LIMIT} bytes or {LINES_LIMIT} lines, which are the limits"
                 )
+
+
+def _oldest_first(thread: Output, depth: int = 0) -> list[Output]:
+    """Return the parts of a mail. What it quotes is older, even if it stands below.
+
+    It stays whole unless a listing is quoted below another.
+    """
+    text, line, place = thread.text, thread.line, 0
+    if depth >= _QUOTE_DEPTH_LIMIT or not any(mark in text for mark in _QUOTE_MARKS):
+        return [thread]
+    earlier, own, is_reversed = list[Output](), list[str](), False
+    for found in _EARLIER_MAIL.finditer(text):
+        if _LISTING.search(found[0]):
+            start = found.start(found.lastgroup or 0)
+            line += text.count("\n", place, start)
+            inner = re.sub(r"(?m)^> ?", "", found["quoted"]) if found["quoted"] else found["below"]
+            parts = _oldest_first(Output(inner, thread.file, line), depth + 1)
+            is_reversed = is_reversed or bool(parts[1:] or _LISTING.search(text, place, start))
+            earlier += parts
+            own += text[place:start], "\n" * inner.count("\n")
+            place, line = found.end(), line + inner.count("\n")
+    return [*earlier, replace(thread, text="".join([*own, text[place:]]))] if is_reversed else [thread]
+
+
+def _attachment(text: str) -> int | None:
+    """Return the line of the first encoded part of a saved mail that may have a listing."""
+    for found in re.finditer(r"\nContent-[Tt]ransfer-[Ee]ncoding: base64", text):
+        before, after = text[max(found.start() - 500, 0) : found.end()], text[found.end() : found.end() + 500]
+        header = re.split(r"\n\r?\n|\n--", before)[-1] + re.split(r"\n\r?\n", after)[0]
+        if not re.search(r"(?i)type: (?:image/|\S*signature)", header):
+            return text.count("\n", 0, found.end()) + 1
+    return None

@@ -27,8 +27,7 @@ from pathfleet.core.matrix import column
 from pathfleet.core.matrix.causes import CausesDocument, without_io
 from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, Matrix, WarningsChange
 from pathfleet.core.matrix.change import Change as MatrixChange
-from pathfleet.core.matrix.clock import WrongClock, wrong_clock
-from pathfleet.core.matrix.column import Column, Published
+from pathfleet.core.matrix.column import Column, Published, WrongClock
 from pathfleet.core.matrix.matrix import Cell, Document, NodeRow, State
 from pathfleet.core.report import notes, proxmox, report
 from pathfleet.core.report.log_events import LogEvent
@@ -39,6 +38,7 @@ from pathfleet.core.view.cluster_files import ClusterFiles
 from pathfleet.core.view.forgotten import is_forgotten
 from pathfleet.core.view.status import Status as Status  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.wire.reasons import NodeDoubt
+from pathfleet.core.wire.wire import REFRESH, STALE
 
 Values = Mapping[str, Mapping[str, bytes]]
 
@@ -51,6 +51,10 @@ _ADVISED_CELLS: Final = 100
 _ADVISED_SECONDS: Final = 600
 #: Messages that go on are news once in this time, and when their count doubles. The history writes all news.
 _REPEATED_SECONDS: Final = 300
+__all__ = ["WrongClock", "wrong_clock"]
+
+#: The last values of nodes with equal clocks are at most this far apart.
+_SPREAD = REFRESH + 30
 
 
 class ProblemsChange(Struct, frozen=True):
@@ -472,3 +476,24 @@ def _advice_inputs(examined: Examined, advice: tuple[Problem, ...]) -> tuple[obj
         luns = (problem.subject,) if problem.kind == "lun" else ()
         preconditions.append(Scope(examined, problem.nodes, luns).preconditions(problem.remedy))
     return examined.mutes, examined.configuration, examined.overrides, preconditions
+
+
+def wrong_clock(own: str | None, columns: Iterable[Column], now: int) -> WrongClock | None:
+    """Return the clock of the node `own` if most online nodes agree on another time, else None.
+
+    Then this clock is wrong, instead of the reports of all others.
+    """
+    times = {
+        column.node: time
+        for column in columns
+        if column.online and (time := max(column.spoke_at or 0, _introduced_at(column)))
+    }
+    if own is None or own not in times or abs(now - times[own]) > STALE:
+        return None
+    middle = sorted(times.values())[len(times) // 2]
+    others = [time for time in times.values() if abs(time - middle) <= _SPREAD and abs(now - time) > STALE]
+    return WrongClock(own, now > middle) if 2 * len(others) > len(times) else None
+
+
+def _introduced_at(column: Column) -> int:
+    return column.published.info.time if column.published.info else 0

@@ -56,7 +56,7 @@ from pathfleet.lab.host.connections import LabConnections
 from pathfleet.lab.host.node import Node
 from pathfleet.lab.host.sysfs_tree import Tree
 from pathfleet.lab.host.traffic import LabCounters
-from pathfleet.lab.site import history, past_loads, samples, story
+from pathfleet.lab.site import history, samples, story
 from pathfleet.lab.storage import executor
 from pathfleet.lab.storage.lvm import Groups
 from pathfleet.lab.storage.volume_devices import VolumeDevices
@@ -135,8 +135,8 @@ class Demo:
         incidents = story.last_night(fabric, now)
         for host, nexuses in fabric.nexuses.items():
             history.write_history(self._directory / host, self.san, incidents, now)
-            write_samples(self._directory / host, samples.past_day(nexuses, incidents, now))
-            write_file(self._directory / host / LOAD_FILE, past_loads.past_day(self.san, host, now).content())
+            write_samples(self._directory / host, samples.past_of_ports(nexuses, incidents, now))
+            write_file(self._directory / host / LOAD_FILE, samples.past_of_luns(self.san, host, now).content())
         self._first_files[notes.FILE] = notes.encode(story.given_names(fabric))
         if sent := deliveries.added(None, history.notifications(incidents), None, Record(), now):
             self._first_files[deliveries.FILE] = sent

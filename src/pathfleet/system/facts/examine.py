@@ -30,6 +30,7 @@ from pathfleet.system.disks.sizeless import SizelessDisks
 from pathfleet.system.fabric.iscsid import Iscsid
 from pathfleet.system.fabric.nvme import Namespaces
 from pathfleet.system.facts import examine_lvm, failover_files
+from pathfleet.system.facts.examine_lvm import group_backups
 from pathfleet.system.facts.facts import Outputs, facts_of, reservation_keys
 from pathfleet.system.facts.packages import distribution
 from pathfleet.system.maps import wwids
@@ -40,7 +41,6 @@ from pathfleet.system.process.deadlines import deadline, programs_within
 from pathfleet.system.process.program import Runner
 from pathfleet.system.storage import zfs
 from pathfleet.system.storage.guest_groups import opened_by_guests
-from pathfleet.system.storage.lvm_backups import group_backups
 from pathfleet.system.storage.stack import host_mounts, mounts_below
 from pathfleet.system.traffic.stalls import stalled_luns
 

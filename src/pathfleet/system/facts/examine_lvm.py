@@ -11,10 +11,12 @@ import re
 import shutil
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from pathfleet.core.facts.boot.facts import GROUP_OFF, SKIPPED, UNCLEAR, VOLUME_LISTS, VOLUME_OFF
-from pathfleet.core.facts.node_facts import Lvm, LvmDevice, LvmGroup, NodeFacts
+from pathfleet.core.facts.node_facts import GroupBackup, Lvm, LvmDevice, LvmGroup, NodeFacts
 from pathfleet.core.storage import volumes
 from pathfleet.errors import CannotTell
 from pathfleet.system.maps import udev
@@ -36,6 +38,10 @@ _SETTING = re.compile(
 )
 _PATTERN = re.compile(r'"((?:[^"\\]|\\.)*)"')
 _UNKNOWN_FIELD = "Unrecognised field"
+#: The physical volumes come first, and need about 300 bytes each.
+_HEAD_BYTES: Final = 1 << 18
+_TIME: Final = re.compile(r"^creation_time = ([0-9]{1,10})\b", re.MULTILINE)
+_UUID: Final = re.compile(r'^\t{3}id = "([^"\n]+)"', re.MULTILINE)
 
 
 def installed(lvm: Path | None = None) -> str | None:
@@ -178,3 +184,37 @@ def _rows(ended: Ended, kind: str, fields: str) -> tuple[dict[str, str], ...]:
 def _kernel_name(device: str) -> str:
     """Return the kernel's name of a device node, such as `sda` or `dm-3`."""
     return os.path.basename(os.path.realpath(device))  # noqa: PTH119 - a name, not a place
+
+
+def group_backups(root: Path, physical_volumes: Mapping[str, str]) -> dict[str, GroupBackup]:
+    """Return by name the groups whose physical volumes are all among these, which are UUIDs by WWID.
+
+    It reads LVM's backups of their metadata. This needs root, but opens no disk.
+    """
+    copies = Counter(physical_volumes.values())  # a snapshot on the array has the UUID of its origin
+    wwid_of = {uuid: wwid for wwid, uuid in physical_volumes.items() if uuid and copies[uuid] == 1}
+    if not wwid_of:
+        return {}
+    backups = {}
+    with suppress(OSError):
+        for path in (root / "etc/lvm/backup").iterdir():
+            if backup := _backup(_head(path), wwid_of):
+                backups[path.name] = backup
+    return backups
+
+
+def _head(path: Path) -> str:
+    with suppress(OSError):
+        if path.name.isascii() and path.is_file():
+            with path.open("rb") as file:
+                return file.read(_HEAD_BYTES).decode(errors="replace")
+    return ""
+
+
+def _backup(text: str, wwid_of: Mapping[str, str]) -> GroupBackup | None:
+    header, _, rest = text.partition("\n\tphysical_volumes {")
+    section, end, _ = rest.partition("\n\t}")
+    time, uuids = _TIME.search(header), _UUID.findall(section)
+    if not (time and end and uuids) or any(uuid not in wwid_of for uuid in uuids):
+        return None
+    return GroupBackup(int(time[1]), tuple(sorted(wwid_of[uuid] for uuid in uuids)))

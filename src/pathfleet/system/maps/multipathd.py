@@ -18,7 +18,8 @@ import signal
 import socket
 import struct
 import weakref
-from collections.abc import AsyncIterator
+import zlib
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import ExitStack, asynccontextmanager, suppress
 from functools import partial
 from itertools import islice
@@ -29,7 +30,6 @@ from msgspec import Struct
 from pathfleet.core.maps import maps
 from pathfleet.core.maps.maps import Map
 from pathfleet.errors import CannotTell, NeedsRoot, NotInstalled, NotRunning
-from pathfleet.system.maps.packed_reply import PackedReply
 from pathfleet.system.process.unix_socket import peer_user
 
 #: The abstract socket exists in all versions, the other one since 0.12.0 (libmpathcmd of multipath-tools).
@@ -61,6 +61,36 @@ _QUIET_REPEATS = 5
 
 #: `pid 120 idle`, since 0.10.0 also `pid 120 configure (pending reconfigure)`.
 _STATE = re.compile(r"pid (\d+) (\w+)( \(pending reconfigure\))?")
+_BLOCK_BYTES = 1 << 16
+
+
+class PackedReply:
+    """A compressed reply with its maps. Hashes recognize it, because decompressing takes longer.
+
+    It takes little memory while the reply does not change. That of 1,000 maps has 3 MiB.
+    """
+
+    def __init__(self, reply: bytes, maps: tuple[Map, ...]) -> None:
+        self.maps = maps
+        self._length = len(reply)
+        self._compressed = zlib.compress(reply, zlib.Z_BEST_SPEED)
+        sent = reply + b"\0"
+        self._hashes = {start: hash(sent[start : start + _BLOCK_BYTES]) for start in range(0, len(sent), _BLOCK_BYTES)}
+
+    def unpack(self) -> bytes:
+        """Return the reply."""
+        return zlib.decompress(self._compressed, bufsize=self._length)
+
+    async def read_if_changed(self, read: Callable[[int], Awaitable[bytes]], length: int) -> bytes | None:
+        """Read the `length` bytes of a reply and its NUL. Return them, or None if it is this reply again."""
+        if length != self._length + 1:
+            return await read(length)
+        for start, expected in self._hashes.items():
+            block = await read(min(_BLOCK_BYTES, length - start))
+            if hash(block) != expected:
+                rest = await read(length - start - len(block))
+                return b"".join((memoryview(self.unpack())[:start], block, rest))
+        return None
 
 
 class DaemonState(Struct, frozen=True):

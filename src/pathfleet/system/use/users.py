@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import partial
 from itertools import repeat
 from pathlib import Path, PurePosixPath
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -50,10 +50,9 @@ from pathfleet.system.storage.stack import (
 )
 from pathfleet.system.storage.zfs import Pools
 from pathfleet.system.use import openers
-from pathfleet.system.use.disk_names import DiskNames
-from pathfleet.system.use.guest_disks import UsedDevice, guest_disks
 from pathfleet.system.use.guests import Guest, guests, used_devices
 from pathfleet.system.use.mount_changes import superblock
+from pathfleet.system.use.openers import DiskNames
 from pathfleet.system.use.unidentified import Unidentified
 
 #: Proxmox VE names a volume after its guest. That counts only if the open devices of the guest are unknown.
@@ -435,3 +434,34 @@ def _luns_of(disk: str, below: Mapping[str, set[str]]) -> set[str]:
     if disk in below or not disk.startswith("/"):
         return below.get(disk, set())
     return next((below[place] for place in map(str, PurePosixPath(disk).parents) if place in below), set())
+
+
+class UsedDevice(NamedTuple):
+    """A device with the kernel's `name`, and its own users. `volume`: GROUP/NAME in LVM."""
+
+    name: str
+    volume: str | None
+    users: tuple[User, ...]
+
+
+def guest_disks(devices: Iterable[UsedDevice], lun_devices: Iterable[str]) -> tuple[GuestDisk, ...]:
+    """Return the disks. All those of a guest without counters count as one, so that no LUN counts twice."""
+    whole_luns = set(lun_devices)
+    disks = []
+    shared_names, shared_luns = defaultdict[str, set[str]](set), defaultdict[str, set[str]](set)
+    for device in devices:
+        guests = [user for user in device.users if user.kind == GUEST]
+        places = [user.name for user in device.users if user.kind in (MOUNT, POOL)]
+        # a partition of a namespace, for one, counts nothing
+        has_counters = device.name in whole_luns or device.name.startswith("dm-")
+        for guest in guests:
+            if has_counters and len(guests) == 1 and not places:
+                disks.append(
+                    GuestDisk(guest.name, device.volume or device.name, tuple(sorted(guest.luns)), device.name)
+                )
+            else:
+                shared_names[guest.name].update(places or [device.volume or device.name])
+                shared_luns[guest.name].update(guest.luns)
+    for name, places_of_guest in shared_names.items():
+        disks.append(GuestDisk(name, ", ".join(sorted(places_of_guest)), tuple(sorted(shared_luns[name]))))
+    return tuple(disks)

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final
+
+from msgspec.structs import replace
 
 from pathfleet.capture.bundle.model import CAPTURES_LIMIT, LINES_LIMIT, SIZE_LIMIT
 from pathfleet.capture.logs.pasted.excerpt import Excerpt
-from pathfleet.capture.logs.pasted.wrapping import unwrapped
 from pathfleet.capture.outputs import headings, host_outputs, prompts
 from pathfleet.capture.outputs.wrapped_search import PAGER, omission
 from pathfleet.capture.sources import ssh_messages
 from pathfleet.capture.sources.inputs import subject_of
 from pathfleet.core.logs.clock import Moment, moment_of
+from pathfleet.core.logs.kinds import KINDS, rank
 from pathfleet.core.logs.lines import LineReader
 from pathfleet.core.logs.reader import Message, event_of, quoted_error
 from pathfleet.errors import CannotTell
@@ -39,6 +41,9 @@ _BARE_HOST: Final = re.compile(r"[A-Za-z][A-Za-z-]*+[0-9]{1,4}(?:\.[a-z][\w.-]*+
 _NEXT_HOST: Final = (*host_outputs.CERTAIN, ssh_messages.ERROR, headings.FAILED_COMMAND)
 #: The reader of listings reports this message too.
 _OTHER_LUN: Final = ": path wwid "
+#: The end of this message tells whether the request matters, so a part of it must not count in place of the whole.
+_WHOLE_REQUEST: Final = re.compile(r" error, dev \S+, sector \d+ op 0x\w+:\(\w+\) flags 0x[0-9a-f]+ phys_seg")
+_SENSE: Final = re.compile(r"[A-Z][a-z ,]*")
 
 
 def is_log(sample: str) -> bool:
@@ -191,7 +196,7 @@ class _Sieve:
     def _unwrapped(self, message: Message, *more: str) -> Message:
         if not (message.text or message.source == "kernel"):
             return message
-        return unwrapped(message, [self._unquoted(piece[:_START]) for piece in (*self._pieces, *more)])
+        return _unwrapped(message, [self._unquoted(piece[:_START]) for piece in (*self._pieces, *more)])
 
     def _may_be_piece(self, text: str) -> bool:
         if self._waiting is None or len(self._pieces) >= _PIECES_LIMIT:
@@ -275,3 +280,25 @@ def _is_omission(text: str) -> bool:
 
 def _indent(line: str) -> int:
     return len(line) - len(line.lstrip("> "))
+
+
+def _unwrapped(message: Message, pieces: Sequence[str]) -> Message:
+    """Return a message with as many of the lines below it as give it the best meaning.
+
+    A terminal wraps a message at any character, and a mail at a space.
+    """
+    texts, longest = [message.text], [message.text]
+    for piece in pieces:
+        longest = [text + gap + piece.strip() for text in longest for gap in (" ", "")]
+        texts += longest
+    whole = [*filter(_WHOLE_REQUEST.search, texts)]
+    return min((replace(message, text=text) for text in whole or texts), key=_vagueness)
+
+
+def _vagueness(message: Message) -> tuple[int, int]:
+    event = event_of(message)
+    if event is None:
+        return len(KINDS), 0
+    # the text of an unknown sense code has no end by which to know it
+    words = len(event.code.split()) if event.kind == "other-answer" and _SENSE.fullmatch(event.code) else 0
+    return rank(event), -len(event.device + event.target) - words

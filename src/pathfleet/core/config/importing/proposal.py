@@ -8,13 +8,11 @@ So of several values for one setting, it has the last one or none.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 
 from msgspec import Struct
 
-from pathfleet.core.config import properties
-from pathfleet.core.config.importing import sharing
-from pathfleet.core.config.importing.sharing import STAYS
+from pathfleet.core.config import properties, reservations
 from pathfleet.core.config.language import reading, syntax
 from pathfleet.core.config.language.keywords import (
     ALIASES,
@@ -23,13 +21,15 @@ from pathfleet.core.config.language.keywords import (
     IDENTITY,
     KEYWORDS,
     LUN,
+    PROGRAMS,
     REPEATABLE,
     Place,
+    places_of,
 )
 from pathfleet.core.config.language.lint import FINDINGS_LIMIT
 from pathfleet.core.config.language.syntax import Assignment, Section, Tree
 from pathfleet.core.config.language.values import NO_PATH_RETRY
-from pathfleet.core.config.releases import Release
+from pathfleet.core.config.releases import Release, release
 from pathfleet.core.config.wwids import entries
 from pathfleet.errors import BadValue
 
@@ -39,6 +39,9 @@ _LISTED = re.compile(r"/([^/]+)/")
 _FRIENDLY = "user_friendly_names"
 #: The drop-in sets these in any case. They cannot stay local, so their last valid value counts.
 _ALWAYS_SET = (_FRIENDLY, "find_multipaths")
+STAYS = "it stays effective in the local file of this node"
+#: Arguments of `prio weightedpath` that select paths by SCSI address, disk name or host adapter.
+_OWN_PATHS = ("hbtl ", "devname ", "wwn ")
 
 
 class Source(Struct, frozen=True):
@@ -184,7 +187,7 @@ class _Reading:
         """Yield the lines that all nodes can get, with their keywords, and report the others."""
         values = section.values
         for keyword, (source, entry) in section.lines.items():
-            if why := sharing.why_not(section.place, entry, values, self._oldest):
+            if why := _why_not_for_all(section.place, entry, values, self._oldest):
                 self._leave_assignment(source, entry, why)
             else:
                 yield keyword, source, entry
@@ -310,3 +313,45 @@ def _lines(text: str) -> Iterator[tuple[int, str]]:
     for number, line in enumerate(text.splitlines(), start=1):
         if (stripped := line.strip()) and not stripped.startswith("#"):
             yield number, stripped
+
+
+def _why_not_for_all(place: Place, entry: Assignment, beside: Mapping[str, str], oldest: Release | None) -> str | None:
+    """Return why a line is not imported and what becomes of it. `beside` has all values of its section.
+
+    `oldest` is the oldest multipath-tools of the cluster, if known.
+    """
+    if (entry.keyword, entry.value) != (reservations.KEYWORD, reservations.HIDDEN) and (
+        why := _why_invalid(place, entry)
+    ):
+        return why
+    if reservations.is_key(entry.keyword, entry.value):
+        return f"fence_mpath needs a different key on each node; {STAYS}"
+    if entry.keyword in ("prio", "prio_args") and beside.get("prio_args", "").startswith(_OWN_PATHS):
+        return f"prio_args names paths of this node; {STAYS}"
+    if (entry.keyword, entry.value) == ("marginal_pathgroups", "fpin"):
+        return "some builds lack it, such as that of Debian 12; try `pathfleet config set marginal-pathgroups=fpin`"
+    keyword = KEYWORDS[place][entry.keyword]
+    # each node renders properties for its own release, but all get the same overrides
+    if place not in (DEFAULTS, LUN) and oldest and oldest < release(since := keyword.newer.get(entry.value, "0")):
+        return f"some nodes have multipath-tools before {since}, which ignore this value; the setting stays local"
+    if keyword.fixed not in (None, keyword.kind.canonical(entry.value)) and place != DEVICE:
+        outcome = "the drop-in sets that, and maps keep their names" if place == DEFAULTS else STAYS
+        return f"a cluster works with only `{keyword.fixed}`; {outcome}"
+    return None
+
+
+def _why_invalid(place: Place, entry: Assignment) -> str | None:
+    if entry.keyword in PROGRAMS:
+        return f"multipathd ignores it since 0.9.0, and ran a program as root before; {PROGRAMS[entry.keyword]}"
+    keyword = KEYWORDS[place].get(entry.keyword)
+    if keyword is None:
+        where = f" in `{' '.join(place)}`" if places_of(entry.keyword) else ""
+        return f"multipathd ignores it, because there is no such keyword{where}"
+    if keyword.ignored and not keyword.help:
+        return f"multipathd ignores it since {keyword.ignored}"
+    if why := keyword.kind.why_not(entry.value):
+        return f"the value is invalid ({why}), so the setting stays local; allowed: {keyword.kind.allowed}"
+    written = syntax.render(Tree((Section(place[0], (Section(place[-1], (entry,)),)),)))
+    if syntax.parse(written).problems:
+        return f"the value is too long, or has characters that are not text; {STAYS}"
+    return None

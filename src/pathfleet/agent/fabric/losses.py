@@ -1,11 +1,4 @@
-"""Find the losses of connections that the host caused itself. They are no evidence against a part of the SAN.
-
-| act                       | what differs from a failure                                                        |
-|---------------------------|------------------------------------------------------------------------------------|
-| restart of iscsid         | iscsid is new. It stops each connection and logs in again (`iscsi_sync_session`).  |
-| logout, `nvme disconnect` | The session is gone at once. A failed one stays while the host tries to recover it. |
-| `nvme reset`              | The controller connects at once. A failed one first waits for `reconnect_delay`.   |
-"""
+"""Find out from one look to the next how connections were lost: with their link, or by an act of the host."""
 
 from __future__ import annotations
 
@@ -15,7 +8,7 @@ from typing import Final, Protocol, runtime_checkable
 from msgspec import Struct
 
 from pathfleet.core.fabric.observation import Session
-from pathfleet.core.report.fabric import UP, Pair
+from pathfleet.core.report.fabric import DOWN, UP, Initiator, Pair
 
 #: A new iscsid takes over its sessions one after the other.
 _TAKEOVER_SECONDS: Final = 30
@@ -42,7 +35,14 @@ class _Loss(Struct, frozen=True):
 
 
 class LossesByHost:
-    """Compares the sessions from one look to the next."""
+    """Finds the losses of connections that the host caused itself. They are no evidence against a part of the SAN.
+
+    | act                       | what differs from a failure                                                        |
+    |---------------------------|------------------------------------------------------------------------------------|
+    | restart of iscsid         | iscsid is new. It stops each connection and logs in again (`iscsi_sync_session`).  |
+    | logout, `nvme disconnect` | The session is gone at once. A failed one stays while the host tries to recover it. |
+    | `nvme reset`              | The controller connects at once. A failed one first waits for `reconnect_delay`.   |
+    """
 
     def __init__(self, reader: RecoveryReader) -> None:
         self._reader = reader
@@ -86,3 +86,36 @@ class LossesByHost:
             del self._down[pair]
             if is_by_host:
                 self.latest = {**self.latest, pair: loss.worked_at}
+
+
+@runtime_checkable
+class LossReader(Protocol):
+    """A reader of connections that knows the counts."""
+
+    def link_losses(self, interface: str) -> int | None:
+        """Return how often a network interface has lost its link."""
+
+
+class LinkLosses:
+    """Finds the IP ports that lost their link, however briefly, by the kernel's count for each network interface."""
+
+    def __init__(self, reader: LossReader) -> None:
+        self._reader = reader
+        self._counts: Mapping[str, int] = {}
+
+    def look(self, ports: Iterable[Initiator]) -> set[str]:
+        """Return the names of the ports that lost their link since the last look. A bond needs one interface."""
+        interfaces_by_port = {port.name: port.physical or port.among or () for port in ports}
+        dropped = self._dropped({interface.name for below in interfaces_by_port.values() for interface in below})
+        lost = set()
+        for port, interfaces in interfaces_by_port.items():
+            spared = [interface for interface in interfaces if interface.name not in dropped]
+            if len(spared) < len(interfaces) and all(interface.link == DOWN for interface in spared):
+                lost.add(port)
+        return lost
+
+    def _dropped(self, interfaces: Iterable[str]) -> set[str]:
+        """Read the counts, and return the interfaces whose count grew."""
+        before = self._counts
+        self._counts = {name: count for name in interfaces if (count := self._reader.link_losses(name)) is not None}
+        return {name for name, count in self._counts.items() if count > before.get(name, count)}
