@@ -1,0 +1,172 @@
+"""The history of every release opens whole, and nodes with 0.7 exchange pages with this one."""
+
+import asyncio
+import sqlite3
+from contextlib import closing
+
+import msgspec
+import pytest
+
+from pathfleet.agent.history import continuation, faults, gaps, tables
+from pathfleet.agent.history.recorder import Recorder
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.history.changes import Copy, Query, entries_of
+from pathfleet.core.history.faults import Wanted
+from pathfleet.migrations import history
+from tests.agent.gaps import NOW, START, assert_complete, failures_of, write
+from tests.agent.outages import empty, record
+from tests.fakes import Memory, MemoryStore
+from tests.upgrade import released
+from tests.upgrade.records import RELEASES, unpacked
+
+ARCHIVES = [archive for release in RELEASES if release.name != "0.1" for archive in sorted(release.glob("*.tar.xz"))]
+
+
+def old(module):
+    return released.old("0.7", module)
+
+
+@pytest.fixture(params=ARCHIVES, ids=lambda archive: f"{archive.parent.name}-{archive.name}")
+def directory(request, tmp_path):
+    return unpacked(request.param, tmp_path) / "pve1"
+
+
+@pytest.fixture
+def db(directory):
+    with closing(sqlite3.connect(directory / "history.db")) as connection:
+        yield connection
+
+
+def plain(value):
+    return msgspec.json.decode(msgspec.json.encode(value))
+
+
+def sent(page, kind):
+    return msgspec.json.decode(msgspec.json.encode(page), type=kind)
+
+
+def answers(db, module=lambda name: released.old(None, name)):
+    """Return the entries, and the outages with each filter, as this release or another one reads them."""
+    now, wanted = continuation.end(db), module("core.history.faults").Wanted
+    entries, _ = module("agent.history.tables").find(db, module("core.history.changes").Query(0, each=True), now)
+    filters = [{}, {"named": 100}, {"node": "pve1"}, {"guest": "101"}]
+    filters += [{"lun": wwid} for wwid in sorted({wwid for entry in entries for wwid in entry.luns})]
+    filters += [{"any_of": (name,)} for name in tables.known_names(db)]
+    find = module("agent.history.faults").find
+    return plain([entries, *(find(db, wanted(0, now, **chosen), is_recording=False) for chosen in filters)])
+
+
+def test_a_file_gives_the_answers_that_0_7_gives(db):
+    before = answers(db, old)
+    history.migrate(db)
+    assert answers(db) == before
+    assert any(outage["kind"] == "cause" for outage in before[1]["outages"])
+
+
+def test_a_file_gets_the_current_tables_and_a_second_migration_changes_nothing(db):
+    def names(file):
+        return set(file.execute("SELECT name FROM sqlite_master"))
+
+    history.migrate(db)
+    once = list(db.iterdump())
+    history.migrate(db)
+    assert list(db.iterdump()) == once
+    assert db.execute("PRAGMA user_version").fetchone() == (tables.VERSION,)
+    with empty() as new:
+        assert names(db) == names(new)
+
+
+def test_the_entries_of_causes_are_those_that_their_episodes_make(db):
+    history.migrate(db)
+    derived = [entry for episode in faults.reaching(db, 0) for entry in entries_of(episode)]
+    stored = [entry for entry in tables.entries_between(db, 0, continuation.end(db)).values() if entry.change.cause]
+    assert sorted(map(repr, derived)) == sorted(map(repr, stored))
+
+
+async def test_the_recorder_migrates_a_file_before_it_answers(directory, db):
+    causes = {outage["id"] for outage in answers(db, old)[1]["outages"]}
+    async with MemoryStore("pve1", Memory()) as store:
+        recorder = Recorder(directory, Live(store))
+        task = asyncio.create_task(recorder.run())
+        await asyncio.sleep(0)
+        past = await recorder.outages(Wanted(0, continuation.end(db)))
+        task.cancel()
+        await asyncio.wait([task])
+    assert ({outage.id for outage in past.outages}, past.trouble) == (causes, None)
+
+
+def test_a_page_from_0_7_has_the_outages_of_its_file(db):
+    now = continuation.end(db)
+    before = answers(db, old)[1]["outages"]
+    page = history.current_page(sent(old("agent.history.continuation").page(db, 0, now), Copy))
+    assert history.current_page(page) == page
+    with empty() as own:
+        continuation.append(own, page)
+        assert answers(own)[1]["outages"] == before
+
+
+def copied_by_0_7(db, into):
+    page = history.with_open_causes(continuation.page(db, 0, NOW))
+    into.executescript(";".join(old("agent.history.tables").SCHEMA))
+    old("agent.history.continuation").append(into, sent(page, old("core.history.changes").Copy))
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_a_gap_is_filled_through_a_node_with_0_7(seed):
+    failures = failures_of(seed)
+    with empty() as own, empty() as peer, closing(sqlite3.connect(":memory:")) as older:
+        write(own, failures, down=(3000, 5000))
+        write(peer, failures)
+        copied_by_0_7(peer, older)
+        page = sent(old("agent.history.continuation").page(older, 2880, NOW), Copy)
+        assert gaps.fill(own, gaps.find(own)[0], history.current_page(page), NOW)
+        assert_complete(faults.find(own, Wanted(START, NOW), is_recording=True), failures)
+
+
+def test_a_cause_that_lasts_through_a_whole_page_of_0_7_keeps_its_impact():
+    with empty() as peer, closing(sqlite3.connect(":memory:")) as older:
+        write(peer, [])
+        record(peer, "port", "", 2000, None, harm="no-path")
+        copied_by_0_7(peer, older)
+        page = history.current_page(sent(old("agent.history.continuation").page(older, 3000, NOW), Copy))
+    (cause,) = page.episodes
+    assert (cause.start, cause.end, [*cause.hits], cause.states[0].word) == (2000, None, ["no-path"], "down")
+
+
+def test_a_holder_with_0_7_ends_a_cause_that_it_has_copied():
+    with empty() as peer, closing(sqlite3.connect(":memory:")) as older:
+        record(peer, "port", "", 2000, None)
+        copied_by_0_7(peer, older)
+        old("agent.history.tables").record_causes(older, NOW, [], lambda _: NOW)
+        assert [(outage["start"], outage["end"]) for outage in answers(older, old)[1]["outages"]] == [(2000, NOW)]
+
+
+@pytest.mark.parametrize(
+    ("kind", "text", "tag", "missed"),
+    [
+        ("lun", "2 of 4 paths; now suspended", "flags", None),
+        ("lun", "2 of 4 paths", "", None),
+        ("node", "multipathd", "presence", None),
+        ("cause", "Maintenance: Switch 1 is down", "planned", None),
+        ("gap", "recording starts", "", None),
+        ("gap", "not recorded for up to 5 min", "", 359),
+        ("gap", "the clock of this node jumped 2 h ahead", "clock", 10_799),
+    ],
+)
+def test_a_change_of_0_4_gets_the_fields_that_its_text_implies(kind, text, tag, missed):
+    with empty() as db:
+        change = msgspec.json.encode({"kind": kind, "text": text}).decode()
+        db.execute("INSERT INTO entry VALUES (?, ?, '[[],[],[]]')", (START << 16, change))
+        history.migrate(db)
+        ((entry,), _) = tables.find(db, Query(0), NOW)
+    assert (entry.tag, entry.missed) == (tag, missed)
+
+
+def test_a_damaged_episode_costs_only_its_own_impact(db):
+    history_before = answers(db, old)[1]["outages"]
+    if db.execute("SELECT 1 FROM sqlite_master WHERE name = 'episode_1'").fetchone():
+        db.execute("UPDATE episode_1 SET whole = 'damaged' WHERE is_cause")
+    history.migrate(db)
+    assert [(outage["id"], outage["start"], outage["end"]) for outage in answers(db)[1]["outages"]] == [
+        (outage["id"], outage["start"], outage["end"]) for outage in history_before
+    ]
