@@ -89,7 +89,12 @@ def found(examined: Examined, code: str | None = None) -> list[Finding]:
     """Return the findings of all rules, or of one. Each example also checks the shortcuts of all rules."""
     assert not missed_by_shortcuts(examined, RULES)
     rules = [BY_CODE[code]] if code else RULES
-    return [finding for rule in rules for finding, _ in rule.findings(examined, examined.aliases())]
+    return [finding for rule in rules for finding in findings(rule, examined)]
+
+
+def findings(rule, examined):
+    """Return the findings of a rule as the doctor lists them."""
+    return [rule.finding(rule.guarded(match, examined), examined) for match in rule.matches(examined)]
 
 
 def missed_by_shortcuts(examined, rules):
@@ -105,7 +110,10 @@ def missed_by_shortcuts(examined, rules):
     for change in (*view.matrix.expect(examined.expectations), *view.matrix.place(*columns.values())):
         view._notice(change)
     both = reported, replace(reported, noticed=replace(view.noticed, partly_named=view.matrix.partly_named))
-    matches = ((rule.code, [sorted(map(repr, rule.findings(one, {}))) for one in both]) for rule in rules)
+    matches = (
+        (rule.code, [sorted(map(repr, (rule.guarded(match, one) for match in rule.matches(one)))) for one in both])
+        for rule in rules
+    )
     return [code for code, (slow, quick) in matches if slow != quick]
 
 

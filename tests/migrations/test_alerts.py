@@ -1,18 +1,17 @@
 """A record of alerts from any release loses no page and no end, and repeats none."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.alerts.node_state import OwnState
 from pathfleet.cluster.alerts.store_failure import Outage
 from pathfleet.core.alerts import record
-from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert, Item, Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.text.length import Outline
 from pathfleet.core.alerts.text.wording import message_id
 from pathfleet.migrations.alerts import migrated
+from tests.core.alerts.made_up import made_up, replace
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
 
 NOW = Story().time
@@ -91,7 +90,7 @@ def test_an_open_alert_is_not_sent_again_and_is_resolved_after_its_repair():
 
 def test_an_alert_whose_problem_has_another_id_now_is_not_resolved():
     story = upgraded({"daemon:a": replace(SENT, title="no multipathd", kind="daemon-not-running")})
-    lasting = Condition("luns-without-map:w", "luns-without-map", "error", "no map", "", "", nodes=("a",))
+    lasting = made_up("luns-without-map:w", "luns-without-map", "error", "no map", "", "", nodes=("a",))
     assert for_a_minute(story, lasting) == ["no map", "Closed: no multipathd"]
     assert "before an upgrade" in story.messages[-1].text
 

@@ -16,6 +16,7 @@ from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.system.facts import failover, failover_files
 from pathfleet.system.maps.sysfs import Sysfs
+from tests.core.examined import findings
 
 SETUP = """set -e
 mount -t sysfs sysfs /sys && mount -t tmpfs tmpfs /run && ip netns add array
@@ -46,7 +47,7 @@ def of_array(*kind):
 
 def predicted():
     facts = NodeFacts("n", 0, failover=failover.read(Sysfs(ROOT / "sys"), (), failover_files.read(ROOT), {}))
-    return [each for each, _ in BY_CODE["interfaces-share-subnet"].findings(Examined(0, facts={"n": facts}), {})]
+    return findings(BY_CODE["interfaces-share-subnet"], Examined(0, facts={"n": facts}))
 
 
 def is_harmed(is_expected):

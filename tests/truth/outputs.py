@@ -17,7 +17,7 @@ from random import Random
 
 import msgspec
 import pytest
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from pathfleet.api.client.client import Client
 from pathfleet.api.metrics.metrics import Cluster, Scrape
@@ -58,6 +58,7 @@ _COMMANDS = (
 )
 _COMMANDS_PER_STEP = 3
 _WORK_SECONDS = 7200
+_OF_PROBLEM = ("id", "severity", "title", "remedy", "nodes", "cause", "short_id", "action", "note")
 
 
 class Recorded(WatchedHistory):
@@ -85,7 +86,7 @@ class Recorded(WatchedHistory):
         cluster = Cluster(status, live.fabric.document(with_answers=True), conditions)
         families = Scrape(Snapshot(Daemon.RUNNING).answer(), cluster, store_up=True).collect()
         self._keep("status -o json", status)
-        self._keep("conditions", conditions)
+        self._keep("conditions", [_flat(condition, status) for condition in conditions])
         self._keep("metrics", [sample[:3] for family in families for sample in family.samples])
         if self._cluster.agents:
             await self._run_commands()
@@ -169,6 +170,16 @@ class Procedures:
         outcome = Outcome()
         await procedures.follow(self._cluster, self._directory, self._seed, outcome)
         self.outputs.append(("admins", "procedures", "\n".join(outcome.log).replace(str(self._directory), "")))
+
+
+def _flat(condition, status):
+    """Return all that alerts read of a condition and its problem, in a form that does not depend on their classes."""
+    fields = asdict(condition)
+    problem, sources = fields.pop("problem"), fields.pop("sources")
+    fields |= {name: getattr(problem, name) for name in _OF_PROBLEM}
+    fields["further"] = [f"Also: {other.title} ({other.short_id}): {other.action}." for other in sources[1:4]]
+    fields["lost"] = next((cause.lost for cause in status.causes if cause.id == problem.cause), "")
+    return fields | {"muted": condition.muted}
 
 
 def _partly_read(capture):

@@ -10,7 +10,6 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families 
 from prometheus_client.parser import text_string_to_metric_families as plain_text
 
 from pathfleet.api.metrics import families, metrics
-from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.overview import RouteEntry
 from pathfleet.core.alerts.record import Alert
 from pathfleet.core.config.rollout.applied import Applied
@@ -24,6 +23,7 @@ from pathfleet.core.matrix.matrix import AgedCell, Document, Lun, NodeRow, State
 from pathfleet.core.report.node import Versions
 from pathfleet.core.report.users import GuestDisk
 from tests.api.site import LUN1, LUN2, Speech, answer, site
+from tests.core.alerts.made_up import made_up
 from tests.replies import group, map_, path
 
 GOLDEN = Path(__file__).with_name("metrics.txt")
@@ -69,7 +69,7 @@ FABRIC = FabricDocument(
     (), (), (), (), (HostPort("host-port:a/0x21", "up", **PORT),),
     (ArrayPort("array-port:0x50", "down", "0x50", "array:x", "fabric:A"),), (),
 )  # fmt: skip
-ALERT = Condition("switch:A/1", "switch", "warning", "Switch 1 of fabric A is down", "", "")
+ALERT = made_up("switch:A/1", "switch", "warning", "Switch 1 of fabric A is down", "", "")
 ROUTES = (RouteEntry("ops", "", only_errors=False), RouteEntry("pager", "", only_errors=True, failing=5))
 DISK = GuestDisk("VM 100 (web)", "san/vm-100-disk-0", (LUN1,), "dm-7")
 IO = Stat(reads=10, read_bytes=40960, read_ms=250, writes=2, write_bytes=1024, write_ms=8)

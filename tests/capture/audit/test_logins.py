@@ -6,8 +6,8 @@ from msgspec.structs import replace
 from pathfleet.capture.audit.audit import Audited
 from pathfleet.capture.bundle.anonymize import Anonymizer
 from pathfleet.capture.logs.events import with_log
+from pathfleet.core.doctor.diagnosis import of_matches
 from pathfleet.core.doctor.findings import Match
-from pathfleet.core.doctor.problems.record import records_of
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.state.boot_forecast import forecast
 from pathfleet.core.fabric.state.boot_logins import Logins
@@ -446,5 +446,5 @@ def test_a_rule_shows_the_events_of_its_kinds_about_its_lun():
     (capture,) = captured(n1=listing(UP, UP) + listing(UP, UP, lun=2, name="web"))
     view = Audited([with_log(capture, [event_of(Message(text)) for text in (*changed, DENIED)], None)]).view
     match = Match("lun", wwid(1), "", ("n1",))
-    (problem,) = (one.problem() for one in records_of([(BY_CODE["path-of-another-lun"], match)], view.examined(0)))
+    (problem,) = of_matches([(BY_CODE["path-of-another-lun"], match)], view.examined(0))
     assert [event.text for event in problem.events] == ["sdba: a disk leads to another LUN than before"]

@@ -238,14 +238,14 @@ def test_advice_about_several_nodes_has_one_id_and_counts_once() -> None:
     rule = BY_CODE["recheck-wwid-off"]
     found = [(rule, replace(on_node(node, "it is off"), key="nodes")) for node in "ab"]
     (problem,) = of_matches(found, Examined(0), in_doctor=True)
-    diagnosis = Diagnosis([rule.finding(match, {}) for _, match in found], [], [], ["a", "b"], (problem,))
+    diagnosis = Diagnosis([rule.finding(match, Examined(0)) for _, match in found], [], [], ["a", "b"], (problem,))
     lines = ["".join(text for text, _ in line) for line in _lines(diagnosis)]
     assert lines[2:5] == [f"advice  {rule.code}", *(f"  {problem.short_id}  node {node}: it is off" for node in "ab")]
     assert lines[-1] == "1 suggestion; 2 nodes examined"
 
 
 def test_a_code_of_a_later_release_is_printed_with_its_remedies() -> None:
-    known = (BY_CODE["recheck-wwid-off"].finding(on_node(node, "it is off"), {}) for node in "ab")
+    known = (BY_CODE["recheck-wwid-off"].finding(on_node(node, "it is off"), Examined(0)) for node in "ab")
     findings = [replace(finding, code="later", remedy=f"Repair {finding.subject}.") for finding in known]
     lines = ["".join(text for text, _ in line) for line in _lines(Diagnosis(findings, [], [], ["a", "b"]))]
     assert {"  remedy   Repair a.", "  remedy   Repair b."} <= {*lines}

@@ -1,10 +1,8 @@
 """How a node judges itself, and when its impact needs a message."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.cluster.alerts.node_view import OwnView, Sighting
-from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.record import Record, RouteState
@@ -12,10 +10,11 @@ from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.doctor import mutes
 from tests.cluster.alert_node import ERP, NOW, SPARE, WEB, muting, san, values
+from tests.core.alerts.made_up import made_up, replace
 
 ROUTES = dict.fromkeys(("mail", "hook"), Route("json://x"))
 USERS = frozenset({"vm-one"})
-UNUSED = Condition("own-paths:a", "luns-failed", "error", "No path", "", "", nodes=("a",), luns=(ERP,))
+UNUSED = made_up("own-paths:a", "luns-failed", "error", "No path", "", "", nodes=("a",), luns=(ERP,))
 LOST = replace(UNUSED, impact=Impact(frozenset(), USERS, USERS))
 
 

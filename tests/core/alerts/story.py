@@ -9,11 +9,12 @@ from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.situation import Now
+from tests.core.alerts.made_up import made_up
 
-SWITCH = Condition(
+SWITCH = made_up(
     "switch:A/1", "switch", "warning", "Switch 1 is down", "Half the paths.", "Check it.", delay=120, down="Switch 1"
 )
-PORT = Condition(
+PORT = made_up(
     "host-port:a/1",
     "host-port",
     "warning",

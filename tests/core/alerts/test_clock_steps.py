@@ -1,9 +1,9 @@
 """No step of the clock loses a message, sends one early, or falsifies a duration."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.alerts import outbox
+from tests.core.alerts.made_up import replace
 from tests.core.alerts.story import SWITCH, Story
 
 HOUR, YEAR = 3600, 365 * 86_400

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import (
     UNSTEADY_SECONDS,
@@ -31,6 +30,7 @@ from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.failed_io import Unchecked
 from tests.core.alerts import harmed
 from tests.core.alerts.harmed import FAILED_IO, MOUNT, OFFLINE, OTHER_VM, VM, alerts, cluster, node, report
+from tests.core.alerts.made_up import made_up, replace
 from tests.core.examined import NOW, WWID, applied, column, disk, facts, healthy, info
 from tests.proxmox import status
 
@@ -146,17 +146,17 @@ def test_very_many_luns_are_one_condition() -> None:
 )
 def test_a_condition_can_become_a_worse_one(former: str, now: str, became: str | None) -> None:
     severity: Severity = "warning" if "degraded" in now else "error"
-    condition = Condition(now, now.partition(":")[0], severity, "", "", "", luns=(now.partition(":")[2],))
+    condition = made_up(now, now.partition(":")[0], severity, "", "", "", luns=(now.partition(":")[2],))
     assert heir(former, [condition], lambda cause: cause) == became
 
 
 def test_the_problem_of_a_node_goes_on_in_that_of_several() -> None:
-    shared = Condition("nvme-controller-gone:cluster", "nvme-controller-gone", "warning", "", "", "", nodes=("a", "b"))
+    shared = made_up("nvme-controller-gone:cluster", "nvme-controller-gone", "warning", "", "", "", nodes=("a", "b"))
     assert [heir(f"{shared.kind}:{node}", [shared], lambda _: None) for node in "ac"] == [shared.id, None]
 
 
 def test_a_failure_of_the_same_lun_on_another_node_is_no_heir() -> None:
-    failed = Condition("luns-failed:x", "luns-failed", "error", "", "", "", nodes=("b",), luns=("x",))
+    failed = made_up("luns-failed:x", "luns-failed", "error", "", "", "", nodes=("b",), luns=("x",))
     assert [heir("luns-missing:x", [failed], lambda _: None, [node]) for node in "ab"] == [None, failed.id]
 
 
@@ -166,13 +166,11 @@ def test_each_lun_in_use_through_one_path_has_its_own_device_and_harm() -> None:
     examined = healthy(facts={"a": facts(disks=(*disks, *others))})
     first, second = (found(examined)[f"component-device-in-use:{wwid}"] for wwid in ("w1", "w2"))
     assert ("`lsblk /dev/sda`" in first.remedy, "`lsblk /dev/sdc`" in second.remedy) == (True, True)
-    assert [each.text for each in harm_of([second], problems(examined), examined)] == [
-        "a uses LUN w2 through a single path"
-    ]
+    assert [each.text for each in harm_of([second], examined)] == ["a uses LUN w2 through a single path"]
 
 
 def condition(name, severity="error", nodes="a", **more):
-    return Condition(name, name.partition(":")[0], severity, "", "", "", nodes=tuple(nodes), luns=("w",), **more)
+    return made_up(name, name.partition(":")[0], severity, "", "", "", nodes=tuple(nodes), luns=("w",), **more)
 
 
 def worst(*parts, **more):
@@ -296,7 +294,7 @@ def test_the_nodes_maps_and_paths_that_are_expected_of_a_lun(own, by_file, expec
 def test_an_alert_has_the_words_of_its_cause():
     words = {"effect": "No path: VM 1.", "evidence": "No path.", "note": "ticket 7", "down": "Port"}
     told = worst(node(w=0), replace(OUTAGE, **words))
-    assert {field: getattr(told, field) for field in words} == words
+    assert {field: getattr(told if hasattr(told, field) else told.problem, field) for field in words} == words
 
 
 def test_a_part_that_harms_no_lun_now_still_has_its_luns():

@@ -1,9 +1,8 @@
 """An outage is sent in time under any cause, and pages once."""
 
 import pytest
-from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import Condition, while_rolling
+from pathfleet.core.alerts.conditions import while_rolling
 from pathfleet.core.alerts.deadline import (
     ImpactClock,
     Paged,
@@ -20,15 +19,14 @@ from pathfleet.core.alerts.record import Alert, Item, Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.report.examination import mark, marks
+from tests.core.alerts.made_up import made_up, replace
 
 ROUTES = {"mail": Route("mailto://z"), "pager": Route("x://y", only_errors=True)}
 
 
 def outage(name, *users, **more):
     impact = Impact(frozenset([mark("a")]), frozenset(map(mark, users or ["vm"])))
-    return Condition(
-        name, "switch", "error", name, "", "", nodes=("a",), luns=("1",), cause=name, impact=impact, **more
-    )
+    return made_up(name, "switch", "error", name, "", "", nodes=("a",), luns=("1",), cause=name, impact=impact, **more)
 
 
 class Night:
@@ -127,7 +125,7 @@ def test_a_rollout_delays_only_an_outage_without_users(is_used, sent_at):
 
 @pytest.mark.parametrize(("has_failed_io", "titles"), [(False, ["x"]), (True, ["x", "failed", "x"])])
 def test_an_outage_that_returns_is_sent_again_if_a_message_has_called_it_over(has_failed_io, titles):
-    failed = Condition("io-failed:cluster", "io-failed", "error", "failed", "", "", nodes=("a",), marks=("once",))
+    failed = made_up("io-failed:cluster", "io-failed", "error", "failed", "", "", nodes=("a",), marks=("once",))
     night, others = Night(), [failed] * has_failed_io
     night.passes(30, outage("x"))
     night.passes(30, *others)
@@ -136,7 +134,7 @@ def test_an_outage_that_returns_is_sent_again_if_a_message_has_called_it_over(ha
 
 
 def test_times_from_a_clock_that_was_ahead_hold_back_neither_a_warning_nor_its_retry():
-    night, warning = Night(), Condition("x", "host-port", "warning", "x", "", "", delay=120)
+    night, warning = Night(), made_up("x", "host-port", "warning", "x", "", "", delay=120)
     night.time = 9000
     night.passes(5, warning)
     night.time = 1000
@@ -183,7 +181,7 @@ def test_a_muted_outage_is_never_overdue():
 ITEM = Item("key", "x", "switch", "error", "x", ("a",), ("1",), "x")
 #: The alert about `outage("x")`.
 SENT = Alert("x", "switch", "error", 500, ("a",), "sent", items=(ITEM,), impact=marks(["a", "vm"]))
-WARNING = Condition("w", "host-port", "warning", "w", "", "", delay=120)
+WARNING = made_up("w", "host-port", "warning", "w", "", "", delay=120)
 WIDER = Impact(frozenset(map(mark, "ab")), frozenset([mark("vm")]))
 
 

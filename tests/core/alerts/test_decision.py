@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import pytest
-from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
 from pathfleet.core.alerts.state import OVER_SECONDS
+from tests.core.alerts.made_up import made_up, replace
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
 
 
@@ -286,11 +285,11 @@ def test_an_error_that_eases_and_is_then_repaired_ends_at_its_repair() -> None:
 
 def test_a_member_of_etcd_that_may_have_been_removed_is_not_said_to_work_again() -> None:
     title, story = "The etcd member a is down", Story()
-    story.at(0, Condition("etcd-member-down:a", "etcd-member-down", "warning", title, "", "", delay=0))
+    story.at(0, made_up("etcd-member-down:a", "etcd-member-down", "warning", title, "", "", delay=0))
     assert [*story.at(1), *story.at(OVER_SECONDS)] == [f"Closed: {title}"]
 
 
-SILENT = Condition("node-not-reporting:b", "node-not-reporting", "warning", "b does not report", "", "", nodes=("b",))
+SILENT = made_up("node-not-reporting:b", "node-not-reporting", "warning", "b does not report", "", "", nodes=("b",))
 
 
 def test_a_node_that_returns_without_multipathd_ends_only_the_alert_about_its_silence() -> None:
@@ -334,7 +333,7 @@ def test_a_muted_problem_does_not_end_with_the_wider_one_that_replaced_its_alert
 def test_the_failed_luns_of_a_last_report_are_resolved_only_if_they_work(is_repaired, title):
     story, last = (
         Story(),
-        Condition("last-report-failed:a", "last-report-failed", "error", "last", "", "", nodes=("a",)),
+        made_up("last-report-failed:a", "last-report-failed", "error", "last", "", "", nodes=("a",)),
     )
     left = [] if is_repaired else [replace(last, id="luns-failed:W", kind="luns-failed", muted=True)]
     story.at(0, last)
@@ -348,8 +347,8 @@ PORT_WARNING = replace(PORT, title="port", delay=0, nodes=("a",), luns=("1",), c
 SWITCH_WARNING = replace(SWITCH, title="switch", delay=0, nodes=("a",), luns=("1",), cause=SWITCH.id)
 PORT_ERROR, SWITCH_ERROR = (replace(warning, severity="error") for warning in (PORT_WARNING, SWITCH_WARNING))
 FLAPPING = replace(PORT_WARNING, id=f"unsteady:{PORT.id}", title="flapping")
-FAILED_IO = Condition("io-failed:cluster", "io-failed", "error", "failed I/O", "", "", nodes=("a",))
-FAILED_LUN = Condition("luns-failed:1", "luns-failed", "error", "LUN", "", "", nodes=("a",), luns=("1",))
+FAILED_IO = made_up("io-failed:cluster", "io-failed", "error", "failed I/O", "", "", nodes=("a",))
+FAILED_LUN = made_up("luns-failed:1", "luns-failed", "error", "LUN", "", "", nodes=("a",), luns=("1",))
 
 
 def for_a_minute(story, *conditions, **more):
@@ -545,7 +544,7 @@ def test_a_port_that_is_briefly_down_does_not_take_the_end_of_its_replaced_alert
     assert ended(story) == [[SWITCH.id, FLAPPING.id]]
 
 
-ON_A = Condition("stale-disks:a", "stale-disks", "warning", "on a", "", "", nodes=("a",))
+ON_A = made_up("stale-disks:a", "stale-disks", "warning", "on a", "", "", nodes=("a",))
 ON_OTHERS = replace(ON_A, id="stale-disks:cluster", title="on others", nodes=("b", "c"))
 
 

@@ -1,15 +1,14 @@
 """When further failures of I/O, and further guests without a path, get their message."""
 
 import pytest
-from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.failed_io_timing import due_at, waiting
 from pathfleet.core.alerts.record import Alert
+from tests.core.alerts.made_up import made_up, replace
 
 SENT = Alert("", "io-failed", "error", 900, ("a",), "sent", ("mail",), marks=("first",), marked=1000)
 UNMARKED = replace(SENT, marks=(), marked=None)
-AGAIN = Condition("io-failed:cluster", "io-failed", "error", "", "", "", nodes=("a",), delay=25, marks=("second",))
+AGAIN = made_up("io-failed:cluster", "io-failed", "error", "", "", "", nodes=("a",), delay=25, marks=("second",))
 WIDER = replace(AGAIN, nodes=("a", "b"))
 
 

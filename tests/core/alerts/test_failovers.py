@@ -1,9 +1,9 @@
 """A shared part that is back before its alert gets a notice an hour later, at most one a day."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.alerts.routes import Route
+from tests.core.alerts.made_up import replace
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
 
 HOUR, DAY = 3600, 86_400

@@ -1,10 +1,9 @@
 """The alerts that a node sends about itself, and how they relate to those of the cluster."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.alerts import node_impact
-from pathfleet.core.alerts.conditions import Condition, of_problems
+from pathfleet.core.alerts.conditions import of_problems
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.record import Alert, Item, Message, Record, RouteState
@@ -13,10 +12,11 @@ from pathfleet.core.alerts.situation import Now
 from pathfleet.core.doctor.mutes import FOREVER, Affected, Mute
 from pathfleet.core.view.view import View
 from tests.cluster.alert_node import ERP, NOW, SPARE, WEB, values
+from tests.core.alerts.made_up import made_up, replace
 
 #: Marks have six characters.
 VM1, VM2 = "vm-one", "vm-two"
-OWN = Condition("own-paths:a", "luns-failed", "error", "a has no path", "I/O fails.", "", nodes=("a",), luns=("x",))
+OWN = made_up("own-paths:a", "luns-failed", "error", "a has no path", "I/O fails.", "", nodes=("a",), luns=("x",))
 ARRAY = replace(OWN, id="array:1", kind="array", title="Array 1 is down", cause="array:1", down="Array 1")
 ITEM = Item("of-cluster", ARRAY.id, "array", "error", ARRAY.title, ("a", "b"), ("x",), ARRAY.id)
 ALERT = Alert(ARRAY.title, "array", "error", NOW, ("b",), "<cluster>", ("mail", "hook"), items=(ITEM,))
@@ -69,7 +69,7 @@ def joined(**state):
     view.update(NOW)
     problems, examined = view.problems(NOW), view.examined(NOW)
     parts = of_problems(problems, examined)
-    return node_impact.joined(parts, "a", problems, examined), parts
+    return node_impact.joined(parts, "a", examined), parts
 
 
 @pytest.mark.parametrize(

@@ -1,10 +1,10 @@
 """While 1,000 alerts are open, further problems share one. 50 more outages have room."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.overflow import fitted
+from tests.core.alerts.made_up import replace
 from tests.core.alerts.story import SWITCH
 
 WARNING = replace(SWITCH, id="warning")

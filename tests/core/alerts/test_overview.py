@@ -1,12 +1,12 @@
 """What `alerts list` and `alerts routes` show."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.alerts.overview import AlertEntry, RouteEntry, entries, overview, without_problem
 from pathfleet.core.alerts.record import Alert, Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.diagnosis import Concerned, Problem
+from tests.core.alerts.made_up import replace
 from tests.core.alerts.story import PORT, SWITCH
 
 WAITING = Alert("LUN w has failed", "luns-failed", "error", 10, ("a",))

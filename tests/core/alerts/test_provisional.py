@@ -1,13 +1,13 @@
 """Which better cause continues the incident of an outage, and which one is a further failure."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.news import explained_by, outdated_errors, unused_key
 from pathfleet.core.alerts.record import Alert, Item
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.report.examination import mark, marks
+from tests.core.alerts.made_up import replace
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story
 
 SETTLED = Alert("", "switch", "error", 1000, ("a",), "sent", impact=marks(["a", "vm"]))

@@ -7,10 +7,8 @@ from random import Random
 
 import msgspec
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.alerts import outbox, record, routes
-from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.overview import overview
 from pathfleet.core.alerts.record import Alert, Item, Message, Record, Refusal, RouteState
@@ -19,6 +17,7 @@ from pathfleet.core.alerts.situation import Now
 from pathfleet.core.alerts.text.length import Outline
 from pathfleet.errors import Malformed
 from pathfleet.store import FILE_LIMIT
+from tests.core.alerts.made_up import made_up, replace
 
 FIRST = Message("<1>", "begin", "error", 1000, "down", "text", ("a", "b"), topic="down")
 SECOND = replace(FIRST, id="<2>", event="end", about="<1>")
@@ -180,9 +179,7 @@ def test_a_message_that_a_working_route_keeps_refusing_becomes_brief() -> None:
 
 def test_a_thousand_silent_nodes_fit_and_keep_their_keys() -> None:
     nodes = [f"compute-{number:04}.rack12.example.com" for number in range(1000)]
-    silent = (
-        Condition(f"report:{n}", "report", "error", f"{n} does not report", "", "", 1, nodes=(n,)) for n in nodes
-    )
+    silent = (made_up(f"report:{n}", "report", "error", f"{n} does not report", "", "", 1, nodes=(n,)) for n in nodes)
     now = Now(1000, tuple(silent), {"a": Route("x://y")})
     told = follow(Record(), now)
     content = record.encode(told)
@@ -205,13 +202,13 @@ def test_more_problems_than_the_record_holds_are_still_sent_and_end() -> None:
 
     known = Record()
     ports = tuple(
-        Condition(
+        made_up(
             f"initiator:{node}/{port}", "initiator", "warning", f"Port {port} on {node} is down", "", "", 1, (node,)
         )
         for node in (f"compute-{number:04}.rack12.example.com" for number in range(1000))
         for port in (f"0x2100000e1ed0a1b{number}" for number in range(3))
     )
-    array = Condition("array:1", "array", "error", "Array 1 is down", "", "", 1500)
+    array = made_up("array:1", "array", "error", "Array 1 is down", "", "", 1500)
     assert [each.event for each in step(1000, ports)] == ["begin"]
     assert not step(1200, ports)
     (message,) = step(1500, (*ports, array))

@@ -1,16 +1,15 @@
 """Proxmox VE reports one failure of a LUN until all its paths are back, so pathfleet sends each further one."""
 
 import pytest
-from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.decision import with_relapses
 from pathfleet.core.alerts.record import Alert, Item, Record
 from pathfleet.core.alerts.routes import PROXMOX, Route
 from pathfleet.core.alerts.situation import Now
+from tests.core.alerts.made_up import made_up, replace
 
 NOW = Now(1000, (), {"proxmox": Route(PROXMOX)}, notifying=frozenset("ab"))
-FAILED = Condition("luns-failed:W", "luns-failed", "error", "", "", "", nodes=("a",), luns=("W",), by_proxmox=True)
+FAILED = made_up("luns-failed:W", "luns-failed", "error", "", "", "", nodes=("a",), luns=("W",), by_proxmox=True)
 DEGRADED = replace(FAILED, id="luns-degraded:W", kind="luns-degraded", severity="warning")
 
 

@@ -3,21 +3,20 @@
 from random import Random
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.alerts import record, rows
-from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.overview import overview
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.report.examination import mark
+from tests.core.alerts.made_up import made_up, replace
 from tests.core.alerts.story import ROUTES, Story
 
 WITH_PAGER = {"pager": Route("x://y", only_errors=True), **ROUTES}
 
 
 def warning(name, nodes="a"):
-    return Condition(name, name.partition(":")[0], "warning", name, "", "", nodes=(*nodes,), luns=("1",), cause=name)
+    return made_up(name, name.partition(":")[0], "warning", name, "", "", nodes=(*nodes,), luns=("1",), cause=name)
 
 
 def outage(name, users=("vm",), nodes="a"):

@@ -1,12 +1,11 @@
 """An alert is called resolved only if its repair is known."""
 
 import pytest
-from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert, Item
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.situation import Ending, Now, ending_of, given_up, item_of
+from tests.core.alerts.made_up import made_up, replace
 
 NOW = Now(1000, (), {})
 #: The nodes that expect a LUN, those that have it, and their paths.
@@ -67,7 +66,7 @@ def test_removing_a_node_does_not_repair_it(kind, removed, ending):
     assert ending_of(alert(kind), replace(NOW, is_removed=lambda node: node in removed)) is ending
 
 
-FAILED = Condition("luns-failed:W", "luns-failed", "error", "", "", "", nodes=("a",))
+FAILED = made_up("luns-failed:W", "luns-failed", "error", "", "", "", nodes=("a",))
 
 
 @pytest.mark.parametrize(

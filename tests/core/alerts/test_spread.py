@@ -1,16 +1,16 @@
 """An error that further nodes find on their own is announced again."""
 
-from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.situation import Now
+from tests.core.alerts.made_up import made_up
 
 
 def sent(kind, steps):
     record = Record()
     for time, nodes in steps:
-        condition = Condition(f"{kind}:w", kind, "error", f"on {nodes}", "effect", "remedy", nodes=tuple(nodes))
+        condition = made_up(f"{kind}:w", kind, "error", f"on {nodes}", "effect", "remedy", nodes=tuple(nodes))
         record = follow(record, Now(1000 + time, (condition,), {"mail": Route("mailto://mail.example.com")}))
     return record.messages
 
@@ -28,7 +28,7 @@ def test_other_errors_are_announced_once():
 
 def test_the_end_of_a_swap_names_both_luns():
     kind, routes = "path-of-another-lun", {"mail": Route("mailto://mail.example.com")}
-    swap = Condition(f"{kind}:36a", kind, "error", "swapped", "", "", nodes=("a",), luns=("36a",), other_lun="36b")
+    swap = made_up(f"{kind}:36a", kind, "error", "swapped", "", "", nodes=("a",), luns=("36a",), other_lun="36b")
     record = follow(Record(), Now(1000, (swap,), routes))
     for time in (1100, 1500):
         record = follow(record, Now(time, (), routes))

@@ -1,13 +1,13 @@
 """The warning about a nearly full pool ends, even if its node cannot withdraw it."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.doctor.rules.failed_io import POOL_NEARLY_FULL
 from pathfleet.core.report.log import VERSION, NodeLog
 from pathfleet.core.report.log_events import Event
+from tests.core.alerts.made_up import replace
 from tests.core.alerts.story import SWITCH, Story
 from tests.core.fabric.reports import NOW
 from tests.core.fabric.small_cluster import HAD_LUN, INFO, by_name, column

@@ -8,7 +8,7 @@ from pathfleet.core.doctor.diagnosis import acceptance, problems
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, on_node
 from pathfleet.core.doctor.harm import harm
 from pathfleet.core.doctor.mutes import FOREVER
-from pathfleet.core.doctor.problems.record import ProblemRecord
+from pathfleet.core.doctor.problems.assembly import verdict
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.expectation import Expected
@@ -65,7 +65,7 @@ def test_an_error_names_its_harm_and_the_plugin_follows_the_severity(rule):
     examined = Examined(NOW)
     for found in SEVERITIES:
         match = rule.by_harm(replace(on_node("n1", ""), severity=found), examined)
-        severity, plugin = ProblemRecord(rule, match, [match], None, examined).verdict
+        severity, plugin = verdict(rule, match, examined)
         assert severity != "error" or rule.error_if
         word = "OK" if rule.is_advice else {"error": "CRITICAL", "warning": "WARNING", "info": "OK"}[severity]
         if rule.code == "daemon-not-running":  # even without known LUNs, because it may hide some

@@ -49,13 +49,13 @@ class Conditions:
     def harm(self, conditions: Collection[Condition]) -> tuple[Harm, ...]:
         """Return the harm of some of the `current` problems."""
         view, now = self._live.view, self._wall_clock()
-        return harm_of(conditions, view.problems(now), replace(view.examined(now), noticed=view.noticed))
+        return harm_of(conditions, replace(view.examined(now), noticed=view.noticed))
 
     def queue(self, conditions: Collection[Condition]) -> ProblemImpact:
         """Return what happens to the I/O of some of the `current` problems."""
         view, now = self._live.view, self._wall_clock()
         examined = replace(view.examined(now), noticed=view.noticed)
-        return queue_of(problems_of(conditions, view.problems(now)), examined)
+        return queue_of(problems_of(conditions), examined)
 
     def aftermath(self, interruption: Interruption) -> Aftermath:
         """Return what the nodes have reported about the I/O of an outage that is over."""
@@ -65,7 +65,7 @@ class Conditions:
     def subjects(self, conditions: Sequence[Condition]) -> dict[str, str]:
         """Return by id the subjects of some of the `current` problems, the worst first."""
         view, now = self._live.view, self._wall_clock()
-        return subjects(conditions, view.problems(now), view.examined(now), view.fabric.parts, view.fabric.own_names)
+        return subjects(conditions, view.examined(now), view.fabric.parts, view.fabric.own_names)
 
     def expected(self, item: Item) -> Expected:
         """Return what the nodes of an alert expect of its LUNs now."""

@@ -260,7 +260,7 @@ class OwnAlerts:
         if not permit.granted:
             self._next_permit_at = time.monotonic() + _LARGE_SECONDS
             return []
-        return [replace(condition, note=permit.note) for condition in new]
+        return [replace(condition, problem=replace(condition.problem, note=permit.note)) for condition in new]
 
     @property
     def _is_sending(self) -> bool:

@@ -205,10 +205,7 @@ class OwnView:
             counts = is_known or lasted + _BRIEF_SECONDS >= node_impact.waiting_seconds(condition)
             if counts and not self._is_silenced(condition, examined):
                 groups.setdefault(name, []).append(condition)
-        return [
-            node_impact.joined(group, self._node, self.view.problems(now), examined, has_store=has_store)
-            for group in groups.values()
-        ]
+        return [node_impact.joined(group, self._node, examined, has_store=has_store) for group in groups.values()]
 
     def _is_silenced(self, condition: Condition, examined: Examined) -> bool:
         outage = {self._node: condition.luns}
@@ -218,11 +215,11 @@ class OwnView:
     def harm(self, impacts: Collection[Condition], now: float) -> tuple[Harm, ...]:
         """Return the harm of the conditions of some `impacts`."""
         examined = replace(self.view.examined(now), noticed=self.view.noticed)
-        return harm_of(self._behind(impacts), self.view.problems(now), examined)
+        return harm_of(self._behind(impacts), examined)
 
     def queue(self, impacts: Collection[Condition], now: float) -> ProblemImpact:
         """Return what happens to the I/O of the conditions of some `impacts`."""
-        return queue_of(problems_of(self._behind(impacts), self.view.problems(now)), self.view.examined(now))
+        return queue_of(problems_of(self._behind(impacts)), self.view.examined(now))
 
     def _behind(self, impacts: Collection[Condition]) -> list[Condition]:
         names = {impact.id for impact in impacts}

@@ -22,7 +22,7 @@ from pathfleet.cluster.alerts.courier import Attempt, Deliver, Result, deliver_d
 from pathfleet.cluster.alerts.routes import failing
 from pathfleet.core.alerts import outbox
 from pathfleet.core.alerts.clock_steps import on_this_clock
-from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.conditions import Condition, only_for_alert
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.record import Record, RouteState
@@ -131,7 +131,8 @@ class Outage:
         """Return the failure as a problem."""
         effect = f"{self._node} cannot use it: {why}."
         remedy = f"Run `pathfleet store check` there. {_MEANWHILE}"
-        return Condition(_ID, _ID, "error", STORE_TITLE, effect, remedy, self._since)
+        problem = only_for_alert(_ID, "error", STORE_TITLE, remedy)
+        return Condition(problem=problem, kind=_ID, effect=effect, since=self._since)
 
     def _prepared(self, why: str, now: Now, known: Record) -> Record:
         """Return the alert and its message. Its id is the same on all nodes, and in no other cluster.
@@ -139,7 +140,8 @@ class Outage:
         It has no link, because the web UI needs the store to check a token.
         """
         condition = self.condition(f"{why}. No other node responded with a working cluster store")
-        condition = replace(condition, action=f"run `pathfleet store check` on {self._node}", remedy=_MEANWHILE)
+        action = f"run `pathfleet store check` on {self._node}"
+        condition = replace(condition, problem=replace(condition.problem, action=action, remedy=_MEANWHILE))
         found = follow(Record(), replace(now, conditions=(condition,), page=None, history_page=None))
         cluster = sorted(f"{name} {route.added}" for name, route in now.routes.items())
         if self._is_count_old:  # with the id of an earlier failure, a mail program would hide the message

@@ -29,9 +29,9 @@ from pathfleet.core.doctor.diagnosis import Problem, in_turn, run, unread_messag
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match, Rule
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.problems import older_diagnosis
+from pathfleet.core.doctor.problems.assembly import id_of, joined, problem_of
 from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT
 from pathfleet.core.doctor.problems.outputs import Finding
-from pathfleet.core.doctor.problems.record import ProblemRecord, records_of
 from pathfleet.core.doctor.problems.same_fact import one_row_per_fact
 from pathfleet.core.doctor.rules import BY_CODE, NOW, RULES
 from pathfleet.core.doctor.rules.nodes import no_executor
@@ -204,30 +204,30 @@ def _diagnosis(examined: Examined, unexamined: list[Unexamined], whole: Examined
     for node, column in examined.columns.items():
         gaps = [("failed I/O", "no executor responds")] if node in blind else unread_messages(column)
         unexamined += [Unexamined(*gap, node, counts=node in blind, kind=Unread.OTHER) for gap in gaps]
-    findings, records = _findings(found, examined), [*records_of(found, examined)]
+    findings = _findings(found, examined)
+    wholes = joined(found, examined)
     shown = [(finding, match) for finding, match in findings if match.mute is None]
     return Diagnosis(
         [finding for finding, _ in shown],
         [Muted(finding, match.mute) for finding, match in findings if match.mute is not None],
         unexamined,
         sorted(facts),
-        problems=in_turn(record.problem(in_doctor=True) for record in records),
-        problem_ids=_problem_ids(shown, records),
+        problems=in_turn(problem_of(rule, whole, examined, in_doctor=True) for rule, whole in wholes),
+        problem_ids=_problem_ids(shown, wholes),
     )
 
 
-def _problem_ids(shown: Iterable[tuple[Finding, Match]], records: Collection[ProblemRecord]) -> tuple[str | None, ...]:
+def _problem_ids(
+    shown: Iterable[tuple[Finding, Match]], wholes: Iterable[tuple[Rule, Match]]
+) -> tuple[str | None, ...]:
     """Return the id of each finding's problem. A repeated one belongs to the problem that has the same LUN."""
-    own = {id(match): record.id for record in records for match in record.matches}
-    rows = {
-        (record.rule.code, match.subject, match.nodes): record.id for record in records for match in record.matches
-    }
-    same = {
-        (code, wwid, record.whole.nodes): record.id
-        for record in records
-        if record.whole.mute is None
-        for code, wwid in product(record.rule.muted_with, record.whole.luns)
-    }
+    own, rows, same = {}, {}, {}
+    for rule, whole in wholes:
+        problem_id = id_of(rule, whole)
+        for part in whole.parts:
+            own[id(part)] = rows[rule.code, part.subject, part.nodes] = problem_id
+        for code, wwid in product(rule.muted_with, whole.luns) if whole.mute is None else ():
+            same[code, wwid, whole.nodes] = problem_id
     return tuple(
         rows.get(match.row) if match.row else own.get(id(match)) or same.get((found.code, found.subject, found.nodes))
         for found, match in shown
@@ -251,10 +251,7 @@ def _run(examined: Examined, rules: Iterable[Rule]) -> tuple[list[tuple[Rule, Ma
 
 
 def _findings(found: Iterable[tuple[Rule, Match]], examined: Examined) -> list[tuple[Finding, Match]]:
-    findings = (
-        (rule.finding(rule.guarded(match, examined), examined.aliases(), examined.notes, examined.labels), match)
-        for rule, match in found
-    )
+    findings = ((rule.finding(rule.guarded(match, examined), examined), match) for rule, match in found)
     by_heading: dict[tuple[str, ...], list[tuple[Finding, Match]]] = {}
     for finding, match in sorted(findings, key=lambda each: _place(each[0])):
         by_heading.setdefault(finding.heading, []).append((finding, match))

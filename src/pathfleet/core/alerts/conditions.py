@@ -2,23 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.alerts import by_proxmox
-from pathfleet.core.alerts.failed_io_condition import details_of, further_lines, short_ids_of, with_failed_io_as_one
+from pathfleet.core.alerts.failed_io_condition import details_of, led_by_first, worst_incidents
 from pathfleet.core.alerts.impact import Impact, awaits_use, impact_of
 from pathfleet.core.alerts.record import Expected, Item
-from pathfleet.core.doctor.diagnosis import Concerned, Problem, in_use, records, title
-from pathfleet.core.doctor.findings import PATHS, Examined, Match, Severity
+from pathfleet.core.doctor.diagnosis import Problem, joined_matches
+from pathfleet.core.doctor.findings import PATHS, Examined, Severity
 from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.harmed import Harmed
 from pathfleet.core.doctor.problems import routine
-from pathfleet.core.doctor.problems.port_names import with_port_names
-from pathfleet.core.doctor.problems.record import ForAlerts
+from pathfleet.core.doctor.problems.assembly import ForAlerts, for_alerts, id_of, share_of
 from pathfleet.core.doctor.problems.same_fact import partners
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE, RULES
 from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED, lost_by_last_report
@@ -27,7 +26,6 @@ from pathfleet.core.fabric.maintenance.window_status import STOP_REMEDY
 from pathfleet.core.fabric.model.ids import LOGIN, CauseId, Mode, mode_of
 from pathfleet.core.matrix.causes import OF_UNKNOWN, CauseEntry
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.cause_users import LISTED, NodeUser, by_kind_and_node
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.fabric import DOWN, GONE
@@ -57,65 +55,126 @@ _OTHER_OUTAGES: Final = (LAST_REPORT_FAILED, "all-paths-size-zero", "luns-suspen
 _LUNS_ALONE: Final = 50
 
 
-class Condition(Struct, frozen=True):
-    """A problem that exists now. `since`: epoch seconds, None if it is older than the agent.
+class Condition(Struct, frozen=True, kw_only=True):
+    """A `problem` that exists now, with when its alert is due and what its message adds."""
 
-    It must last for `delay` seconds before it is reported. `settled`: only a further failure can change it.
-    `by_proxmox`: notifications of Proxmox VE report each of its cells too. `evidence`: the effect without its users.
-    `short_id`, `action` and `note` are those of its problem. `marks`: one for each failure of I/O, or guest
-    without a path. `guests`: a sentence with all these guests, because other texts only count them.
-    `first_loss`: the earliest loss that counts against a part that comes and goes.
-
-    `down`: the part that the title calls down. `is_slow`: it is about latency. `check`: the users of failed I/O.
-
-    `impact`: only an outage has one. `appeared`: since when its cause is visible, which a larger one may have hidden.
-    `lag`: the seconds by which the view can be behind the state of some node.
-    `deadline.scheduled` sets the rest. `is_overdue`: it is sent now, whatever its delay. `is_provisional`: its cause
-    has not settled by then. `not_before`: the earliest time for its message. `is_postponed`: it is routine work.
-
-    These are for its message. `is_background`: that of its cause. `beside_harm`: what its `evidence` adds to its
-    harm, None for all of it. `guest_names`: all that `guests` lists, if known. `diagnosis`: the line about its cause,
-    if that is not its title. `further`: lines about the further problems that share its alert.
-    """
-
-    id: str
+    problem: Problem
+    #: The kind of its cause, or else the code of its problem.
     kind: str
-    severity: Severity
-    title: str
-    effect: str
-    remedy: str
-    since: int | None = None
-    nodes: tuple[str, ...] = ()
-    delay: int = 0
-    settled: bool = True
-    muted: bool = False
-    by_proxmox: bool = False
+    #: All that it concerns, which can be more than its cells have.
     luns: tuple[str, ...] = ()
-    cause: str | None = None
-    short_id: str = ""
-    action: str = ""
-    note: str = ""
-    evidence: str = ""
-    marks: tuple[str, ...] = ()
-    guests: str = ""
-    first_loss: int = 0
-    down: str = ""
-    is_slow: bool = False
-    check: str = ""
+    #: The problems of `status` that it is a share of, or that it joins.
+    sources: tuple[Problem, ...] = ()
+    #: Only an outage has one.
     impact: Impact | None = None
+    #: One for each failure of I/O, or for each guest without a path.
+    marks: tuple[str, ...] = ()
+    #: The notifications of Proxmox VE report each of its cells too.
+    by_proxmox: bool = False
+
+    # When it is due. Times are epoch seconds.
+    #: None if it is older than the agent.
+    since: int | None = None
+    #: The seconds that it must last.
+    delay: int = 0
+    #: Only a further failure can change it.
+    settled: bool = True
+    #: Routine work explains it.
+    is_postponed: bool = False
+    #: The earliest loss that counts against a part that comes and goes.
+    first_loss: int = 0
+    #: Since when its cause is visible, which a larger one may have hidden.
     appeared: int | None = None
+    #: The seconds by which the view can be behind the state of some node.
     lag: int = 0
+    #: `deadline.scheduled` sets these three: it is sent now whatever its delay, although its cause has not settled,
+    #: or else at the earliest at this time.
     is_overdue: bool = False
     is_provisional: bool = False
     not_before: int = 0
-    is_postponed: bool = False
-    is_background: bool = False
+
+    # What its message adds.
+    effect: str = ""
+    #: The `effect` without its users.
+    evidence: str = ""
+    #: What the `evidence` adds to the lines about its harm, None for all of it.
     beside_harm: str | None = None
+    #: A sentence with all its guests, because other texts only count them, and their names if it has no others.
+    guests: str = ""
     guest_names: tuple[str, ...] = ()
+    #: The line about its cause, if that is not its title.
     diagnosis: str = ""
-    further: tuple[str, ...] = ()
+    #: The sentence with the users of failed I/O.
+    check: str = ""
+    #: The part that its title calls down.
+    down: str = ""
+    #: It is about latency.
+    is_slow: bool = False
+    #: It shares its outage with a more urgent cause.
+    is_background: bool = False
     #: The LUN to which a path of its LUN leads.
     other_lun: str = ""
+
+    @property
+    def id(self) -> str:
+        """The id of its alert."""
+        return self.problem.id
+
+    @property
+    def severity(self) -> Severity:
+        """That of its problem."""
+        return self.problem.severity
+
+    @property
+    def title(self) -> str:
+        """That of its problem."""
+        return self.problem.title
+
+    @property
+    def remedy(self) -> str:
+        """That of its problem."""
+        return self.problem.remedy
+
+    @property
+    def action(self) -> str:
+        """That of its problem."""
+        return self.problem.action
+
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """Those of its problem."""
+        return self.problem.nodes
+
+    @property
+    def cause(self) -> str | None:
+        """The id of the cause that it is."""
+        return self.problem.cause
+
+    @property
+    def muted(self) -> bool:
+        """Whether an admin has muted or acknowledged it."""
+        return self.problem.mute is not None
+
+
+def only_for_alert(
+    problem_id: str, severity: Severity, title: str, remedy: str, *, nodes: tuple[str, ...] = (), action: str = ""
+) -> Problem:
+    """Return the problem of an alert that no rule finds, and so `status` does not list."""
+    return Problem(
+        code="",
+        severity=severity,
+        kind="cluster",
+        subject="cluster",
+        nodes=nodes,
+        seen="",
+        meaning="",
+        remedy=remedy,
+        id=problem_id,
+        title=title,
+        detail="",
+        plugin="OK",
+        action=action,
+    )
 
 
 def for_rules(conditions: Iterable[Condition]) -> tuple[Condition, ...]:
@@ -234,53 +293,83 @@ def of_problems(
     `earlier`: the columns of nodes from before their LUNs went missing.
     """
     if more is None:
-        more = {record.id: record.for_alerts() for record in records(examined)}
-    problems = [_as_after_routine(problem, more.get(problem.id)) for problem in problems]
-    separate, problems = problems, with_failed_io_as_one(problems, examined)
+        more = {id_of(rule, match): for_alerts(rule, match, examined) for rule, match in joined_matches(examined)}
+    counting = [_as_after_routine(problem, more.get(problem.id)) for problem in problems]
+    incidents = worst_incidents(counting, examined)
     flapping_delay = _flapping_delay(examined.causes)
-    found: dict[str, Condition] = {}
+    conditions: dict[str, Condition] = {}
     # of two problems of one LUN, the worse one that is not muted counts
-    for problem in sorted(problems, key=lambda each: each.mute is not None):
+    for problem in sorted(counting, key=lambda problem: problem.mute is not None):
         # `cluster/alerts/store_failure.py` reports a failed store, because it needs none
         if problem.severity == "info" or problem.advice or problem.code in OF_STORE:
             continue
-        cause, own = examined.cause_of(problem), more.get(problem.id, ForAlerts(problem.detail))
-        kind = cause.kind if cause else problem.code
-        whole = Condition(
-            problem.id,
-            kind,
-            problem.severity,
-            problem.title,
-            problem.detail if cause else _evidence(problem, problem.detail),
-            problem.remedy,
-            cause.since if cause else None,
-            problem.nodes,
-            flapping_delay if cause and cause.losses else max(_delay_in(examined, problem), own.delay),
-            problem.settled,
-            problem.mute is not None,
-            _is_by_proxmox(problem, cause, examined),
-            (cause or problem).luns,
-            problem.cause,
-            problem.short_id,
-            problem.action,
-            cause.note if cause else problem.note,
-            cause.evidence if cause else _evidence(problem, own.reason),
-            first_loss=min(cause.losses, default=0) if cause else 0,
-            down=(cause.down or "") if cause else "",
-            is_slow=bool(cause and cause.slowness and not cause.slowness.counters),
-            is_background=bool(cause and cause.background),
-            beside_harm=cause.doubts if cause and _only_lacks_paths(cause) else None,
-        )
-        if kind == IO_FAILED:
-            whole = replace(_of_failed_io(whole, problem, examined), further=further_lines(problem, separate))
-        if problem.code == LAST_REPORT_FAILED:
-            whole = replace(whole, luns=tuple(sorted(lost_by_last_report(examined.columns[problem.nodes[0]]))))
-        for each in _lun_by_lun(whole, problem, own, examined) if problem.is_by_lun else [whole]:
-            share = _of_luns(replace(problem, severity=each.severity), set(each.luns))
-            named = _with_victims(_with_unsafe_work(each, examined), Harmed(share, examined), examined, earlier or {})
-            found.setdefault(each.id, _during_routine(named, problem, examined))
-    is_rolling = any(each.code == "rollout" for each in problems)
-    return while_rolling(found.values()) if is_rolling else tuple(found.values())
+        if problem.code == IO_FAILED:
+            own = [_of_failed_io(incidents, examined)] if problem in incidents[:1] else []
+        elif cause := examined.cause_of(problem):
+            own = [_of_cause(problem, cause, flapping_delay, examined)]
+        else:
+            own = _of_rule(problem, more.get(problem.id, ForAlerts(problem.detail)), examined)
+        for condition in own:
+            named = _with_victims(_with_unsafe_work(condition, examined), examined, earlier or {})
+            conditions.setdefault(condition.id, _during_routine(named, examined))
+    is_rolling = any(problem.code == "rollout" for problem in problems)
+    return while_rolling(conditions.values()) if is_rolling else tuple(conditions.values())
+
+
+def _of_cause(problem: Problem, cause: CauseEntry, flapping_delay: int, examined: Examined) -> Condition:
+    is_plain_loss = cause.state == "down" and not cause.disks
+    failures = [(cells.reason, cells) for cells in problem.cells]
+    return Condition(
+        problem=problem,
+        kind=cause.kind,
+        luns=cause.luns,
+        sources=(problem,),
+        by_proxmox=is_plain_loss and cause.kind in by_proxmox.KINDS and by_proxmox.is_notified(failures, examined),
+        since=cause.since,
+        delay=flapping_delay if cause.losses else _delay_in(examined, problem),
+        settled=cause.settled,
+        first_loss=min(cause.losses, default=0),
+        effect=problem.detail,
+        evidence=cause.evidence,
+        beside_harm=cause.doubts if _only_lacks_paths(cause) else None,
+        down=cause.down or "",
+        is_slow=bool(cause.slowness and not cause.slowness.counters),
+        is_background=cause.background,
+    )
+
+
+def _of_rule(problem: Problem, more: ForAlerts, examined: Examined) -> list[Condition]:
+    """Return the conditions of a problem without a cause: one for each of its LUNs, unless they are too many."""
+    if not problem.is_by_lun:
+        return [_of_share(problem, problem, more, examined)]
+    luns = problem.luns
+    if len(luns) > _LUNS_ALONE:
+        return [_of_share(replace(problem, id=f"{problem.code}:cluster"), problem, more, examined)]
+    conditions = []
+    for wwid in luns:
+        names = more.names.get(wwid, {})
+        share = share_of(wwid, problem, names, examined)
+        condition = _of_share(share, problem, replace(more, reason=share.seen), examined)
+        conditions.append(replace(condition, other_lun=names.get("OTHER", "")))
+    return conditions
+
+
+def _of_share(share: Problem, whole: Problem, more: ForAlerts, examined: Examined) -> Condition:
+    """Return the condition of some or all LUNs of a problem without a cause."""
+    luns = share.luns
+    if share.code == LAST_REPORT_FAILED:
+        luns = tuple(sorted(lost_by_last_report(examined.columns[share.nodes[0]])))
+    failures = [(share.code, cells) for cells in share.cells]
+    return Condition(
+        problem=share,
+        kind=share.code,
+        luns=luns,
+        sources=(whole,),
+        by_proxmox=share.code in by_proxmox.KINDS and by_proxmox.is_notified(failures, examined),
+        delay=max(delay_of(share), more.delay),
+        effect=f"{share.meaning} Reason: {share.detail}.",
+        evidence=f"{share.meaning} Reason: {more.reason}.",
+    )
 
 
 def _only_lacks_paths(cause: CauseEntry) -> bool:
@@ -292,9 +381,9 @@ def _as_after_routine(problem: Problem, more: ForAlerts | None) -> Problem:
     return replace(more.postponed, short_id=problem.short_id) if more and more.postponed else problem
 
 
-def _during_routine(condition: Condition, problem: Problem, examined: Examined) -> Condition:
+def _during_routine(condition: Condition, examined: Examined) -> Condition:
     """Return a condition that routine work explains as unsettled. It begins no alert, but an open one stays open."""
-    if routine.is_explained(replace(problem, nodes=condition.nodes), examined, condition.luns):
+    if routine.is_explained(replace(condition.problem, severity=condition.sources[0].severity), examined):
         return replace(condition, settled=False, impact=None, is_postponed=True)
     return condition
 
@@ -320,14 +409,14 @@ def _with_unsafe_work(condition: Condition, examined: Examined) -> Condition:
     if not unsafe or not is_harming(condition.nodes, [condition]):
         return condition
     subjects = listed(window.subject for window in examined.planned.windows if window.id in unsafe)
-    return replace(condition, remedy=f"Maintenance of {subjects} is not safe now. {STOP_REMEDY} {condition.remedy}")
+    remedy = f"Maintenance of {subjects} is not safe now. {STOP_REMEDY} {condition.remedy}"
+    return replace(condition, problem=replace(condition.problem, remedy=remedy))
 
 
-def _with_victims(
-    condition: Condition, harmed: Harmed, examined: Examined, earlier: Mapping[str, Column]
-) -> Condition:
+def _with_victims(condition: Condition, examined: Examined, earlier: Mapping[str, Column]) -> Condition:
     """Return a condition with the impact of its outage, and with the words for its guests."""
-    if harmed.problem.silent:
+    harmed = Harmed(condition.problem, examined)
+    if condition.problem.silent:
         last = last_reported(examined.columns.get(condition.nodes[0]))
         names = tuple(user.name for user in last.users if user.kind == GUEST)
         return replace(condition, guests=_sentence("Guests in its last report", names), guest_names=names)
@@ -372,47 +461,39 @@ def _sentence(label: str, names: Collection[str]) -> str:
     return f"{label}: {listed(names, LISTED)}." if names else ""
 
 
-def _of_failed_io(condition: Condition, problem: Problem, examined: Examined) -> Condition:
+def _of_failed_io(incidents: Sequence[Problem], examined: Examined) -> Condition:
+    problem = led_by_first(incidents)
     details = details_of(problem, examined)
-    return replace(condition, effect=details.evidence, **details._asdict())
+    return Condition(
+        problem=problem,
+        kind=IO_FAILED,
+        luns=problem.luns,
+        sources=tuple(incidents),
+        marks=details.marks,
+        delay=delay_of(problem),
+        effect=details.evidence,
+        evidence=details.evidence,
+        diagnosis=details.diagnosis,
+        check=details.check,
+    )
 
 
-def _is_by_proxmox(problem: Problem, cause: CauseEntry | None, examined: Examined) -> bool:
-    if cause and (cause.state != "down" or cause.disks):
-        return False
-    failures = ((each.reason if cause else problem.code, each) for each in problem.cells)
-    return (cause.kind if cause else problem.code) in by_proxmox.KINDS and by_proxmox.is_notified(failures, examined)
-
-
-def harm_of(conditions: Iterable[Condition], problems: Iterable[Problem], examined: Examined) -> tuple[Harm, ...]:
+def harm_of(conditions: Iterable[Condition], examined: Examined) -> tuple[Harm, ...]:
     """Return the harm of these conditions."""
-    return tuple(line for line in harm(problems_of(conditions, problems), examined) if line.severity != "info")
+    return tuple(line for line in harm(problems_of(conditions), examined) if line.severity != "info")
 
 
-def problems_of(conditions: Iterable[Condition], problems: Iterable[Problem]) -> list[Problem]:
-    """Return the problems of these conditions, with only the LUNs that the conditions have."""
-    luns: dict[str, dict[Severity, set[str]]] = {}
-    problems = list(problems)
+def problems_of(conditions: Iterable[Condition]) -> list[Problem]:
+    """Return the sources of these conditions, with only the LUNs and the severities that the conditions have."""
+    shares: dict[tuple[str, Severity], tuple[Problem, set[str]]] = {}
     for condition in conditions:
-        short_ids = [condition.short_id]
-        if condition.kind == IO_FAILED:  # one alert has several problems
-            short_ids = short_ids_of(problems, condition.severity, is_muted=condition.muted)
-        for short_id in short_ids:
-            luns.setdefault(short_id, {}).setdefault(condition.severity, set()).update(condition.luns)
-    return [
-        _of_luns(replace(problem, severity=severity), wwids)
-        for problem in problems
-        for severity, wwids in luns.get(problem.short_id, {}).items()
-    ]
-
-
-def _of_luns(problem: Problem, luns: set[str]) -> Problem:
-    cells = (replace(each, luns=tuple(luns.intersection(each.luns))) for each in problem.cells)
-    return replace(problem, cells=tuple(each for each in cells if each.luns))
-
-
-def _evidence(problem: Problem, detail: str) -> str:
-    return f"{problem.meaning} Reason: {detail}."
+        for source in condition.sources:
+            shares.setdefault((source.id, condition.severity), (source, set()))[1].update(condition.luns)
+    problems = []
+    for (_, severity), (source, luns) in shares.items():
+        cells = tuple(replace(block, luns=tuple(luns.intersection(block.luns))) for block in source.cells)
+        problems.append(replace(source, severity=severity, cells=cells))
+    return problems
 
 
 def delay_of(problem: Problem) -> int:
@@ -425,37 +506,3 @@ def delay_of(problem: Problem) -> int:
     if rule.delay is not None:
         return rule.delay
     return max(DELAYS[problem.severity], 0 if problem.cause else _FINDING_SECONDS)
-
-
-def _lun_by_lun(whole: Condition, problem: Problem, more: ForAlerts, examined: Examined) -> Iterator[Condition]:
-    if len(whole.luns) > _LUNS_ALONE:
-        yield replace(whole, id=f"{problem.code}:cluster")
-        return
-    rule = BY_CODE[problem.code]
-    for wwid in whole.luns:
-        cells = [each for each in problem.cells if wwid in each.luns]
-        nodes = tuple(sorted({node for each in cells for node in each.nodes}))
-        alone = rule.with_remedy(Match("lun", wwid, "", nodes, more.names.get(wwid, {})), examined)
-        alone = rule.by_harm(rule.guarded(alone, examined), examined)
-        own = problem
-        if rule.error_if == "outage" and alone.severity == "warning":  # only other LUNs can make it an error
-            own = replace(problem, severity="warning", meaning=alone.meaning or problem.meaning)
-        reason = shortened(
-            "; ".join(dict.fromkeys(each.reason for each in cells)) if rule.is_local else cells[0].reason, 600
-        )
-        reason = with_port_names(reason, examined.notes)
-        yield replace(
-            whole,
-            id=f"{problem.code}:{wwid}",
-            title=title(problem.code, [examined.labels.get(wwid, wwid)], nodes),
-            severity=own.severity,
-            delay=max(delay_of(own), more.delay),
-            effect=_evidence(own, reason + in_use(problem, examined, wwid)),
-            evidence=_evidence(own, reason),
-            action=alone.action,
-            remedy=rule.finding(alone, {}).remedy if whole.luns[1:] else problem.remedy,
-            nodes=nodes,
-            luns=(wwid,),
-            other_lun=more.names.get(wwid, {}).get("OTHER", ""),
-            by_proxmox=_is_by_proxmox(replace(problem, cells=(Concerned(nodes, (wwid,), ""),)), None, examined),
-        )

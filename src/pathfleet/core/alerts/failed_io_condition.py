@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
+from pathfleet.core.doctor.findings import SEVERITIES, Examined
 from pathfleet.core.doctor.io_errors.incidents import Incident
 from pathfleet.core.doctor.io_errors.reasons import LOST_PATHS
 from pathfleet.core.doctor.io_errors.together import as_one
@@ -26,7 +26,6 @@ from pathfleet.core.report.log_events import Event
 from pathfleet.core.text.words import listed
 
 _LOST_PATHS: Final = "all paths were gone for longer than I/O was queued"
-_INCIDENTS_NAMED: Final = 3
 
 
 class Details(NamedTuple):
@@ -38,18 +37,16 @@ class Details(NamedTuple):
     marks: tuple[str, ...] = ()
 
 
-def with_failed_io_as_one(problems: Collection[Problem], examined: Examined) -> list[Problem]:
-    """Return the problems with at most one about failed I/O. It has the worst of the incidents that are not muted."""
+def worst_incidents(problems: Iterable[Problem], examined: Examined) -> list[Problem]:
+    """Return the problems that the alert describes: the worst about failed I/O, and muted ones only if all are."""
     incidents = [problem for problem in problems if problem.code == IO_FAILED]
     if incidents and not may_alert(examined.columns):
         incidents = [problem for problem in incidents if problem.severity == "error"]
-    first = min(incidents, key=_urgency, default=None)
-    described = [problem for problem in incidents if first and _urgency(problem) == _urgency(first)]
-    kept = (problem for problem in problems if problem.code != IO_FAILED or problem is first)
-    return [_led_by_first(described) if problem is first else problem for problem in kept]
+    worst = min(map(_urgency, incidents), default=None)
+    return [problem for problem in incidents if _urgency(problem) == worst]
 
 
-def _led_by_first(problems: Sequence[Problem]) -> Problem:
+def led_by_first(problems: Sequence[Problem]) -> Problem:
     """Return problems as one whose subject and first step are those of the first."""
     first, *others = problems
     title = f"{first.title}, and {len(others)} more" if others else first.title
@@ -58,12 +55,6 @@ def _led_by_first(problems: Sequence[Problem]) -> Problem:
 
 def _urgency(problem: Problem) -> tuple[bool, int]:
     return problem.mute is not None, SEVERITIES.index(problem.severity)
-
-
-def short_ids_of(problems: Iterable[Problem], severity: Severity, *, is_muted: bool) -> list[str]:
-    """Return the short ids of the problems that the alert describes while it has this severity."""
-    urgency = is_muted, SEVERITIES.index(severity)
-    return [problem.short_id for problem in problems if problem.code == IO_FAILED and _urgency(problem) == urgency]
 
 
 def details_of(problem: Problem, examined: Examined) -> Details:
@@ -82,13 +73,6 @@ def _diagnosis(incidents: Sequence[Incident], examined: Examined) -> str:
     if not incidents or not incidents[0].reasons:
         return ""
     return f"Cause: {_reason(incidents[0], examined)}"
-
-
-def further_lines(problem: Problem, problems: Iterable[Problem]) -> tuple[str, ...]:
-    """Return a line for each further incident that the alert of a `problem` has."""
-    described = (other for other in problems if other.code == IO_FAILED and {*other.incidents} <= {*problem.incidents})
-    further = (other for other in described if other.short_id != problem.short_id)
-    return tuple(f"Also: {other.title} ({other.short_id}): {other.action}." for other in further)[:_INCIDENTS_NAMED]
 
 
 def _reason(incident: Incident, examined: Examined) -> str:

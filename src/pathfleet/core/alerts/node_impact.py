@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import Condition, harm_of, makes_luns_unusable, problems_of
+from pathfleet.core.alerts.conditions import Condition, harm_of, makes_luns_unusable, only_for_alert, problems_of
 from pathfleet.core.alerts.deadline import packed
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Record
@@ -70,22 +70,15 @@ def waiting_seconds(condition: Condition) -> int:
     return 0 if users_of(condition) else condition.delay
 
 
-def joined(
-    conditions: Sequence[Condition],
-    node: str,
-    problems: Sequence[Problem],
-    examined: Examined,
-    *,
-    has_store: bool = False,
-) -> Condition:
+def joined(conditions: Sequence[Condition], node: str, examined: Examined, *, has_store: bool = False) -> Condition:
     """Return the conditions with one `own_id` as one that is due now."""
     first = conditions[0]
     title = first.title
-    sentences = [f"{harm.text}." for harm in harm_of(conditions, problems, examined) if harm.severity == "error"]
+    sentences = [f"{harm.text}." for harm in harm_of(conditions, examined) if harm.severity == "error"]
     if first.kind == IO_FAILED:
-        title = subjects([first], problems, examined, {}, {})[first.id]
+        title = subjects([first], examined, {}, {})[first.id]
         sentences = []
-    elif worst := headline(problems_of(conditions, problems), examined):
+    elif worst := headline(problems_of(conditions), examined):
         title = f"{worst.text}: {worst.guests}" if worst.guests else worst.text
     impacts = [condition.impact for condition in conditions if condition.impact]
     users = frozenset(_union(impact.users for impact in impacts))
@@ -100,31 +93,22 @@ def joined(
         lost={node: frozenset(_union(impact.lost.get(node, ()) for impact in impacts))},
     )
     alone = (_LATE if has_store else _ALONE).format(node=node)
+    certain = [problem for problem in problems_of(conditions) if _is_certain(problem)]
+    action = certain[0].action if certain else _UNKNOWN_ACTION.format(node=node)
+    remedy = f"{alone} {_REMEDY.format(node=node)}"
     own = Condition(
-        id=own_id(first, node) or first.id,
+        problem=only_for_alert(own_id(first, node) or first.id, "error", title, remedy, nodes=(node,), action=action),
         kind=IO_FAILED if first.kind == IO_FAILED else "luns-failed",
-        severity="error",
-        title=title,
-        effect=" ".join(sentences) or first.effect,
-        remedy=f"{alone} {_REMEDY.format(node=node)}",
-        nodes=(node,),
         luns=_union(condition.luns for condition in conditions),
+        impact=impact,
         marks=_union(condition.marks for condition in conditions),
+        effect=" ".join(sentences) or first.effect,
         guests=" ".join(dict.fromkeys(condition.guests for condition in conditions if condition.guests)),
         check=first.check,
-        impact=impact,
-        action=first.action,
     )
     if first.kind == IO_FAILED:
         return replace(own, diagnosis=first.diagnosis)
-    certain = [problem for problem in problems_of(conditions, problems) if _is_certain(problem)]
-    return replace(
-        own,
-        beside_harm="",
-        guest_names=_union([impact.guests]),
-        diagnosis=_diagnosis(certain, node),
-        action=certain[0].action if certain else _UNKNOWN_ACTION.format(node=node),
-    )
+    return replace(own, beside_harm="", guest_names=_union([impact.guests]), diagnosis=_diagnosis(certain, node))
 
 
 def _is_certain(problem: Problem) -> bool:

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.conditions import Condition, only_for_alert
 
 #: The number of separate alerts. With long names of nodes, they fill most of the record.
 _ROOM: Final = 1000
@@ -36,13 +36,11 @@ def _combined(name: str, alike: Sequence[Condition]) -> Condition:
     first = alike[0]
     lines = [f"{each.title}." for each in alike[:_SHOWN]]
     lines += [f"And {len(alike) - _SHOWN} more."] if alike[_SHOWN:] else []
+    title = f"Too many alerts are open to send further {first.severity}s of the kind {first.kind} one by one"
     return Condition(
-        name,
-        first.kind,
-        first.severity,
-        f"Too many alerts are open to send further {first.severity}s of the kind {first.kind} one by one",
-        "\n".join(lines),
-        "`pathfleet status --problems` lists all of them.",
-        min(filter(None, (each.since for each in alike)), default=None),
+        problem=only_for_alert(name, first.severity, title, "`pathfleet status --problems` lists all of them."),
+        kind=first.kind,
+        effect="\n".join(lines),
+        since=min(filter(None, (each.since for each in alike)), default=None),
         delay=min(0 if each.is_overdue else each.delay for each in alike),
     )

@@ -15,7 +15,6 @@ from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule
 from pathfleet.core.doctor.harmed import Victims
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Places, grouped
-from pathfleet.core.doctor.problems.examined import subject_of
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, covered
 from pathfleet.core.fabric.answers import edits
@@ -394,9 +393,7 @@ def _meant(mute: Mute, match: Match, examined: Examined) -> Iterator[Concerned]:
     elif match.kind == "lun":
         yield Concerned(match.nodes or tuple(examined.nodes), (match.subject,), "")
     elif match.incident or mute.is_about(match.key or match.subject) or mute.is_about(match.subject):
-        causes = (each for each in examined.causes if match.kind == "cause" and subject_of(each) == match.subject)
-        luns = next((each.luns for each in causes), match.luns)
-        yield Concerned((*match.nodes, _NONE), (*luns, _NONE), "")
+        yield Concerned((*match.nodes, _NONE), (*match.all_luns, _NONE), "")
 
 
 def _is_unknown(examined: Examined, node: str, rule: Rule) -> bool:

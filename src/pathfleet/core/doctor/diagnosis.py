@@ -13,10 +13,10 @@ from msgspec.structs import replace
 from pathfleet.core.doctor.findings import ITEMS, PARTS, SEVERITIES, Examined, Match, Rule, listed
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO, IO_FAILED
 from pathfleet.core.doctor.mutes import Affected, Mute, grouped
+from pathfleet.core.doctor.problems.assembly import joined, problem_of
 from pathfleet.core.doctor.problems.outputs import Concerned as Concerned  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.doctor.problems.outputs import Problem as Problem  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.doctor.problems.outputs import Unchecked as Unchecked  # noqa: PLC0414 - also a name of this module
-from pathfleet.core.doctor.problems.record import ProblemRecord, records_of, users_clause
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.doctor.rules.current.cluster import check_failed
 from pathfleet.core.matrix.column import Column
@@ -58,11 +58,11 @@ def advice(examined: Examined) -> tuple[Problem, ...]:
 
 def judged(examined: Examined, *, is_advice: bool) -> tuple[Problem, ...]:
     """Return the results of the rules for problems, of which some can be advice, or of the rules for advice."""
-    return in_turn(record.problem() for record in records(examined, is_advice=is_advice))
+    return in_turn(problem_of(rule, match, examined) for rule, match in joined_matches(examined, is_advice=is_advice))
 
 
-def records(examined: Examined, *, is_advice: bool = False) -> list[ProblemRecord]:
-    """Run the rules for problems, or those for advice. A rule that fails is a problem too."""
+def joined_matches(examined: Examined, *, is_advice: bool = False) -> list[tuple[Rule, Match]]:
+    """Run the rules for problems, or those for advice, with one match for each result. A failed rule is one too."""
     from pathfleet.core.doctor.problems import same_fact  # noqa: PLC0415 - `status` only prints
 
     found, failed = run(examined, (rule for rule in RULES if rule.is_advice == is_advice and rule is not check_failed))
@@ -74,7 +74,7 @@ def records(examined: Examined, *, is_advice: bool = False) -> list[ProblemRecor
     if defects := (*known, *(f"rule {rule.code}: {error!r}" for rule, error in failed)):
         matches = check_failed.matches(Examined(examined.now, mutes=examined.mutes, defects=defects))
         found += [(check_failed, replace(each, is_advice=is_advice)) for each in matches]
-    return [*records_of(found, examined)]
+    return joined(found, examined)
 
 
 def of_matches(
@@ -83,8 +83,8 @@ def of_matches(
     """Return the problems and advice of these matches, the worst first."""
     from pathfleet.core.doctor.problems import same_fact  # noqa: PLC0415 - `status` only prints
 
-    rows = records_of(same_fact.one_row_per_fact(found, examined), examined)
-    return in_turn(record.problem(in_doctor=in_doctor) for record in rows)
+    rows = joined(same_fact.one_row_per_fact(found, examined), examined)
+    return in_turn(problem_of(rule, match, examined, in_doctor=in_doctor) for rule, match in rows)
 
 
 def in_turn(found: Iterable[Problem]) -> tuple[Problem, ...]:
@@ -177,7 +177,7 @@ def acceptance(problem: Problem, examined: Examined, until: int, reason: str) ->
         subject = f"luns-{_digest(repr(cells))[:5]}"
     evidence = tuple(sorted({mark(match.seen) for match in published if match.kind == "node" and not rule.is_advice}))
     if PARTS in rule.groups:
-        evidence = tuple(sorted({mark(finding.seen) for finding, _ in rule.findings(examined, {})}))
+        evidence = tuple(sorted({sign for match in rule.matches(examined) for sign in rule.marks(match.seen)}))
     if ITEMS in rule.groups:
         texts = [match.seen for match in rule.matches(examined) if set(match.nodes) <= set(problem.nodes)]
         # release 0.7 looks for the mark of the whole text
@@ -229,14 +229,6 @@ def _shows_lack_of_executor(column: Column) -> bool:
     if column.published.applied:
         return False
     return column.published.examination is not None and bool(column.published.examination.uncounted)
-
-
-def in_use(problem: Problem, examined: Examined, wwid: str | None = None) -> str:
-    """Return a clause with the users of a problem's LUNs, or of one of them. A cause names its users itself."""
-    if problem.cause or problem.advice:
-        return ""
-    cells = [replace(group, luns=(wwid,)) for group in problem.cells if wwid in group.luns] if wwid else problem.cells
-    return users_clause(rule_of(problem.code), cells, examined)
 
 
 def title(code: str, names: Sequence[str], nodes: Iterable[str], subject: str = "", seen: str = "") -> str:

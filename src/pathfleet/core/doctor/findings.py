@@ -17,15 +17,15 @@ from msgspec.structs import replace
 from pathfleet.core.doctor import rescan
 from pathfleet.core.doctor.broken_luns import Broken
 from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT, Need, NodeMap, subject_of
+from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT, Need, NodeMap
 from pathfleet.core.doctor.problems.examined import Examined as Examined  # noqa: PLC0414 - rules import it from here
 from pathfleet.core.doctor.problems.outputs import Concerned, Finding, Kind, Plugin
 from pathfleet.core.doctor.problems.outputs import Severity as Severity  # noqa: PLC0414 - rules import it from here
 from pathfleet.core.fabric.maintenance.window_status import Planned
+from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import examination
 from pathfleet.core.report.log_events import LogEvent
-from pathfleet.core.report.notes import NO_NOTES, Notes
 from pathfleet.core.text.remedy import Names, Steps, asked, is_plain, step, verbatim, worded
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import first_few
@@ -124,6 +124,15 @@ class Match(Struct, frozen=True):
     #: The id of its incident of failed I/O, and those of the arrays that have refused its requests.
     incident: str = ""
     arrays: tuple[str, ...] = ()
+    #: The cause that is the same problem.
+    cause: CauseEntry | None = None
+    #: Once it stands for a whole problem, the matches that it joins.
+    parts: tuple[Match, ...] = ()
+
+    @property
+    def all_luns(self) -> tuple[str, ...]:
+        """Its `luns`, or those of the cause that it is about."""
+        return self.cause.luns if self.cause and self.kind == "cause" else self.luns
 
     @property
     def placeholders(self) -> Names:
@@ -141,8 +150,7 @@ class Match(Struct, frozen=True):
 
         if self.kind == "lun":
             return Scope(examined, self.nodes, (self.subject,))
-        luns = next((cause.luns for cause in examined.causes if subject_of(cause) == self.subject), self.luns)
-        return Scope(examined, self.nodes, luns or {cell.wwid for cell in self.broken})
+        return Scope(examined, self.nodes, self.all_luns or {cell.wwid for cell in self.broken})
 
     def luns_by_node(self) -> Iterator[tuple[str, Collection[str]]]:
         """Yield its cells as nodes with LUNs. An empty name stands for unknown ones, whose use is unknown too."""
@@ -154,10 +162,11 @@ class Match(Struct, frozen=True):
         else:
             yield "", ("",)
 
-    def places(self, examined: Examined) -> list[tuple[str, str]]:
+    def places(self) -> list[tuple[str, str]]:
         """Return the node and the WWID of each of its cells."""
-        luns = next((cause.luns for cause in examined.causes if subject_of(cause) == self.subject), self.luns)
-        return [(cell.node, cell.wwid) for cell in self.broken] or [*product(self.nodes, luns or [self.subject])]
+        return [(cell.node, cell.wwid) for cell in self.broken] or [
+            *product(self.nodes, self.all_luns or [self.subject])
+        ]
 
 
 class Rule(Struct, frozen=True):
@@ -214,14 +223,9 @@ class Rule(Struct, frozen=True):
     #: The harm without which none of its matches is an error.
     error_if: ErrorIf | None = None
 
-    def findings(self, examined: Examined, aliases: Mapping[str, str]) -> Iterator[tuple[Finding, Mute | None]]:
-        """Yield each finding with its mute. `aliases` are those of `examined`."""
-        for match in self.matches(examined):
-            yield self.finding(self.guarded(match, examined), aliases, examined.notes), match.mute
-
     def guarded(self, match: Match, examined: Examined) -> Match:
         """Return a match with its remedy and action as they are printed: with names and preconditions."""
-        remedy = match.remedy or worded(self.steps(match), match.placeholders)
+        remedy = self.remedy_of(match)
         action = worded([step(match.action or self.action)], match.placeholders)
         scope = match.scope(examined)
         return replace(match, remedy=scope.remedy(remedy), action=scope.action(action, remedy))
@@ -314,7 +318,7 @@ class Rule(Struct, frozen=True):
 
     def _with_rescan(self, match: Match, examined: Examined) -> Match:
         """Return a match whose remedy begins with a scan, if that can help. Other LUNs still need the usual one."""
-        cells = match.places(examined)
+        cells = match.places()
         short = [node for node, wwid in cells if node in examined.unscanned and wwid in examined.unscanned[node].luns]
         if not short:
             return match
@@ -334,25 +338,29 @@ class Rule(Struct, frozen=True):
         """Return the remedy of a match: its own, or else that of the rule."""
         return match.steps or (verbatim(match.remedy) if match.remedy else step(self.remedy),)
 
-    def finding(
-        self, match: Match, aliases: Mapping[str, str], notes: Notes = NO_NOTES, labels: Mapping[str, str] = {}
-    ) -> Finding:
-        """Return the finding of a match."""
-        alias = aliases.get(match.subject) if match.kind == "lun" else None
-        return Finding(
-            self.code,
-            match.severity or self.severity,
-            match.kind,
-            match.subject,
-            match.nodes,
-            shortened(match.seen, _SEEN_LIMIT),
-            match.meaning or self.meaning,
-            match.remedy or worded(self.steps(match), match.placeholders),
-            alias and shortened(alias, 128),
+    def remedy_of(self, match: Match) -> str:
+        """Return the `steps` of a match as a text with its names."""
+        return match.remedy or worded(self.steps(match), match.placeholders)
+
+    def finding(self, match: Match, examined: Examined) -> Finding:
+        """Return a match as the doctor lists it."""
+        finding = Finding(
+            code=self.code,
+            severity=match.severity or self.severity,
+            kind=match.kind,
+            subject=match.subject,
+            nodes=match.nodes,
+            seen=shortened(match.seen, _SEEN_LIMIT),
+            meaning=match.meaning or self.meaning,
+            remedy=self.remedy_of(match),
             advice=self.is_advice or match.is_advice,
-            label=labels.get(match.subject) if match.kind == "lun" else None,
-            name=notes.lun_name(match.subject) if match.kind == "lun" else None,
         )
+        if match.kind != "lun":
+            return finding
+        wwid = match.subject
+        alias = examined.aliases().get(wwid)
+        name = examined.notes.lun_name(wwid)
+        return replace(finding, alias=alias and shortened(alias, 128), label=examined.labels.get(wwid), name=name)
 
 
 class RuleOptions(TypedDict, total=False):

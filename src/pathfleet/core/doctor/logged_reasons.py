@@ -118,7 +118,7 @@ def _without_sessions(
 def if_refused(match: Match, examined: Examined) -> Match:
     """Return a lack of paths with its reason, if a target of each of its LUNs has refused a login."""
     logged: dict[_Logged, None] = {}
-    for node, wwid in match.places(examined):
+    for node, wwid in match.places():
         result = examined.results.get(node)
         if not (result and result.pathless):
             return match
@@ -142,7 +142,7 @@ def with_path_reasons(match: Match, rule: Rule, examined: Examined) -> Match:
                 answers[node, wwid].append(event)
     logged: dict[_Logged, None] = {}
     is_explained = True
-    for node, wwid in match.places(examined):
+    for node, wwid in match.places():
         answer = reasons.lun_reason(answers[node, wwid])
         own = [reason for reason in of_sessions[node] if _may_carry(reason, node, wwid, examined)]
         if answer and (not own or reasons.recent([answer], _as_of(node, examined))):
@@ -208,7 +208,7 @@ def dropping_sessions(examined: Examined) -> Iterator[Match]:
 
 def events_about(match: Match, kinds: Sequence[str], examined: Examined) -> tuple[LogEvent, ...]:
     """Return the events of these kinds on the nodes of a match, unless they are about another device."""
-    luns = {wwid for _, wwid in match.places(examined)}
+    luns = {wwid for _, wwid in match.places()}
     logged = []
     for node in match.nodes:
         for event in _events(node, examined):

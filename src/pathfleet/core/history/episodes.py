@@ -15,7 +15,7 @@ from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity, liste
 from pathfleet.core.doctor.harmed import PROBABLY_HIT, UNUSED, Harmed, Victims
 from pathfleet.core.doctor.io_errors.incidents import Incident
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
-from pathfleet.core.doctor.problems import reboots
+from pathfleet.core.doctor.problems import routine
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE
 from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, array_in_title, at_one_time
@@ -353,7 +353,7 @@ class Episodes:
             routing=self._routing(),
             muted_since=episode.start if problem.mute else None,
             is_acknowledged=bool(problem.mute and problem.mute.accepted),
-            is_planned=has_window or (not has_alert and reboots.is_explained(problem, examined)),
+            is_planned=has_window or (not has_alert and routine.is_reboot(problem, examined)),
         )
         return replace(episode, alerting=alerting)
 

@@ -27,7 +27,7 @@ _decoder = msgspec.json.Decoder(Episode)
 def episode_of(node: str, conditions: Collection[Condition], view: View, routing: Routing | None, now: int) -> Episode:
     """Return the current problems behind these conditions as one episode, with the id of the node's own alert."""
     episodes = Episodes(lambda: routing)
-    episodes.look(problems_of(conditions, view.problems(now)), view.examined(now), now)
+    episodes.look(problems_of(conditions), view.examined(now), now)
     title = f"{node} could use neither some LUNs nor the cluster store"
     named = Episode(paths_id(node), False, title, "error", paths_id(node), now, nodes=frozenset([node]))
     if not episodes.current:

@@ -13,12 +13,12 @@ from typing import ClassVar, Final
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from pathfleet.core.doctor.diagnosis import Problem, Unchecked, in_turn, judged, problems, records, unchecked
+from pathfleet.core.doctor.diagnosis import Problem, Unchecked, in_turn, joined_matches, judged, problems, unchecked
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import Harm, ProblemImpact, harm
 from pathfleet.core.doctor.impacts import impacts
+from pathfleet.core.doctor.problems.assembly import ForAlerts, for_alerts, id_of, problem_of
 from pathfleet.core.doctor.problems.examined import Captured, Noticed
-from pathfleet.core.doctor.problems.record import ForAlerts
 from pathfleet.core.doctor.rules.failed_io import marked_failures
 from pathfleet.core.fabric import windows
 from pathfleet.core.fabric.san import Fabric
@@ -378,9 +378,10 @@ class View:
         )
         if key != self._problems_for:
             examined = replace(examined, noticed=self.noticed)
-            made = records(examined)
-            self._for_alerts = {record.id: record.for_alerts() for record in made}
-            both = in_turn((*(record.problem() for record in made), *self._advised(examined)))
+            matches = joined_matches(examined)
+            self._for_alerts = {id_of(rule, match): for_alerts(rule, match, examined) for rule, match in matches}
+            made = [problem_of(rule, match, examined) for rule, match in matches]
+            both = in_turn((*made, *self._advised(examined)))
             found, advice = (tuple(each for each in both if each.advice == kind) for kind in (False, True))
             total = harm(found, examined)
             self._problems = ProblemsChange(found, advice, unchecked(examined), total, impacts(found, total, examined))

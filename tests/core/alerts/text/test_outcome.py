@@ -1,7 +1,6 @@
 """The end of an outage says that no I/O failed only with evidence, and is the only message about that for people."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.alerts.aftermath import Aftermath, aftermath_of
 from pathfleet.core.alerts.impact import Impact
@@ -14,6 +13,7 @@ from pathfleet.core.report.log import NodeLog
 from pathfleet.core.report.users import GUEST, User
 from pathfleet.core.view.view import View
 from tests.cluster.alert_node import ERP, NOW, WEB, values
+from tests.core.alerts.made_up import replace
 from tests.core.alerts.story import PORT, SWITCH, Story
 
 USERS = frozenset([mark("a VM 102")])

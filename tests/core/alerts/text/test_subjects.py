@@ -1,13 +1,12 @@
 """The subject of an alert has the worst harm, then its cause."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.alerts.text.subjects import subjects
-from pathfleet.core.doctor.diagnosis import problems
 from pathfleet.core.fabric.model.graph import Part
 from pathfleet.core.matrix.causes import Cells, Possible
 from tests.core.alerts.harmed import VM, alerts, cause, cluster, node
+from tests.core.alerts.made_up import replace
 
 PARTS = (
     Part("array-port:1", "array-port", "1", "array", 0b01, 0),
@@ -20,7 +19,7 @@ PARTS = (
 def of_cluster(*parts, **changed):
     examined = cluster(*parts)
     found = [replace(condition, **changed) for condition in alerts(examined).values()]
-    return subjects(found, problems(examined), examined, {part.id: part for part in PARTS}, {"controller:wide": "top"})
+    return subjects(found, examined, {part.id: part for part in PARTS}, {"controller:wide": "top"})
 
 
 @pytest.mark.parametrize(

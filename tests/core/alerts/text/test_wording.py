@@ -3,20 +3,19 @@
 from functools import partial
 
 import pytest
-from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import Condition, harm_of
+from pathfleet.core.alerts.conditions import harm_of
 from pathfleet.core.alerts.record import Alert, Failover, Item
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.alerts.text import wording
-from pathfleet.core.doctor.diagnosis import problems
 from pathfleet.core.doctor.harm import Harm, ProblemImpact
 from pathfleet.core.matrix.causes import Cells
 from pathfleet.core.report.users import GUEST, User
 from tests.core.alerts.harmed import alerts, cause, cluster, node
+from tests.core.alerts.made_up import made_up, replace
 
 TO = ("mail",)
-PORT = Condition("p", "host-port", "error", "Port 1 is down", "VM 1 has no path.", "Check it.", evidence="No path.")
+PORT = made_up("p", "host-port", "error", "Port 1 is down", "VM 1 has no path.", "Check it.", evidence="No path.")
 NEW = Alert(PORT.title, PORT.kind, "error", 60, ("a",), down="Port 1")
 OVER = replace(NEW, message="<1>", over=90)
 EASED = replace(NEW, message="<1>", eased=90)
@@ -107,7 +106,7 @@ def lines_about_outages(count, **known):
         parts.append(node(User(GUEST, f"VM {number}", frozenset(["w"])), name=name, w=0))
         parts.append(cause("no-path", id=name, nodes=(name,), cells=cells))
     examined = cluster(*parts)
-    real_harm = partial(harm_of, problems=problems(examined), examined=examined)
+    real_harm = partial(harm_of, examined=examined)
     return beginning(*alerts(examined).values(), harm=real_harm, **known).text.splitlines()
 
 

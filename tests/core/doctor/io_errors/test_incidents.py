@@ -87,14 +87,14 @@ def test_the_alert_has_the_open_errors_with_the_newest_first():
     for muted, described in (((), [lost, full]), ((lost,), [full]), ((full,), [lost]), ((lost, full), [warning])):
         now = acknowledged(examined, *muted)
         condition = alert(now)
-        assert (condition.id, condition.short_id, condition.muted) == (
+        assert (condition.id, condition.problem.short_id, condition.muted) == (
             "io-failed:cluster",
             described[0].short_id,
             False,
         )
-        (subject,) = subjects([condition], problems(now), now, {}, {}).values()
+        (subject,) = subjects([condition], now, {}, {}).values()
         assert subject == described[0].title + ", and 1 more" * len(described[1:])
-        assert len(condition.further) == len(described[1:])
+        assert list(condition.sources) == described
         words = condition.action + condition.remedy + condition.effect
         assert ("space" in words) == ("VM bulk" in condition.check) == (full in described)
         assert ("VM gold" in condition.check) == (lost in described)

@@ -40,7 +40,7 @@ def remedies(code, names):
     column = Column("a", True, Published(examination=Examination(1, (match,))))
     found, failed = run(Examined(0, columns={"a": column}), [BY_CODE[code]])
     assert not failed
-    return [rule.finding(match, {}).remedy for rule, match in found]
+    return [rule.remedy_of(match) for rule, match in found]
 
 
 def test_a_node_fills_only_the_placeholders_that_nodes_know():

@@ -19,7 +19,7 @@ from pathfleet.core.text.remedy import step, verbatim, worded
 from pathfleet.core.view.view import _advice_inputs
 from pathfleet.system.facts.packages import distribution
 from tests.core.doctor.clusters import cluster, on_a
-from tests.core.examined import NOW, OTHER, WWID, column, disk, healthy, map_
+from tests.core.examined import NOW, OTHER, WWID, column, disk, findings, healthy, map_
 
 
 def with_other_lun(active, total, *flags, **more):
@@ -88,7 +88,7 @@ def test_a_precondition_changes_only_remedy_and_action(make):
         "Then run `multipath -r`."
     )
     assert guarded.action == "restore a path, then run `multipath -r`"
-    assert [finding.remedy for finding, _ in rule.findings(during, {})] == [guarded.remedy]
+    assert [finding.remedy for finding in findings(rule, during)] == [guarded.remedy]
     assert replace(guarded, remedy=usual.remedy, action=usual.action) == usual
     assert acceptance(guarded, during, 1, "") == acceptance(usual, before, 1, "")
 

@@ -14,8 +14,10 @@ from typing import Final
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.doctor.harm import Harm
+from pathfleet.core.doctor.problems.outputs import Problem
 
 _PROVISIONAL: Final = "The cause is not certain yet, because reports still arrive. `pathfleet status` has the latest."
+_INCIDENTS_NAMED: Final = 3
 _BETWEEN_SENTENCES: Final = re.compile(r"(?<=[.?]) (?=[A-Z`0-9])")
 
 
@@ -32,7 +34,7 @@ def sections(
     paragraphs = []
     for condition in conditions:
         lines = [_not_said_yet(line, said) for line in _details(condition, summary, has_harm=bool(harms))]
-        heading = f"{condition.short_id}  Since {moment(condition.since or 0, now.zone)}.".lstrip()
+        heading = f"{condition.problem.short_id}  Since {moment(condition.since or 0, now.zone)}.".lstrip()
         paragraphs.append("\n".join(filter(None, (heading, *lines))))
     return summary, paragraphs
 
@@ -46,13 +48,13 @@ def _summary(
         time_left = _time_left([*conditions, *undescribed], worst, now)
         lines = [" ".join(f"{harm.text}." for harm in worst), time_left, _cause(first)]
     else:
-        lines = [f"{_with_id(first.title, first)}.", "" if harms else first.effect]
+        lines = [f"{_with_id(first.title, first.problem)}.", "" if harms else first.effect]
     if first.action:
         lines.append(f"First step: {first.action}.")
-    lines += [line for condition in conditions for line in condition.further]
-    for other in others:
-        problem = _with_id(other.title, other)
-        lines.append(f"Also: {problem}: {other.action}." if other.action else f"Also: {problem}.")
+    further_incidents = [source for condition in conditions for source in condition.sources[1:][:_INCIDENTS_NAMED]]
+    for problem in (*further_incidents, *(other.problem for other in others)):
+        title = _with_id(problem.title, problem)
+        lines.append(f"Also: {title}: {problem.action}." if problem.action else f"Also: {title}.")
     lines += [f"{harm.severity.capitalize()}: {harm.text}." for harm in harms if harm not in worst]
     return [line for line in lines if line]
 
@@ -76,15 +78,16 @@ def _time_left(conditions: Sequence[Condition], harms: Iterable[Harm], now: Now)
 
 
 def _cause(condition: Condition) -> str:
+    problem = condition.problem
     if condition.diagnosis:
-        return f"{_with_id(condition.diagnosis, condition)}."
+        return f"{_with_id(condition.diagnosis, problem)}."
     if condition.cause is None:
-        return f"Problem: {_with_id(condition.title, condition)}."
-    return f"{'Possible cause' if condition.is_provisional else 'Cause'}: {_with_id(condition.title, condition)}."
+        return f"Problem: {_with_id(problem.title, problem)}."
+    return f"{'Possible cause' if condition.is_provisional else 'Cause'}: {_with_id(problem.title, problem)}."
 
 
-def _with_id(text: str, condition: Condition) -> str:
-    return f"{text} ({condition.short_id})" if condition.short_id else text
+def _with_id(text: str, problem: Problem) -> str:
+    return f"{text} ({problem.short_id})" if problem.short_id else text
 
 
 def _details(condition: Condition, summary: Sequence[str], *, has_harm: bool) -> list[str]:
@@ -100,7 +103,7 @@ def _details(condition: Condition, summary: Sequence[str], *, has_harm: bool) ->
         "" if _are_all_named(condition.guest_names, summary) else condition.guests,
         _PROVISIONAL if condition.is_provisional else "",
         condition.remedy,
-        f"Note: {condition.note}" if condition.note else "",
+        f"Note: {condition.problem.note}" if condition.problem.note else "",
     ]
 
 

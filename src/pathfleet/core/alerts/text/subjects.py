@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 
 from pathfleet.core.alerts.conditions import Condition, problems_of
-from pathfleet.core.doctor.diagnosis import Problem
 from pathfleet.core.doctor.findings import SEVERITIES, Examined
 from pathfleet.core.doctor.harm import Headline, headline
 from pathfleet.core.doctor.harmed import PROBABLY_HIT, UNUSED
@@ -15,17 +14,14 @@ from pathfleet.core.matrix.causes import CauseEntry
 
 
 def subjects(
-    conditions: Sequence[Condition],
-    problems: Collection[Problem],
-    examined: Examined,
-    parts: Mapping[str, Part],
-    names: Mapping[str, str],
+    conditions: Sequence[Condition], examined: Examined, parts: Mapping[str, Part], names: Mapping[str, str]
 ) -> dict[str, str]:
     """Return the subject of each condition by id, the worst harm first. `names`: those that admins gave to parts."""
-    causes, found = {cause.id: cause for cause in examined.causes}, []
+    found = []
     for told in conditions:
-        harm = headline(problems_of([told], problems), examined)
-        other = _alternative(causes[told.cause], parts, names) if told.cause in causes else ""
+        harm = headline(problems_of([told]), examined)
+        cause = examined.cause_of(told.problem)
+        other = _alternative(cause, parts, names) if cause else ""
         rank = SEVERITIES.index(told.severity), told.is_background, harm.rank if harm else math.inf
         found.append((rank, told.id, _subject(told, harm, other)))
     return {name: subject for _, name, subject in sorted(found, key=lambda ranked: ranked[0])}

@@ -1,1 +1,1 @@
-"""The values of which problems are made: the input of rules, reasons, remedies and the record of a problem."""
+"""How problems are made: the input of rules, the preconditions of remedies, and the words of a problem."""

@@ -149,7 +149,7 @@ def _by_reason(examined: Examined, match: Match) -> Match:
 
 def if_retiring(examined: Examined, match: Match) -> Match:
     """Return a match with the step that finishes the retirement of its LUNs. A new map would undo that."""
-    cells = match.places(examined)
+    cells = match.places()
     if not cells or not all(examined.is_retiring(node, wwid) for node, wwid in cells):
         return match
     # only the same command also ends the problem `work-unfinished`
@@ -265,7 +265,7 @@ def disks_without_map(examined: Examined) -> Iterator[Match]:
 
 def if_outside(examined: Examined, match: Match) -> Match:
     """Return a loss of paths with the step that adds their disks to the maps, if the nodes still have such disks."""
-    cells = match.places(examined)
+    cells = match.places()
     reasons = (one for one in disk_outside_map.matches(examined) if one.severity != "info")
     known = {(node, one.subject): one for one in reasons for node in one.nodes}
     if not cells or not all(cell in known for cell in cells):

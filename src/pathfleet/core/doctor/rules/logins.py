@@ -11,7 +11,6 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor import rescan
 from pathfleet.core.doctor.findings import PARTS, REBOOT, TOGETHER, Examined, Match, listed, on_node, rule
-from pathfleet.core.doctor.problems.examined import subject_of
 from pathfleet.core.doctor.problems.outputs import Concerned
 from pathfleet.core.facts.boot.facts import ISCSI, Session
 from pathfleet.core.facts.logins import MOST, Pathless, record_commands
@@ -209,7 +208,7 @@ def if_without_iscsid(examined: Examined, match: Match) -> Match:
     stopped.update(node for node, facts in examined.facts.items() if facts.lacks_iscsid)
     if stopped.isdisjoint(match.nodes):
         return match
-    ports = {port for cause in examined.causes if subject_of(cause) == match.subject for port in cause.ports}
+    ports = set(match.cause.ports if match.cause else ())
     nodes = [node for node in match.nodes if node in stopped and _has_failed_session(examined, node, ports)]
     if not nodes:
         return match

@@ -247,7 +247,7 @@ luns_failed: Rule = _lun_rule(
 def _if_configured(examined: Examined, match: Match) -> Match:
     """Return missing LUNs without the offer to accept them if a file expects one, because that cannot be forgotten."""
     expecting_files = set[str]()
-    for node, wwid in match.places(examined):
+    for node, wwid in match.places():
         expected = examined.expectations.get(wwid)
         if expected and expected.is_declared_on(node):
             expecting_files.add("storage.cfg" if expected.storages else "multipath.cfg")
@@ -262,7 +262,7 @@ def _if_configured(examined: Examined, match: Match) -> Match:
 
 def _entry_steps(examined: Examined, match: Match) -> Steps:
     """Return the step for LUNs that nodes never had, and that only an entry without `nodes` expects there."""
-    places = match.places(examined)
+    places = match.places()
     never_had = (examined.expectations.get(wwid) for node, wwid in places if wwid not in examined.columns[node].had)
     if not any(expected and expected.everywhere and not expected.storages for expected in never_had):
         return ()
@@ -290,12 +290,12 @@ def _obstacles(examined: Examined) -> Iterator[_Obstacle]:
 
 def _if_prevented(examined: Examined, match: Match) -> Match:
     """Return missing LUNs with the step on their node, if something there keeps a map away."""
-    missing = set(match.places(examined))
+    missing = set(match.places())
     obstacles = [obstacle for obstacle in _obstacles(examined) if obstacle.cells & missing]
     if not obstacles:
         return match
     first = obstacles[0]
-    remedy = first.rule.finding(first.match, aliases={}).remedy
+    remedy = first.rule.remedy_of(first.match)
     remove_obstacle = verbatim(f"LUN {first.match.subject}: {first.match.seen}. {remedy}")
     explained = {cell for obstacle in obstacles for cell in obstacle.cells}
     if missing <= explained:
@@ -336,7 +336,7 @@ def _with_restrictions(examined: Examined, match: Match) -> Match:
 
 def _restriction_steps(examined: Examined, match: Match) -> Steps:
     """Return the step that takes storages from the nodes that lack their LUNs, if there is a command for it."""
-    places = [(node, wwid) for node, wwid in match.places(examined) if wwid in examined.expectations]
+    places = [(node, wwid) for node, wwid in match.places() if wwid in examined.expectations]
     names = in_order({name for node, wwid in places for name in _storages_of(node, wwid, examined)})
     places += ((cell.node, cell.wwid) for cell in examined.broken if cell.code == NOT_MAPPED)
     commands = (_restriction(name, places, examined) for name in names[:_COMMANDS_SHOWN])

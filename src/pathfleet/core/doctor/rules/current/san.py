@@ -48,6 +48,7 @@ def _cause_rule(
                 severity=cause.severity,
                 steps=_remedy(cause, examined, may_retire=may_retire),
                 is_advice=bool(cause.losses) and cause.severity == "info",
+                cause=cause,
             )
             if severity == "error" and cause.severity == "warning":
                 match = replace(match, meaning=WITHOUT_USER)
