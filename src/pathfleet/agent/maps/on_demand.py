@@ -11,13 +11,13 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.agent.use.publisher import Reader
-from pathfleet.cluster.view.cluster_files import read_files
 from pathfleet.core.matrix.leaving import Demand
 from pathfleet.core.report import notes
 from pathfleet.core.report.users import Users
-from pathfleet.core.view.cluster_files import ClusterFiles
+from pathfleet.core.view.cluster_files import FILES, ClusterFiles
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
+from pathfleet.store.common.extras import extras
 from pathfleet.system.process import deadlines
 
 #: The longest delay of a report by one question. Without an answer, a LUN stays lost.
@@ -68,7 +68,8 @@ class OnDemand:
         stored = notes.decode(file.content if file else None)
         if not (stored.on_demand or self._plugin_luns()):
             return Demand()
-        return Demand(stored, ClusterFiles().take(await read_files(self._store)))
+        files = await extras(self._store).read_each(FILES)
+        return Demand(stored, ClusterFiles().take({name: file.content for name, file in files.items()}))
 
     async def users(self, luns: Mapping[str, str]) -> Users | None:
         """Return the current users of LUNs, which are given with their devices. None if they are unknown."""

@@ -15,7 +15,7 @@ from pathfleet import saved
 from pathfleet.atomic_files import replace_file
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.config import record as config_record
-from pathfleet.cluster.etcd import first_store, join, leave
+from pathfleet.cluster.etcd import join, leave
 from pathfleet.cluster.etcd.join import Progress
 from pathfleet.cluster.etcd.join_token import CLIENT, Token
 from pathfleet.cluster.etcd.member_files import Machine, Record, file_errors
@@ -23,7 +23,7 @@ from pathfleet.cluster.store import copies, store_files
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.errors import SettingsError, StoreError
 from pathfleet.settings import API_PORT, SIZE_LIMIT, Endpoint, Settings
-from pathfleet.store import open_store
+from pathfleet.store import Store, open_store
 from pathfleet.system.services.etcd_service import endpoint, set_aside
 
 #: All services that use the store.
@@ -208,7 +208,7 @@ class NodeSetup:
         """Copy what an admin set in this node's own store to a new one, or say that it no longer applies."""
         try:
             async with open_store(self.current.store_url) as own:
-                subjects = await first_store.subjects(own)
+                subjects = await _configured_subjects(own)
         except StoreError as error:  # the node is already a member, so the command continues
             self.progress(f"cannot read this node's own configuration: {error}")
             return
@@ -224,7 +224,7 @@ class NodeSetup:
                 open_store(self.current.store_url) as own,
                 open_store(new, node=self.current.node, waits=self.progress) as fresh,
             ):
-                await first_store.copy(own, fresh)
+                await _copy_files(own, fresh)
                 ours, theirs = await store_files.read(own), await store_files.read(fresh)
         except StoreError as error:
             raise StoreError(
@@ -263,3 +263,18 @@ def write_settings(file: Path, changes: dict[str, str]) -> None:
 
 def _lines(settings: dict[str, str]) -> list[str]:
     return [f"{name} = {json.dumps(value)}\n" for name, value in settings.items()]
+
+
+async def _configured_subjects(store: Store) -> tuple[str, ...]:
+    """Return the subjects that an admin has configured in a store. Raises StoreError."""
+    files = await store_files.read(store, tuple(store_files.SUBJECTS))
+    filled = {name for name, file in files.items() if store_files.has_entries(name, file.content)}
+    return tuple(subject for name, subject in store_files.SUBJECTS.items() if name in filled)
+
+
+async def _copy_files(old: Store, new: Store) -> None:
+    """Copy the files that a new store lacks, so that another run completes the copy. Raises StoreError."""
+    present = await store_files.read(new)
+    for name, file in (await store_files.read(old)).items():
+        if name not in present:
+            await new.swap(name, file.content, None)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import difflib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from time import gmtime, strftime
-from typing import Final
+from typing import Final, TypeVar
 
 import msgspec
 from msgspec import Struct
@@ -26,7 +26,6 @@ from pathfleet.cluster.storage.bad_time import cautions
 from pathfleet.cluster.storage.stranding import combined, harm_of
 from pathfleet.cluster.store import losses, removals, store_files, tokens
 from pathfleet.cluster.store.backup import Backup
-from pathfleet.cluster.store.revocations import restorable
 from pathfleet.cluster.view import live
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, proxmox, record
@@ -36,6 +35,7 @@ from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.unfinished_work import Work
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.wire.losses import BLANK
+from pathfleet.core.wire.removals import State
 from pathfleet.errors import Busy, Conflict
 from pathfleet.store import File, Store, aside_name, checked_content, keep_aside
 
@@ -53,6 +53,7 @@ _ENTRIES: Final[Mapping[str, Callable[[bytes | None], Mapping[str, object]]]] = 
     },
     record.FILE: lambda content: {f"{len(record.decode(content).changes)} recorded changes": None} if content else {},
 }
+_Entry = TypeVar("_Entry")
 
 
 class Replacement(Struct, frozen=True):
@@ -148,7 +149,7 @@ async def plan(store: Store, nodes: Nodes, backup: Backup, *, with_tokens: bool 
             continue
         each = Replacement(name, await store.read(name), checked_content(content))
         if name not in damaged and not each.is_later:
-            after, skipped = restorable(name, each.readable, each.after, marks, with_tokens=with_tokens)
+            after, skipped = _restorable(name, each.readable, each.after, marks, with_tokens=with_tokens)
             each = replace(each, after=after or await _without_entries(store, each))
             warnings += skipped
         if name in damaged:
@@ -305,3 +306,60 @@ async def _replace(store: Store, each: Replacement) -> None:
     if each.damaged is not None:
         await keep_aside(store, each.name, each.damaged)
     await store.swap(each.name, each.after, each.before.revision if each.before else None)
+
+
+def _restorable(
+    name: str, current: bytes | None, saved: bytes | None, marks: Mapping[str, State], *, with_tokens: bool
+) -> tuple[bytes | None, list[str]]:
+    """Return what a restore writes to a file, and a warning for what it skips. Both contents must be readable.
+
+    It does not bring back the tokens and notification targets that were removed.
+    `with_tokens`: also restore the tokens of which this store cannot tell whether they were removed.
+    """
+    if name == routes.FILE:
+        targets, removed = _without_removed(routes.decode(current), routes.decode(saved), routes.mark, marks)
+        warnings = [f"notification target {target} is not restored, because it was removed" for target in removed]
+        if not removed:
+            return saved, []
+        return current if current and targets == routes.decode(current) else routes.encode(targets), warnings
+    if name != tokens.FILE:
+        return saved, []
+    known = tokens.decode(current)
+    wanted, removed = _without_removed(known, tokens.decode(saved), tokens.mark, marks)
+    warnings = [f"{_title(token)} is not restored, because it was removed" for token in removed]
+    foreign = [
+        key for key, token in wanted.items() if token != known.get(key) and tokens.mark(key, token) not in marks
+    ]
+    if foreign and not with_tokens:
+        # the tokens of this store stay, because nothing replaces them
+        wanted = known | {key: token for key, token in wanted.items() if key not in foreign}
+        warnings.append(
+            f"not restored: {', '.join(map(_title, foreign))}. This store cannot tell whether they were removed;"
+            " if all are still wanted, restore with --tokens"
+        )
+    if not warnings:
+        return saved, []
+    return current if current and wanted == known else tokens.encode(wanted), warnings
+
+
+def _without_removed(
+    current: Mapping[str, _Entry],
+    saved: Mapping[str, _Entry],
+    mark: Callable[[str, _Entry], str],
+    marks: Mapping[str, State],
+) -> tuple[dict[str, _Entry], list[str]]:
+    """Return the entries to write, and the names of the removed ones. A successor with the same name stays."""
+    entries = {}
+    removed = []
+    for name, entry in saved.items():
+        if entry == current.get(name) or marks.get(mark(name, entry)) != "removed":
+            entries[name] = entry
+            continue
+        removed.append(name)
+        if name in current:
+            entries[name] = current[name]
+    return entries, removed
+
+
+def _title(name: str) -> str:
+    return "the sign-in with Proxmox VE" if name == tokens.PROXMOX else f"token {name}"

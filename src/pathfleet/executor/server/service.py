@@ -34,7 +34,6 @@ from pathfleet.executor.logs.journal import Journal, JournalSource
 from pathfleet.executor.platform import proxmox
 from pathfleet.executor.platform.store_work import StoreWork
 from pathfleet.executor.server.task_locks import TaskLocks
-from pathfleet.executor.server.task_log import Log
 from pathfleet.executor.storage.group_tasks import GroupWork
 from pathfleet.executor.storage.map_tasks import MapWork
 from pathfleet.executor.storage.retired import Retirements
@@ -71,6 +70,8 @@ _WITHOUT_STORAGE: Final = (
 _KernelTask = tasks.CheckIdentities | tasks.OpenMaps | tasks.AllOpeners | tasks.CountPaths | tasks.FindOpenDevices
 #: The tasks that write to the LUNs of a volume group.
 _WRITING: Final = (tasks.CreateVolume, tasks.ResizeVolume, tasks.TemporaryTask, *tasks.DESTROYING)
+#: Log lines per minute about the tasks of a user other than root.
+_LINES: Final = 30
 
 
 class Executor:
@@ -311,7 +312,7 @@ class TaskSocket:
         self._journal = None if journal is None else Journal(journal)
         self._root = frozenset((0, os.geteuid()))
         self._users = frozenset(users)
-        self._log = Log(self._root)
+        self._log = _TaskLog(self._root)
         self._open: dict[int, int] = {}
         self._file: Path | None = None
         self._busy: set[asyncio.Task[None]] = set()
@@ -423,3 +424,24 @@ async def _read(reader: StreamReader) -> messages.Accepted | AnyStoreTask | Read
     if len(document) > limit:
         raise Malformed(f"the task has more than {limit} bytes")
     return messages.read_local(document)
+
+
+class _TaskLog:
+    """The log of users' tasks, limited for each user who is not `trusted`."""
+
+    def __init__(self, trusted: Collection[int]) -> None:
+        self._trusted = trusted
+        self._lines: dict[int, tuple[float, int]] = {}
+
+    def line(self, user: int, level: int, message: str, *arguments: object, error: Exception | None = None) -> None:
+        """Log a line about a user's task, or that the user exceeds the limit."""
+        if not log.isEnabledFor(level):
+            return
+        minute = time.monotonic() // 60
+        since, count = self._lines.get(user, (minute, 0))
+        count = count + 1 if since == minute else 1
+        self._lines[user] = minute, count
+        if count <= _LINES or user in self._trusted:
+            log.log(level, message, *arguments, exc_info=error)
+        elif count == _LINES + 1:
+            log.warning("log-limited user=%d reason=more than %d lines in this minute", user, _LINES)

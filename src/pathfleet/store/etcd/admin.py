@@ -133,10 +133,6 @@ class Admin:
             body = {"action": "DEACTIVATE", "memberID": each.member, "alarm": NOSPACE}
             await self._gateway.ask("maintenance/alarm", body, Nothing)
 
-    async def hand_over(self, leader: Server, ident: str) -> None:
-        """Make another member the leader."""
-        await self._gateway.ask("maintenance/transfer-leadership", {"targetID": ident}, Nothing, only=leader.endpoint)
-
     def _endpoints_of(self, members: Iterable[_Member]) -> tuple[str, ...]:
         """Return the endpoints to ask. Only with TLS those that etcd names, because requests can have a password."""
         urls = (_HTTPS.fullmatch(url) for each in members if self._address.tls for url in each.clients)
