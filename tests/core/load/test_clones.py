@@ -32,5 +32,18 @@ def test_requests_that_a_path_turns_away_do_not_make_it_faster():
     assert io_of(as_requests_of_map({"sda": path}, of_map, Flushes())["sda"], 10).read.mean_ms == 20
 
 
-def test_a_kernel_without_counters_of_flushes():
-    assert flushes_between(*PATHS["sda"]) == Flushes()
+@pytest.mark.parametrize(
+    ("of_map", "of_path", "wait"),
+    [
+        (b"0 0 0 0 1000 0 4000 6300 0 6300 6300", b"500 0 0 6000 500 0 4000 250 0 6250 6250", 0),
+        (b"100 0 800 110 1000 0 4000 6300 0 6300 6410", b"600 0 800 6100 500 0 4000 250 0 6250 6350", 0),
+        (b"0 0 0 0 500 0 4000 5250 0 5250 5250", b"0 0 0 0 500 0 4000 250 0 250 250", 10),
+    ],
+    ids=["slow flushes", "beside reads", "a full queue"],
+)
+def test_without_counters_of_flushes_their_time_is_not_that_of_a_queue(of_map, of_path, wait):
+    zero = b"0 " * 11
+    assert flushes_between(zero, of_map) is None
+    above = growth(zero, of_map)
+    below = as_requests_of_map({"sda": growth(zero, of_path)}, above, None)["sda"]
+    assert wait_ms(io_of(above, 30).write, io_of(below, 30).write) == pytest.approx(wait, abs=0.1)

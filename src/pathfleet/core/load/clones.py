@@ -24,16 +24,18 @@ class Flushes(NamedTuple):
     ms: int = 0
 
 
-def flushes_between(before: bytes | None, after: bytes | None) -> Flushes:
-    """Return the flushes between two readings of `stat`. Linux counts them since 5.5."""
+def flushes_between(before: bytes | None, after: bytes | None) -> Flushes | None:
+    """Return the flushes between two readings of `stat`, None if they are unknown. Linux counts them since 5.5."""
     old, new = ((content or b"").split()[_FLUSH_FIELDS] for content in (before, after))
     grown = [int(now) - int(earlier) for earlier, now in zip(old, new, strict=False)]
-    return Flushes(*grown) if len(grown) == len(Flushes._fields) and min(grown) >= 0 else Flushes()
+    return Flushes(*grown) if len(grown) == len(Flushes._fields) and min(grown) >= 0 else None
 
 
-def as_requests_of_map(paths: Mapping[_Path, Stat], of_map: Stat, flushes: Flushes) -> dict[_Path, Stat]:
+def as_requests_of_map(paths: Mapping[_Path, Stat], of_map: Stat, flushes: Flushes | None) -> dict[_Path, Stat]:
     """Return the I/O of each path. The requests of the map are divided by bytes, which all layers count alike."""
     total = added(paths.values())
+    if flushes is None:  # they are the reads of the paths that the map does not have
+        flushes = Flushes(max(total.reads - of_map.reads, 0), max(total.read_ms - of_map.read_ms, 0))
     flush_ms = max(flushes.ms - flushes.requests * _FLUSH_OVERHEAD_MS, 0)
     read_ms = min(max(total.read_ms - flush_ms, 0), of_map.read_ms)
     write_ms = total.write_ms
