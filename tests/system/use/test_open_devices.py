@@ -254,3 +254,24 @@ def test_single_rejections_pause_only_briefly(node):
 def test_a_device_whose_type_cannot_be_read_does_not_count(node):
     process(node.root, 90, "fio", ["/dev/zero/dm-0"])
     assert [opener.name for opener in node.scanner.scan().openers] == ["kvm"]
+
+
+@pytest.mark.parametrize("has_executor", [True, False])
+@pytest.mark.parametrize(
+    ("file", "luns"),
+    [
+        ("/usr/share/pve-edk2-firmware/OVMF_CODE_4M.fd", {MAP}),
+        ("/tmp/104-ovmf.fd", {MAP}),  # noqa: S108
+        ("/var/lib/libvirt/qemu/nvram/db_VARS.qcow2", {MAP}),
+        ("/var/lib/vz/images/base.qcow2", {MAP, NAMESPACE}),
+    ],
+)
+def test_firmware_on_a_lun_of_the_node_is_no_disk_of_a_guest(tmp_path, file, luns, has_executor):
+    node = Host(tmp_path)
+    for mountinfo in tmp_path.glob("proc/*/mountinfo"):
+        mountinfo.write_text("1 0 0:99 / / rw - btrfs /dev/nvme0n1 rw\n")
+    node.guest_opens("/dev/dm-1", file)
+    drives = "-drive", "file=/dev/san-a/vm-104-disk-0", "-drive", f"file={file},readonly=on"
+    (tmp_path / "proc/77/cmdline").write_text("\0".join(("kvm", "-id", "104", *drives)))
+    node.error = None if has_executor else Refused("no executor")
+    assert node.users()[VM] == luns

@@ -43,6 +43,8 @@ _HOSTNAME: Final = re.compile(r"^lxc\.uts\.name = ([A-Za-z0-9._-]{1,63})", re.MU
 _SCOPE: Final = re.compile(r"^0::/(.*?/machine-qemu[^/\n]*\.scope)", re.MULTILINE)
 #: With these options, QEMU takes over the memory of an earlier process.
 _RESUMING: Final = frozenset(("-incoming", "-loadstate", "-loadvm"))
+#: Each node has its own firmware, and a migration copies the variables of UEFI and the state of a TPM.
+_FIRMWARE_DIRECTORIES: Final = ("/usr/share/", "/var/lib/libvirt/qemu/nvram/", "/var/lib/libvirt/swtpm/")
 #: proc(5): `starttime` is field 22 of `stat`, and field 3 follows the name of the program.
 _START_FIELD: Final = 22 - 3
 
@@ -146,7 +148,13 @@ def _guest(arguments: Sequence[str], root: Path) -> Iterator[Guest]:
 
 
 def _files(drives: Sequence[str]) -> frozenset[str]:
-    return frozenset(quoted or plain.replace(",,", ",") for drive in drives for quoted, plain in _FILE.findall(drive))
+    paths = (quoted or plain.replace(",,", ",") for drive in drives for quoted, plain in _FILE.findall(drive))
+    return frozenset(path for path in paths if not is_firmware(path))
+
+
+def is_firmware(path: str) -> bool:
+    """Return whether a file of a guest is no disk. With boot from SAN, it would tie the guest to its node's LUN."""
+    return path.startswith(_FIRMWARE_DIRECTORIES) or path.endswith(".fd")
 
 
 def _writable(drives: Sequence[str]) -> list[str]:

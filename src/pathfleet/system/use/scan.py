@@ -20,7 +20,7 @@ from pathfleet.core.storage.tasks import OpenDevices, OpenDisk, Opener
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.storage.stack import mount_entries
 from pathfleet.system.use.descriptors import GONE, open_disk, targets
-from pathfleet.system.use.guests import QEMU_NAMES, is_trusted, scope_of, start_ticks
+from pathfleet.system.use.guests import QEMU_NAMES, is_firmware, is_trusted, scope_of, start_ticks
 
 #: Programs that only examine disks, and the services that start such programs. They hang in a map that queues.
 _PROBES: Final = re.compile(
@@ -133,7 +133,8 @@ class Scanner:
                 continue
             if is_probe and target.startswith(_PATH_DEVICES):  # multipathd has thousands
                 continue
-            if (has_images or target.startswith("/dev/")) and (disk := open_disk(directory, descriptor, target)):
+            may_be_disk = target.startswith("/dev/") or (has_images and not is_firmware(target))
+            if may_be_disk and (disk := open_disk(directory, descriptor, target)):
                 disks[descriptor] = disk
         # QEMU keeps its other descriptors, but the client of a console or monitor can leave while a disk comes
         closing = () if is_probe or len(found) >= _MANY else ("socket:",) if is_guest else ("socket:", "pipe:", "/")
