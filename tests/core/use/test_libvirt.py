@@ -227,3 +227,22 @@ def test_a_boot_needs_the_luns_of_the_guests_that_it_starts(host, facts, default
     column = node(examination=examined(host, before), users=having(ended=ended))
     assert libvirt.needs_at_boot([WWID], column) == expected
     assert not libvirt.needs_at_boot(["another"], column)
+
+
+@pytest.mark.parametrize(
+    ("settings", "expected"),
+    [
+        ('auto_shutdown_try_save = "persistent"', True),
+        ('auto_shutdown_try_save = "none"\nauto_shutdown_poweroff="all"', True),
+        ('auto_shutdown_try_shutdown = "all"\nauto_shutdown_restore = 0', False),
+        ('#auto_shutdown_try_save = "persistent"\nauto_shutdown_restore = 1', False),
+    ],
+)
+def test_a_boot_needs_the_luns_of_the_guests_that_libvirt_itself_restores(host, settings, expected):
+    define(host)
+    before = examined(host)
+    lose_lun(host)
+    host.write("etc/libvirt/qemu.conf", settings)
+    host.write("run/libvirt/qemu/autostarted", "")
+    column = node(examination=examined(host, before), users=having(ended=(User(FORMER, "VM db", frozenset([WWID])),)))
+    assert libvirt.needs_at_boot([WWID], column) == expected

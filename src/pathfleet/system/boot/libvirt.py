@@ -34,6 +34,7 @@ _RESUME_FILES: Final = (
     *("/etc/sysconfig/libvirt-guests", "/etc/default/libvirt-guests"),
 )
 _ON_BOOT: Final = re.compile(r"""^[ \t]*ON_BOOT=["']?(\w*)""", re.MULTILINE)
+_AUTO_SHUTDOWN: Final = re.compile(r"""^[ \t]*auto_shutdown_(\w+)[ \t]*=[ \t]*["']?(\w+)""", re.MULTILINE)
 #: QEMU reaches the volumes of these pools without a device of the host.
 _NETWORK_POOLS: Final = ("rbd", "gluster", "iscsi-direct")
 _NAME_LIMIT: Final = 100
@@ -64,7 +65,8 @@ def sources(root: Path, text: Callable[[str], str], units: Mapping[str, str]) ->
     except OSError:
         return None
     has_begun = host.target(_HAS_BEGUN) is not None
-    resumes = has_begun and units.get("libvirt-guests.service") == "enabled" and host.on_boot() == "start"
+    resumes_by_script = units.get("libvirt-guests.service") == "enabled" and host.on_boot() == "start"
+    resumes = has_begun and (resumes_by_script or host.daemon_resumes())
     found: list[Source] = []
     for name in names:
         start = AUTOSTARTED if has_begun and name in autostarted else RESUMED if resumes else NOT_STARTED
@@ -118,6 +120,20 @@ class _Host:
             with suppress(OSError):
                 values += _ON_BOOT.findall(self._text(self._local(path)))
         return values[-1]
+
+    def daemon_resumes(self) -> bool:
+        """Return whether libvirt itself stops guests at a shutdown and starts them again, as it can since 11.2.
+
+        It marks them with links in `autostart`, but deletes each one after the attempt, even if that fails.
+        """
+        try:
+            settings = dict(_AUTO_SHUTDOWN.findall(self._text(self._local(f"{_CONFIGURATION}/qemu.conf"))))
+        except OSError:
+            return False
+        stops_guests = any(
+            settings.get(action, "none") != "none" for action in ("try_save", "try_shutdown", "poweroff")
+        )
+        return stops_guests and settings.get("restore") != "0"
 
     def _xml(self, path: str) -> Element | None:
         from xml.etree import ElementTree as ET  # noqa: PLC0415 - only hosts with libvirt need it
