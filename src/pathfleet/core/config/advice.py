@@ -7,7 +7,15 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from pathfleet.core.config import reservations
-from pathfleet.core.config.language.keywords import KEYWORDS, SECTION_SINCE, WITH_BACKPORTS, Keyword, Place, canonical
+from pathfleet.core.config.language.keywords import (
+    KEYWORDS,
+    SECTION_SINCE,
+    WITH_BACKPORTS,
+    WITHOUT_EFFECT,
+    Keyword,
+    Place,
+    canonical,
+)
 from pathfleet.core.config.language.syntax import Assignment, Diagnostic, Section, error, warning
 from pathfleet.core.config.releases import Release, release
 
@@ -108,7 +116,11 @@ def _by_release(entry: Assignment, keyword: Keyword, cluster: Cluster) -> Iterat
             verb = "may ignore" if cluster.oldest in WITH_BACKPORTS else "ignore"
             yield warning(entry, code, f"some nodes have multipath-tools before {since}, which {verb} {what}")
     ignored = keyword.ignored
-    if ignored is not None and (cluster.newest is None or cluster.newest >= release(ignored)):
+    if ignored is None:
+        return
+    # a keyword that never had an effect loses none, so it only matters where multipathd complains
+    is_ignored = cluster.newest >= release(ignored) if cluster.newest else keyword.name not in WITHOUT_EFFECT
+    if is_ignored:
         message = f"multipath-tools {ignored} and later ignore {keyword.name}; remove it"
         yield warning(entry, "keyword-ignored", message)
 

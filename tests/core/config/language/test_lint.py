@@ -92,7 +92,7 @@ def test_reserved_alias_is_an_error(alias: str) -> None:
         ("overrides {\nprio alua\n}\noverrides {\n}", "section-repeated"),
         ("multipaths {\nmultipath {\nwwid a\n}\nmultipath {\nwwid a\n}\n}", "section-repeated"),
         ("devices {\ndevice {\nvendor a\nproduct b\nuser_friendly_names yes\n}\n}", "user-friendly-names"),
-        ("overrides {\nrr_min_io 5\n}", "keyword-ignored"),
+        ('multipaths {\nmultipath {\nwwid "3600"\npg_timeout none\n}\n}', "keyword-ignored"),
         ("multipaths {\nmultipath {\nwwid a\nreservation_key 0x1\n}\n}", "key-visible"),
         ('blacklist {\ndevnode "^sda$"\n}', "hides-by-name"),
         ('blacklist {\ndevnode "^sd[a-b]"\n}', "hides-by-name"),
@@ -133,7 +133,7 @@ def test_settings_that_the_oldest_release_lacks_are_reported() -> None:
 def test_settings_that_the_newest_release_ignores_are_reported() -> None:
     text = "overrides {\nrr_weight uniform\n}"
     assert warnings(lint(text, versions=["0.9.4", "0.15.0"])) == ["keyword-ignored"]
-    assert lint(text, versions=["0.9.4", "no version"]) == ()
+    assert lint(text, versions=["0.9.4", "no version"]) == lint(text) == ()
 
 
 def test_protocol_section_is_an_error_before_0_9_0() -> None:
