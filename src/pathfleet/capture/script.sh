@@ -521,7 +521,7 @@ boot() (
     done
 )
 
-# The devices that QEMU has open, and the ids of LUNs that end the names of disks in Proxmox VE.
+# The devices that QEMU has open, and in Proxmox VE the ids of LUNs that end the names of disks, and the maps.
 # Command lines and the rest of a guest's configuration can have passwords.
 guest_disks() {
     section guest-disks
@@ -534,6 +534,8 @@ guest_disks() {
     done
     grep -hoE '^(ide|sata|scsi|virtio)[0-9]+: [[:alnum:]_./:=-]+(,|$)' "$root"/etc/pve/nodes/*/qemu-server/*.conf |
         grep -oE '[0-9a-f-]{16,},?$' | while read -r id; do printf '%s\n' "${id%,}"; done
+    grep -hoE '^(ide|sata|scsi|virtio)[0-9]+: /dev/(mapper/|disk/by-id/dm-name-)[[:alnum:]_.+-]+' "$root"/etc/pve/qemu-server/*.conf |
+        while read -r _ path; do printf '%s\n' "$path"; done
 }
 
 # What has devices open. `dmsetup info` waits for no I/O, but it would load device-mapper on a host without it.

@@ -10,7 +10,7 @@ import pytest
 from pathfleet.system.facts.examine import signs
 from pathfleet.system.facts.facts import Outputs, facts_of
 from pathfleet.system.maps.sysfs import Sysfs
-from pathfleet.system.storage.guest_groups import opened_by_guests
+from pathfleet.system.storage.guest_groups import disks_of_guests
 from pathfleet.system.storage.stack import mounts_below
 from tests.capture.facts import MAP, found_in, host, kept
 from tests.capture.hosts import audit_of, captured, wwid
@@ -20,7 +20,7 @@ STOPPED = {CREATOR: "700", "proc/2/comm": "kthreadd", "proc/uptime": "900.5 1.0"
 
 
 def live_facts(root):
-    outputs = Outputs(mounts=mounts_below(root), guest_disks=partial(opened_by_guests, root / "proc"))
+    outputs = Outputs(mounts=mounts_below(root), guest_disks=partial(disks_of_guests, root))
     return facts_of("a", 0, Sysfs(root / "sys"), outputs)
 
 
@@ -130,6 +130,22 @@ def test_a_stopped_guest_of_proxmox_names_its_lun(tmp_path, key, lun, is_guests)
     config = f"cipassword: {secret}\nscsi1: iscsi://u%{secret},x@h/t/1\n{key}: nas:0.0.1.scsi-{wwid(lun)},size=8G\n"
     text = host(tmp_path, ON_LUN | {"etc/pve/nodes/b/qemu-server/100.conf": config})
     assert ("guest-group-active" in found_in(audit_of(a=text)), secret in text) == (is_guests, False)
+    assert bool(live_facts(tmp_path).guest_groups) == is_guests
+
+
+@pytest.mark.parametrize(
+    ("directory", "disk", "is_guests"),
+    [
+        ("qemu-server", "/dev/mapper/db", True),
+        ("qemu-server", "/dev/disk/by-id/dm-name-db", True),
+        ("qemu-server", "/dev/mapper/db2", False),
+        ("nodes/b/qemu-server", "/dev/mapper/db", False),
+    ],
+)
+def test_a_stopped_guest_of_this_node_names_its_map(tmp_path, directory, disk, is_guests):
+    text = host(tmp_path, ON_LUN | {f"etc/pve/{directory}/100.conf": f"scsi0: {disk},size=8G\n"})
+    assert ("guest-group-active" in found_in(audit_of(a=text))) == is_guests
+    assert bool(live_facts(tmp_path).guest_groups) == is_guests
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="needs root to give a process to another user")

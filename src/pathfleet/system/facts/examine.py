@@ -40,7 +40,7 @@ from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.process.deadlines import deadline, programs_within
 from pathfleet.system.process.program import Runner
 from pathfleet.system.storage import zfs
-from pathfleet.system.storage.guest_groups import opened_by_guests
+from pathfleet.system.storage.guest_groups import disks_of_guests
 from pathfleet.system.storage.stack import host_mounts, mounts_below
 from pathfleet.system.traffic.stalls import stalled_luns
 
@@ -111,7 +111,7 @@ async def examine(
         read = with_files(outputs, etc / "multipath.conf", etc / "multipath")
         read = replace(read, boot=boot_files.read(sysfs.parent), failover=failover_files.read(sysfs.parent))
         read = replace(read, distribution=distribution(sysfs.parent))
-        read = replace(read, guest_disks=partial(opened_by_guests, sysfs.parent / "proc"))
+        read = replace(read, guest_disks=partial(disks_of_guests, sysfs.parent))
         read = replace(read, earlier_devices=Sysfs(sysfs).names("block") or ())
         return facts_of(
             node, int(wall_clock()), Sysfs(sysfs), replace(read, mounts=mounts_below(sysfs.parent)), kernel

@@ -61,7 +61,7 @@ class Outputs(Struct, frozen=True):
     unexamined: tuple[Unexamined, ...] = ()
     boot: BootFiles | None = None
     failover: FailoverFiles = FailoverFiles()
-    #: Returns the disks of guests, each as the kernel's name or as a text that ends with the id of its LUN.
+    #: Returns the disks of guests, each as the kernel's name, as a path, or as a text that ends with a LUN's id.
     guest_disks: Callable[[], Collection[str]] = tuple
     distribution: str = ""
     #: The block devices from before `mounts` was read. One that has gone since may have been unmounted first.

@@ -23,6 +23,8 @@ _GUEST_VOLUME: Final = re.compile(r"[^/]+/(?:vm|base)-[0-9]+-disk-[0-9]+(?:\.qco
 _GROUP_ID_LENGTH: Final = 36
 #: A shorter id could end the name of another disk by chance.
 _SHORTEST_ID: Final = 16
+_CONFIGURED_DISK: Final = re.compile(r"^(?:ide|sata|scsi|virtio)[0-9]+: ([^\s,]+)", re.MULTILINE)
+_BY_NAME: Final = ("/dev/mapper/", "/dev/disk/by-id/dm-name-")
 
 
 class _Carrier(Struct, frozen=True):
@@ -33,7 +35,24 @@ class _Carrier(Struct, frozen=True):
     inside: Sequence[Layer]
 
 
-def opened_by_guests(proc: Path) -> set[str]:
+def disks_of_guests(root: Path) -> set[str]:
+    """Return the disks of running guests by the kernel's names, and those of Proxmox VE's VMs as they are configured.
+
+    A name such as `mpatha` can be another LUN on another node, so only this node's VMs count for names.
+    """
+    disks = _opened_by_guests(root / "proc")
+    disks.update(_configured(root, "qemu-server/*.conf"))
+    disks.update(disk for disk in _configured(root, "nodes/*/qemu-server/*.conf") if not disk.startswith(_BY_NAME))
+    return disks
+
+
+def _configured(root: Path, pattern: str) -> Iterator[str]:
+    with suppress(OSError):
+        for file in (root / "etc/pve").glob(pattern):
+            yield from _CONFIGURED_DISK.findall(file.read_text("utf-8", "replace"))
+
+
+def _opened_by_guests(proc: Path) -> set[str]:
     """Return the kernel's names of the devices that QEMU has open. Only root sees them."""
     files, devices = Sysfs(proc), set[str]()
     for pid in filter(str.isdecimal, files.names("") or ()):
@@ -92,7 +111,8 @@ def _serves_host(carrier: _Carrier, stacks: Stacks) -> bool:
 def _is_guest_disk(carrier: _Carrier, guest_disks: Collection[str]) -> bool:
     if any(layer.name in guest_disks for layer in carrier.inside):  # a guest needs the host's LVM to reach it
         return False
-    if carrier.disk.name in guest_disks:
+    names = carrier.disk.name, *(f"{directory}{carrier.disk.mapped}" for directory in _BY_NAME)
+    if any(name in guest_disks for name in names):
         return True
     if _is_volume(carrier.disk):
         return _is_named_for_guest(carrier.disk)
