@@ -589,14 +589,14 @@ OCFS2: File system is now read-only|[(][^ ]+[)]:o2hb_write_timeout
 ([a-z_]+: )?[A-Za-z/ ]+ error, dev sd
 Buffer I/O error on dev .* page write|EXT4-fs warning [(]device [^ ]+ ext4_end_bio:|[a-z0-9-]+: writeback error on inode
 ((sd|scsi) [0-9:]+ .*)?Add[.] Sense: |(sd|scsi) [0-9:]+ .*ASC=0x|nvme[0-9cn]+: .* @ LBA
-(sd|scsi) [0-9:]+ .*(reservation conflict|soft threshold|timing out command|DID_TIME_OUT|Device offlined)
+(sd|scsi) [0-9:]+ .*(reservation conflict|soft threshold|timing out command|DID_TIME_OUT|Device offlined|attempting task abort)
 (sd|scsi) [0-9:]+ .*Attached SCSI disk
 connection[0-9:]+ (ping timeout|detected conn error)|session[0-9]+: session recovery
 nvme nvme[0-9]+: .*([Cc]onnect|authentication.* failed|IDs|identifiers|cntlid|digest error|timeout|recovery|controller|new ctrl|dev_loss_tmo)
 nvme nvme[0-9]+: .*(rescanning namespaces|Removing ctrl)
 (nvme.fabrics: )?found same host|block nvme[0-9n]+: no |blk_[A-Za-z0-9_]+: over max
 rport-[0-9:-]+ blocked|qla2xxx .*LOOP|lpfc .*(Link Up|Link Down|Devloss)
-qla2xxx .*(Dropped frame|Abort command)|lpfc .*(SCSI layer issued|abort handler timed out)|scsi host[0-9]+: hdr status = FCPIO
+qla2xxx .*(Dropped frame|Abort command|RESET ISSUED)|lpfc .*(SCSI layer issued|abort handler timed out)|scsi host[0-9]+: hdr status = FCPIO
 (sd|scsi) [0-9:]+ .*Power-on or device reset
 [^ ]+ [0-9a-f:.]+ [^ ]+: .*Link (is )?([Uu]p|[Dd]own)|[^ ]+ [(]slave [^ ]+ link status definitely
 device-mapper: (multipath: .*(Failing|Reinstating) path|table: [0-9:]+ multipath: )'
@@ -635,12 +635,12 @@ condense() {
         sub(/tag#[0-9]+ /, "", text); sub(/ sector [0-9]+/, " sector 0", text); sub(/ block [0-9]+/, " block 0", text)
         sub(/LBA [0-9]+, [0-9]+/, "LBA 0, 0", text); sub(/ phys_seg .*|, last rx .*| after recovery .*/, "", text)
         if (match(text, /^Linux version [0-9.]+|Failed reconnect attempt|: addmap .|mounted filesystem| (to|on) inode/) ||
-            match(text, /issued nexus=[0-9:]+|Dropped frame.s. detected|abort handler timed out|Link (Up|Down) Event|digest error|io timeout|DID_TIME_OUT/))
+            match(text, /(issued|ISSUED) nexus=[0-9:]+|task abort!|Dropped frame.s. detected|abort handler timed out|Link (Up|Down) Event|digest error|io timeout|DID_TIME_OUT/))
             text = substr(text, 1, RSTART + RLENGTH - 1)
 
         # iscsiadm names the portal and the reason in two lines, which must stay together
         is_pair = text ~ /^(Could not login|initiator reported)/
-        minutes = text ~ /^(qla2xxx|lpfc|scsi host)|[Ll]ink |Power-on|timing out|DID_TIME|Failing path|(handler|checker) timed out|([0-9]:?|io) timeout|digest|error .10(14|15|21)/ ? 64 : 0
+        minutes = text ~ /^(qla2xxx|lpfc|scsi host)|[Ll]ink |Power-on|timing out|task abort|DID_TIME|Failing path|(handler|checker) timed out|([0-9]:?|io) timeout|digest|error .10(14|15|21)/ ? 64 : 0
         is_repeat = !is_pair && text in run && first[run[text]] - time < 900
         if (is_repeat && runs[text] < minutes) is_repeat = int(first[run[text]] / 60) == int(time / 60)
         if (is_repeat) { first[run[text]] = time; count[run[text]]++; next }

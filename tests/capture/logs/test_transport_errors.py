@@ -14,6 +14,7 @@ from tests.capture.logs.journals import BOOTED, NOW, condensed
 
 DROPPED = "qla2xxx [0000:5e:00.0]-301d:7: Dropped frame(s) detected (0x200 of 0x8000 bytes)."
 ABORT = "qla2xxx [0000:5e:00.1]-801c:8: Abort command issued nexus=8:0:1 -- 2002."
+SAS_ABORT = "sd 7:0:0:1: attempting task abort!scmd(0x00000000e6e7404d), outstanding for 30424 ms & timeout 30000 ms"
 LOOP_DOWN = "qla2xxx [0000:5e:00.1]-500b:8: LOOP DOWN detected (2 3 0 0)."
 LPFC = "lpfc 0000:5e:00.{0}: {0}:{1}"
 FAILING, REINSTATING = (
@@ -54,6 +55,7 @@ def pasted(messages, host="n1"):
             every(90, "sd 7:0:0:1: tag#12 FAILED Result: hostbyte=DID_TIME_OUT cmd_age=30s", minutes=9),
             "out at n1 host7",
         ),
+        (every(70, SAS_ABORT, minutes=25), "Commands keep timing out at n1 host7"),
         (every(150, LOOP_DOWN, minutes=15), "The link keeps going down at n1 host8"),
         (every(60, RESET.format(1), minutes=8), "LUNs keep reporting resets at n1 host7"),
     ],
@@ -88,6 +90,7 @@ QUIET = {
     "a fault that has ended": every(10, DROPPED, minutes=50, until=1000),
     "one error after a fault that has ended": [*every(10, DROPPED, minutes=20, until=1100), (5, DROPPED)],
     "a local disk": every(30, "sd 0:2:0:0: [sda] tag#3 timing out command, waited 180s", minutes=20),
+    "aborts of a local disk": every(70, SAS_ABORT.replace("7:0:0:1", "0:2:0:0"), minutes=25),
     "the adapter of a tape": every(30, DROPPED.replace(":7:", ":11:"), minutes=20),
     "another interface": every(30, "igb 0000:02:00.0 eno1: igb: eno1 NIC Link is Down", minutes=20),
 }
@@ -108,6 +111,20 @@ def test_ordinary_events_are_no_warning(story):
 def test_the_script_keeps_errors_of_nvme(message, kind, tmp_path):
     (event,) = script_log.read(condensed(tmp_path, [message.format(second) for second in range(180)])).events
     assert (event.kind, event.device, event.count, len(minutes_of(event))) == (kind, "nvme1", 180, 3)
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        "sd 7:0:0:1: attempting task abort!scmd({0:#x}), outstanding for 30{0} ms & timeout 30000 ms",
+        "qla2xxx [0000:5e:00.0]-8009:7: DEVICE RESET ISSUED nexus=7:0:1 cmd={:x}.",
+    ],
+)
+def test_the_script_keeps_each_minute_of_aborts_and_resets(message, tmp_path):
+    printed = condensed(tmp_path, [message.format(second) for second in range(180)])
+    (event,) = script_log.read(printed).events
+    assert (event.kind, event.device, event.count) == ("command-timeout", "7:0:0:1", 180)
+    assert len([line for line in printed.splitlines() if line.startswith("kernel")]) == 3
 
 
 def test_errors_at_the_end_of_a_log_without_a_date_may_have_ended():

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from pathfleet.core.logs.binding import device_number
 from pathfleet.core.logs.clock import period_text
 from pathfleet.core.logs.hints import kind_or_hint, rank_with_hints
-from pathfleet.core.logs.kinds import PCI_FUNCTION, RESET, STOPPED_SOMEWHERE, UNREAD_ERROR
+from pathfleet.core.logs.kinds import NO_HANDLER, PCI_FUNCTION, RESET, STOPPED_SOMEWHERE, UNREAD_ERROR
 from pathfleet.core.logs.lun_errors import KIND_OF_STATUS, is_unsupported, looks_like_medium_error
 from pathfleet.core.logs.reasons import LOGIN_REASONS, SET_RUNNING, has_set_offline, loops
 from pathfleet.core.logs.repeats import is_usual_reset
@@ -34,7 +34,7 @@ _LOSSES: Final = ("ping-timeout", "session-failed", "command-timeout", "path-fai
 #: These cause no other message.
 _WITHOUT_EFFECT: Final = (
     *("pool-nearly-full", "port-not-serving", "path-not-added", "size-mismatch", "login-failed", RESET),
-    *(STOPPED_SOMEWHERE, UNREAD_ERROR),
+    *(STOPPED_SOMEWHERE, UNREAD_ERROR, NO_HANDLER),
 )
 #: These need their step even after the reason is repaired.
 _LASTING: Final = ("controller-removed", "queueing-ended", STOPPED_SOMEWHERE, "task-hung", UNREAD_ERROR)
@@ -50,6 +50,7 @@ _SAID_BETTER_BY: Final = {
         "module-missing",
     ),
     "login-rejected": ("chap-rejected", "initiator-rejected"),
+    "path-not-added": (NO_HANDLER,),
     "request-refused": ("request-failed",),
     "write-lost": ("request-failed",),
 }

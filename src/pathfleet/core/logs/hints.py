@@ -253,7 +253,7 @@ _SYMPTOMS: Final = (
         pasted=(
             rf"{PATH}(?:alua not supported|couldn't get (?:target port group|asymmetric access state))",
             rf"{SCSI}(?:alua: [rs]tpg failed|\w+: Attach failed|(?:Read Capacity|READ CAPACITY)(?:\(\d+\))? failed)",
-            rf"{_TABLE}error attaching hardware handler|{NVME}(?:Failed to get ANA log|ANATT timeout)",
+            rf"{NVME}(?:Failed to get ANA log|ANATT timeout)",
         ),
     ),
     Kind(

@@ -29,6 +29,7 @@ RESERVED: Final = "reservation-conflict"
 UNMAPPED: Final = "lun-unmapped"
 RESET: Final = "device-reset"
 NOT_SERVING: Final = "port-not-serving"
+NO_HANDLER: Final = "handler-not-attached"
 UNREAD_ERROR: Final = "unread-error"
 #: The code of a timeout after which the kernel has set the disk offline.
 OFFLINED: Final = "Device offlined"
@@ -419,6 +420,15 @@ KINDS: Final = (
         daemon=(rf"{MAP}failed to add new path (?P<device>\w+), device size mismatch",),
     ),
     Kind(
+        NO_HANDLER,
+        "reason",
+        "the kernel cannot attach the hardware handler of a map",
+        "Compare `hardware_handler` in `multipath -t` with the host mode on the array, such as ALUA or RDAC, and check "
+        "that the kernel has its module, such as scsi_dh_alua. Then run `multipathd reconfigure`.",
+        kernel=(r"device-mapper: table: \d+:\d+: multipath: error attaching hardware handler",),
+        action="compare the hardware handler with the array's host mode",
+    ),
+    Kind(
         "path-not-added",
         "reason",
         "a disk cannot be added to a map",
@@ -514,7 +524,8 @@ KINDS: Final = (
         kernel=(
             rf"{SCSI}(?:timing out command|(?P<code>{OFFLINED}) - not ready after error recovery)",
             rf"{SCSI}FAILED Result: hostbyte=DID_TIME_OUT",
-            rf"{QLOGIC}Abort command issued(?: nexus=(?P<nexus>\d+:\d+:\d+))?",
+            rf"{SCSI}attempting task abort!",
+            rf"{QLOGIC}(?:Abort command issued|(?:DEVICE|TARGET) RESET ISSUED)(?: nexus=(?P<nexus>\d+:\d+:\d+))?",
             rf"{EMULEX}(?:07[12]3 SCSI layer issued (?:Device|Target) Reset|0748 abort handler timed out)",
             rf"{_FNIC}TIMEOUT",
             rf"{_CONNECTION}detected conn error \(1021\)",

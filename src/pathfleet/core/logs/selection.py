@@ -9,13 +9,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.logs.kinds import OFFLINED, RESET, kind_of, rank
+from pathfleet.core.logs.kinds import NO_HANDLER, OFFLINED, RESET, kind_of, rank
 from pathfleet.core.logs.repeats import repeats, with_minutes
 from pathfleet.core.report.log_events import COUNT_LIMIT, KEPT_SECONDS, Event
 
 _LOGIN_FAULTS: Final = kind_of(Event("logged-in")).ends
 #: These are about the SAN, even if nothing tells which part.
-_WITHOUT_DEVICE: Final = *_LOGIN_FAULTS, "nvme-host-id-conflict", "request-too-large"
+_WITHOUT_DEVICE: Final = *_LOGIN_FAULTS, "nvme-host-id-conflict", "request-too-large", NO_HANDLER
 #: A failover causes these on every path or LUN, whose state is in the report.
 IN_REPORT: Final = (
     "path-reinstated",

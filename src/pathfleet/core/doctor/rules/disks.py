@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -16,8 +16,10 @@ from pathfleet.core.doctor.findings import PARTS, RETIRING, Examined, Match, lis
 from pathfleet.core.doctor.problems.distribution import may_have_mpathconf, remove_nompath
 from pathfleet.core.facts.disks import Account, Disks
 from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.logs.kinds import NO_HANDLER, as_evidence, kind_of
 from pathfleet.core.maps.health import Flag
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report.log_events import Event
 from pathfleet.core.text.remedy import step, verbatim, worded
 from pathfleet.core.text.words import count
 
@@ -143,8 +145,19 @@ def _by_reason(examined: Examined, match: Match) -> Match:
     match = replace(match, is_repeated=all((node, match.subject) in examined.lost_maps for node in match.nodes))
     if match.key not in REMEDIES:
         return match
+    if REMEDIES[match.key] is _ADD and (event := _handler_failure(examined, match.nodes)):
+        kind = kind_of(event)
+        evidence = (as_evidence(match.nodes[0], event),)
+        return replace(match, action=kind.action, steps=(step(kind.step),), events=evidence)
     action, remedy = _remedy_for(match.key, examined.distribution(match.nodes), is_managed=examined.is_managed)
     return replace(match, action=action, steps=(step(remedy),))
+
+
+def _handler_failure(examined: Examined, nodes: Sequence[str]) -> Event | None:
+    """Return the message of the first node that it cannot attach a hardware handler. The kernel names no LUN in it."""
+    log = examined.logs.get(nodes[0]) if nodes else None
+    events = log.events if log else ()
+    return next((event for event in events if event.kind == NO_HANDLER and not event.is_former), None)
 
 
 def if_retiring(examined: Examined, match: Match) -> Match:
