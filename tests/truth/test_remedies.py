@@ -417,6 +417,16 @@ async def _queueing_lun(admin):
     await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n\tno-path-retry queue\n")
 
 
+@case("never-queues", "config set")
+async def _array_without_a_built_in_entry(_):
+    pass
+
+
+@case("default-outranked", "config set", san=site('vendor = "LIO-ORG"') + "[defaults]\nno_path_retry = 60")
+async def _default_below_a_built_in_entry(admin):
+    admin.choices |= {"KEYWORD": "no-path-retry", "VALUE": "60"}
+
+
 @case("config-not-applied", "config apply")
 async def _failed_rollout(admin):
     for host in admin.demo.san.nodes:

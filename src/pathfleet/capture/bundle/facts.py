@@ -132,11 +132,15 @@ def _sysctls(outputs: Mapping[str, Sequence[Output]]) -> dict[str, str]:
 
 
 def _queueing(facts: NodeFacts, capture: Capture) -> NodeFacts:
-    """Return facts in which the settings tell whether a map of a listing queues indefinitely. Its features do not."""
-    sure = {wwid for values, wwids in capture.settings if values.get("no_path_retry") == "queue" for wwid in wwids}
-    maps = (
-        replace(each, queues=each.wwid in sure) if each.wwid in capture.rounded else each for each in facts.maps or ()
-    )
+    """Return facts in which the settings tell how long a map of a listing queues I/O. Its features do not."""
+    settings = {wwid: values for values, wwids in capture.settings for wwid in wwids}
+    maps = []
+    for map_ in facts.maps or ():
+        values = settings.get(map_.wwid, {})
+        retry = values.get("no_path_retry")
+        lacks_retries = retry == "unset" and values.get("queue_if_no_path") == "off"
+        is_listing = map_.wwid in capture.rounded
+        maps.append(replace(map_, queues=retry == "queue", lacks_retries=lacks_retries) if is_listing else map_)
     return replace(facts, maps=facts.maps and tuple(maps))
 
 

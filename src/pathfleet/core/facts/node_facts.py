@@ -86,6 +86,8 @@ class MapFacts(Struct, frozen=True, gc=False, rename="kebab"):
     idle_paths: tuple[str, ...] = ()
     #: Its read-only paths, if another one is ready and writable.
     read_only_paths: tuple[str, ...] = ()
+    #: Without a path, it fails I/O at once, although no setting asks for that.
+    lacks_retries: bool = False
 
 
 class LvmDevice(Struct, frozen=True, rename="kebab"):

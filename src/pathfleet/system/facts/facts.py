@@ -183,6 +183,8 @@ def _listed(map_: Map, facts: Facts, device: MapDevice | None, shared: Container
     slaves = device.slaves if device else None
     model = map_.vendor, map_.product
     paths = _paths(map_)
+    # the kernel turns queueing off while a map is suspended
+    lacks_retries = map_.queueing == "-" and not queues and map_.dm_st != "suspend" and verdict.active > 0
     is_alone = len(paths) == 1 and model not in shared
     return MapFacts(
         map_.uuid,
@@ -196,6 +198,7 @@ def _listed(map_: Map, facts: Facts, device: MapDevice | None, shared: Container
         tuple(flag.value for flag in flags(verdict, facts)),
         queues,
         is_local=is_alone and is_local(facts.ports.get(paths[0].dev, Port()).transport, *model),
+        lacks_retries=lacks_retries,
     )
 
 

@@ -6,13 +6,20 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.config.language.effective import Model, Resolver, of_node
-from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
+from pathfleet.core.config.language.effective import Model, Resolver, merged, of_node, of_text
+from pathfleet.core.config.proxmox import DROP_INS
+from pathfleet.core.config.render import OUR_FILES
+from pathfleet.core.doctor.findings import ITEMS, Examined, Match, listed, on_node, rule
+from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.text.remedy import step
 
 _IF_MOVABLE = "If programs can move to another node, set a number of retries"
 _OF_ONE_LUN = f"{_IF_MOVABLE}: run `pathfleet config lun set WWID no-path-retry=30`."
 _RECHECK = "recheck_wwid"
+_IF_WANTED = "If a mirror or a cluster manager must see the loss at once, set `fail` instead."
+#: The keywords whose value a site chooses. For the others, such as `prio`, the built-in entry fits the array better.
+_POLICIES = ("no_path_retry", "failback", "path_selector", "fast_io_fail_tmo", "dev_loss_tmo")
 
 
 @rule(
@@ -43,6 +50,70 @@ def queues_for_ever(examined: Examined) -> Iterator[Match]:
     for wwid, nodes in found.items():
         common = "its map queues I/O indefinitely"
         yield Match("lun", wwid, f"{common} on {listed(nodes)}", tuple(nodes), common=common)
+
+
+@rule(
+    "never-queues",
+    "info",
+    "No setting and no built-in entry gives the LUN a `no_path_retry`. If all paths fail for a few seconds, as in a "
+    "failover of the array, I/O fails at once and file systems stop.",
+    f"Run `pathfleet config set no-path-retry=30`. {_IF_WANTED}",
+    title="I/O to {luns} fails at once without paths",
+    action="set a number of retries",
+    is_advice=True,
+    is_local=True,
+    needs=("maps",),
+    without_agent="Add `no_path_retry 30` to the section `defaults` of /etc/multipath.conf, and run `multipathd "
+    f"reconfigure`. {_IF_WANTED}",
+)
+def never_queues(examined: Examined) -> Iterator[Match]:
+    nodes_by_lun: dict[str, list[str]] = {}
+    for node, facts in examined.facts.items():
+        for map_ in facts.maps or ():
+            if map_.lacks_retries and not map_.is_local:
+                nodes_by_lun.setdefault(map_.wwid, []).append(node)
+    for wwid, nodes in nodes_by_lun.items():
+        common = "no_path_retry is not set"
+        yield Match("lun", wwid, f"{common} on {listed(nodes)}", tuple(nodes), common=common)
+
+
+@rule(
+    "default-outranked",
+    "info",
+    "A line in the section `defaults` of a local file has no effect on any map, because the built-in entry of the "
+    "array outranks it.",
+    "If the built-in value suits you, remove the line on NODE. Otherwise run `pathfleet config set --overrides "
+    "KEYWORD=VALUE`, because the section `overrides` outranks built-in entries.",
+    title="A setting in `defaults` has no effect on {nodes}",
+    action="move it to `overrides`, or remove it",
+    groups=(ITEMS,),
+    is_advice=True,
+    is_local=True,
+    needs=("maps", "files", "effective"),
+    without_agent="If the built-in value suits you, remove the line on NODE. Otherwise move it to the section "
+    "`overrides`, which outranks built-in entries, and run `multipathd reconfigure`.",
+)
+def default_outranked(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        if evidence := "; ".join(_outranked_defaults(facts)):
+            yield replace(on_node(node, evidence), key="nodes")
+
+
+def _outranked_defaults(facts: NodeFacts) -> Iterator[str]:
+    """Yield the evidence for each such line. One that some maps use is a fallback for their arrays."""
+    written = merged(file.text for file in facts.files)
+    local = merged(file.text for file in facts.files if not file.name.endswith((*OUR_FILES, *DROP_INS)))
+    loaded = of_text(facts.effective or "")
+    luns = {map_.wwid for map_ in facts.maps or () if not map_.is_local}
+    for keyword in _POLICIES:
+        default = "defaults", keyword
+        wanted = local.get(default)
+        is_set_elsewhere = any(key[-1] == keyword and key != default for key in written)
+        if wanted is None or wanted != loaded.get(default) or is_set_elsewhere:
+            continue
+        used = {values.get(keyword, wanted) for values, wwids in facts.settings if not luns.isdisjoint(wwids)}
+        if used and wanted not in used:
+            yield f"{keyword} is {shortened(wanted, 60)} in `defaults` but the maps use {' or '.join(sorted(used))}"
 
 
 @rule(
