@@ -261,7 +261,7 @@ def test_a_device_whose_type_cannot_be_read_does_not_count(node):
     ("file", "luns"),
     [
         ("/usr/share/pve-edk2-firmware/OVMF_CODE_4M.fd", {MAP}),
-        ("/tmp/104-ovmf.fd", {MAP}),  # noqa: S108
+        ("/tmp/104-ovmf.fd", {MAP}),
         ("/var/lib/libvirt/qemu/nvram/db_VARS.qcow2", {MAP}),
         ("/var/lib/vz/images/base.qcow2", {MAP, NAMESPACE}),
     ],
