@@ -143,7 +143,8 @@ def test_a_stopped_guest_of_proxmox_names_its_lun(tmp_path, key, lun, is_guests)
     ],
 )
 def test_a_stopped_guest_of_this_node_names_its_map(tmp_path, directory, disk, is_guests):
-    text = host(tmp_path, ON_LUN | {f"etc/pve/{directory}/100.conf": f"scsi0: {disk},size=8G\n"})
+    files = {"sys/block/dm-1/dm/name": "db", f"etc/pve/{directory}/100.conf": f"scsi0: {disk},size=8G\n"}
+    text = host(tmp_path, ON_LUN | files)
     assert ("guest-group-active" in found_in(audit_of(a=text))) == is_guests
     assert bool(live_facts(tmp_path).guest_groups) == is_guests
 
