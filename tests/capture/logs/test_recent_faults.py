@@ -70,6 +70,16 @@ def test_a_write_without_a_path_cites_the_unavailable_ports():
     assert [each.kind for each in problem.events] == ["port-not-serving", "request-failed"]
 
 
+@pytest.mark.parametrize(
+    ("features", "reason"),
+    [("0", "no path was left, and the map does not queue I/O"), ("1 queue_if_no_path", "no path was left")],
+)
+def test_a_write_without_a_path_names_the_outage_and_a_map_that_does_not_queue(features, reason):
+    log = journal(OUTAGE[0], f"kernel: {FAILED}", OUTAGE[1])
+    (problem,) = audit_of(n1=DATE + listing(UP, UP, features=features) + log).problems
+    assert problem.title == f"I/O to LUN db failed on n1, first at 2026-12-20 07:57 UTC: {reason}"
+
+
 def test_a_standby_port_is_no_reason_while_a_path_is_left():
     (problem,) = audit_of(n1=GOOD + journal(UNAVAILABLE, f"kernel: {FAILED}")).problems
     assert problem.title.endswith('the kernel reports "I/O error"')

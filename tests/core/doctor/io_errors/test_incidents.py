@@ -81,7 +81,7 @@ def test_an_unmapped_lun_and_its_lost_paths_are_one_incident():
 def test_the_alert_has_the_open_errors_with_the_newest_first():
     examined = cluster(BOTH, failure("logs", "write-protected", ago=2000))
     lost, full, warning = failed_io(examined)
-    assert lost.title == "Array primera: I/O to LUN gold in use failed on n0: VM gold"
+    assert lost.title == "Array primera: I/O to LUN gold failed on n0: VM gold"
     assert full.title.startswith("Array me5 is full: I/O failed on LUN bulk on n0 (VM bulk), first at ")
 
     for muted, described in (((), [lost, full]), ((lost,), [full]), ((full,), [lost]), ((lost, full), [warning])):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
@@ -385,6 +385,13 @@ def _names_no_user(failed: Iterable[NodeFailure], examined: Examined) -> bool:
     return examined.is_audit and users_in_short(failed) == UNKNOWN_USER[1]
 
 
+def _title(labels: Sequence[str], nodes: Iterable[str]) -> str:
+    """Return the title of an error. After the name of one LUN, the words "in use" would read as a part of it."""
+    if len(labels) == 1:
+        return f"I/O to LUN {listed(labels)} failed on {listed(nodes)}"
+    return io_failed.titled(labels, nodes)
+
+
 def _on_array(title: str, array: str) -> str:
     return f"Array {array}: {title}" if array else title
 
@@ -398,7 +405,7 @@ def _as_logged_error(
     match: Match, recent: Collection[NodeFailure], earlier: Collection[NodeFailure], array: str, examined: Examined
 ) -> Match:
     labels, when = _labels(recent, examined), _since(recent, examined.now)
-    title, users = io_failed.titled(labels, _nodes(recent)), f" ({users_in_short(recent)})"
+    title, users = _title(labels, _nodes(recent)), f" ({users_in_short(recent)})"
     if _names_no_user(recent, examined):
         title, users = f"I/O to {_luns_in_short(labels)} failed on {listed(_nodes(recent))}", ""
     title = _on_array(title, array)
@@ -434,7 +441,7 @@ def _as_error(
     times = sum(max(io.times for io in group.values()) for group in at_one_time(recent))
     how_often = f" {count(times, 'time')}" if times > 1 else ""
     labels = _labels(failed, examined)
-    where, title = listed(labels), _on_array(io_failed.titled(labels, recent), array)
+    where, title = listed(labels), _on_array(_title(labels, recent), array)
     # accepted LUNs stay listed, because a report does not show whether they failed again before the last failure
     if acknowledged_marks(examined.mutes) and not match.mute and 0 < len(last := _last_luns(recent)) < len(labels):
         where += f", most recently on {listed(map(examined.label, last))}"

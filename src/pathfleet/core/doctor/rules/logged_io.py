@@ -25,6 +25,8 @@ from pathfleet.core.logs.kinds import (
     meaning,
     rank,
 )
+from pathfleet.core.logs.lun_errors import LunError
+from pathfleet.core.report import examination
 from pathfleet.core.report.failed_io import FailedIo
 from pathfleet.core.report.log_events import Event, LogEvent
 from pathfleet.core.text.remedy import step, verbatim, worded
@@ -64,6 +66,7 @@ class _Reason(NamedTuple):
     lun: str
     event: Event
     newer: int
+    had_no_path: bool
 
 
 def explained(match: Match, failed: _Failures, examined: Examined) -> Match:
@@ -107,14 +110,19 @@ def _reasons(failed: _Failures) -> Iterator[_Reason]:
             answers = list(filter(is_answer, events))
             for event in answers or events[:1]:
                 newer = sum((answer.first or 0) > (event.first or 0) for answer in answers)
-                yield _Reason(node, lun, event, newer)
+                had_no_path = io.lost_paths and not answers and LunError(lun, event).fits_lost_paths
+                yield _Reason(node, lun, event, newer, had_no_path)
 
 
 def _phrases(reasons: Sequence[_Reason], examined: Examined, *, names_luns: bool, with_codes: bool) -> list[str]:
     labels: dict[str, set[str]] = {}
-    for _, lun, event, _ in reasons:
+    for node, lun, event, _, had_no_path in reasons:
         if event.kind == NOT_SERVING:
             text = "target ports were unavailable, and no path was left"
+        elif had_no_path and _never_queues(node, lun, examined):
+            text = "no path was left, and the map does not queue I/O"
+        elif had_no_path:
+            text = "no path was left"
         elif event.code and not is_answer(event):
             text = f'the kernel reports "{event.code} error"'
         elif with_codes or event.kind == "other-answer":
@@ -123,6 +131,12 @@ def _phrases(reasons: Sequence[_Reason], examined: Examined, *, names_luns: bool
             text = kind_of(event).meaning
         labels.setdefault(text, set()).add(examined.label(lun))
     return [f"{text} [{listed(sorted(luns))}]" if names_luns else text for text, luns in labels.items()]
+
+
+def _never_queues(node: str, wwid: str, examined: Examined) -> bool:
+    """Return whether a map is known to lack queueing while it has paths."""
+    nodes_by_settings = examined.answers(examination.SETTINGS).get(wwid, {})
+    return any(node in nodes for settings, nodes in nodes_by_settings.items() if "queue_if_no_path=off" in settings)
 
 
 def _action(event: Event, *, is_stopped: bool, is_suspended: bool) -> str:
@@ -139,7 +153,7 @@ def _repairs(reasons: Sequence[_Reason], examined: Examined, *, lost_paths: bool
     by_kind: dict[str, list[_Reason]] = {}
     for reason in reasons:
         by_kind.setdefault(reason.event.kind, []).append(reason)
-    for (node, lun, event, _), *others in by_kind.values():
+    for (node, lun, event, *_), *others in by_kind.values():
         if is_answer(event) or event.kind == NOT_SERVING:
             yield kind_of(event).step
         elif not lost_paths:
