@@ -36,7 +36,11 @@ from pathfleet.core.text.words import count
 from pathfleet.core.wire import wire
 
 _NO_PORT: Final = Port()
-_OF_MESSAGES: Final = {"wwid": rules.listing_wwid_differs, "file": rules.listing_config_fault}
+_OF_MESSAGES: Final = {
+    "wwid": rules.listing_wwid_differs,
+    "file": rules.listing_config_fault,
+    "size": rules.listing_map_too_small,
+}
 _REASONS: Final = {
     Daemon.NOT_RUNNING: "multipathd is not running",
     Daemon.NOT_INSTALLED: "multipathd is not installed",

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet.capture.bundle import boot
 from pathfleet.capture.bundle.model import Capture, Output, paths
-from pathfleet.capture.maps import subsystems
+from pathfleet.capture.maps import messages, subsystems
 from pathfleet.capture.sources.inputs import FILE
 from pathfleet.capture.sysfs import pools, volumes
 from pathfleet.capture.sysfs.tree import Tree
@@ -89,6 +89,8 @@ def of_outputs(
     if not is_script:
         facts = _of_listings(facts, capture, outputs, tree)
     capture = replace(capture, storages=boot.storages_of(capture.node, outputs))
+    small_maps = messages.small_maps((*outputs.get("maps", ()), *outputs.get("pvs", ())), capture.maps)
+    capture = replace(capture, messages=(*capture.messages, *small_maps))
     has_files = len(files) == len(texts) and bool(files or "etc" in outputs) and "unreadable" not in outputs
     is_unsure = "zpool" not in outputs and any(gap.kind == Unread.ZFS for gap in facts.unexamined)
     lacks = {

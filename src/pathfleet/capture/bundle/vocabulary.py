@@ -46,7 +46,7 @@ _STATES: Final = """
     normal marginal n/a on off rw ro standby unavailable transitioning active/optimized active/non-optimized
     lba-dependent numa round-robin queue-depth fc sas iscsi iser srp tcp rdma loop pcie local fcoe other default
     nvme-fc nvme-tcp nvme-rdma nvme-loop nvme-pcie automatic manual onboot masked masked-runtime enabled-runtime static
-    alias indirect linked linked-runtime generated transient bad wwid file hwhandler target subsysnqn portals
+    alias indirect linked linked-runtime generated transient bad wwid file size hwhandler target subsysnqn portals
     btrfs cephfs cifs dir esxi glusterfs iscsidirect lvm lvmthin multipath nfs nvmeof pbs rbd zfs zfspool
     configuration state-file ata usb virtio nompath multipath=off
 """

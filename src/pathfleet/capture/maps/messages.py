@@ -1,4 +1,4 @@
-"""The messages of `multipath` that name a fault. A capture keeps them in words of its own, which quote nothing."""
+"""The messages of `multipath` and LVM that name a fault. A capture keeps them in words of its own."""
 
 from __future__ import annotations
 
@@ -7,6 +7,8 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from pathfleet.capture.bundle.model import Output
+from pathfleet.core.maps.maps import Map
+from pathfleet.core.text.words import listed
 
 _LIMIT: Final = 20
 _LINE_LIMIT: Final = 400
@@ -21,6 +23,10 @@ _OTHER_LUN: Final = re.compile(
 _FAULT: Final = re.compile(
     r"invalid (?:keyword|value)|missing (?:value|closing quotes|'\{')|parsing (?:failed|error)|can't parse \w+"
     r"|unmatched '\}'|expecting '\{'"
+)
+#: LVM's lib/metadata/metadata.c
+_TOO_SMALL: Final = re.compile(
+    r"Device /dev/mapper/(\S+) has size of [0-9]+ sectors which is smaller than corresponding"
 )
 _FILE: Final = re.compile(r"/etc/multipath(?:\.conf|/conf\.d/[\w.+-]+\.conf)")
 
@@ -39,6 +45,13 @@ def faults(outputs: Iterable[Output]) -> tuple[tuple[str, str], ...]:
     """Return each other fault with its kind: `wwid` or `file`."""
     likely = (output for output in outputs if "line " in output.text or ": path " in output.text)
     return tuple(dict.fromkeys(fault for output in likely for fault in _faults(output)))[:_LIMIT]
+
+
+def small_maps(outputs: Iterable[Output], maps: Iterable[Map]) -> tuple[tuple[str, str], ...]:
+    """Return the fault of the kind `size` if LVM warns of any of these maps."""
+    warned = {name for output in outputs for name in _TOO_SMALL.findall(output.text)}
+    names = [map_.name for map_ in maps if map_.name in warned]
+    return (("size", f"smaller than its physical volume: {listed(names)}"),) if names else ()
 
 
 def _faults(output: Output) -> Iterator[tuple[str, str]]:

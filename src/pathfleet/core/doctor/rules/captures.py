@@ -8,12 +8,14 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.core.doctor import rescan
 from pathfleet.core.doctor.findings import RESCAN, USERS, Examined, Match, Rule, filled, listed, rule
 from pathfleet.core.doctor.problems.examined import Captured, LostPort, OftenFailed
 from pathfleet.core.doctor.problems.outputs import Concerned
 from pathfleet.core.doctor.rules import disks, logins
 from pathfleet.core.doctor.rules.current import broken_luns
 from pathfleet.core.logs.kinds import MOST_EVENTS, UNREAD_ERROR, as_evidence, kind_of
+from pathfleet.core.report.examination import Examination
 from pathfleet.core.report.fabric import connections_of, portal_of
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.notes import port_name
@@ -104,6 +106,8 @@ def _partly_read(match: Match, doubts: Mapping[str, tuple[str, str]]) -> Match:
 )
 def no_luns(examined: Examined) -> Iterator[Match]:
     if examined.captures is not None and examined.is_empty_audit:
+        if any(map(_uses_single_path, examined.results.values())):
+            return
         nodes = tuple(in_order(examined.captures))
         found = _on(nodes, "no capture has a map or a namespace", "No LUN was found", "cluster")
         for reason in (logins.session_without_disks, logins.nvme_without_namespace):
@@ -116,6 +120,11 @@ def no_luns(examined: Examined) -> Iterator[Match]:
         if bare := next(disks.disks_without_map.matches(examined), None):
             found = replace(found, title="No LUN has a map", seen=bare.seen, action=bare.action, remedy=bare.remedy)
         yield _with_unchecked_maps(examined) or found
+
+
+def _uses_single_path(result: Examination) -> bool:
+    """Return whether a node has a problem about a LUN that it uses without a map."""
+    return any(match.subject in result.bypassed and match.severity != "info" for match in result.matches)
 
 
 def _with_unchecked_maps(examined: Examined) -> Match | None:
@@ -179,6 +188,18 @@ listing_wwid_differs = Rule(
     title="multipath reports a path to another LUN on {nodes}",
     action="stop the guests and mounts that use the map",
     error_if="data-at-risk",
+)
+
+listing_map_too_small = Rule(
+    "listing-map-too-small",
+    "warning",
+    "LVM reports that a map is smaller than its physical volume. Usually the LUN has grown, and this node has missed "
+    "that. Volumes in the new space cannot be activated here.",
+    f"If the LUN grew on the array, run {rescan.PATHS_OF_MAP} and `multipathd resize map MAP` on NODE. If it shrank, "
+    "enlarge it again. Do not run `pvresize`, which would record the smaller size for all nodes.",
+    _in_listings,
+    title="LVM on {nodes} reports a map that is too small",
+    action="rescan the paths and resize the map",
 )
 
 listing_config_fault = Rule(

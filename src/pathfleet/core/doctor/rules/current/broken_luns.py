@@ -48,6 +48,11 @@ from pathfleet.core.text.words import plural
 _REASONS_SHOWN = 3
 _COMMANDS_SHOWN = 6
 _RETURNING = "The connections work again, and the paths are coming back. That can take two minutes."
+#: A WWID begins with its type, its format and the OUI of the array's vendor.
+_VENDOR_LENGTH = 8
+_PROBABLY_DELETED = (
+    "The LUN was probably deleted or unmapped on the array, because another LUN of that vendor has all its paths."
+)
 MAKE_WRITABLE = f"On NODE, run {rescan.PATHS_OF_MAP} and `multipathd reload map MAP`."
 _FIND_LUN = "Check that the array maps the LUN to NODE. Then run `pathfleet storage rescan`."
 
@@ -217,6 +222,36 @@ def _if_passing_check(examined: Examined, match: Match) -> Match:
     return replace(match, action=CHECK_POOL, steps=(step(PASSES_CHECK),))
 
 
+def _if_probably_deleted(examined: Examined, match: Match) -> Match:
+    """Return failed LUNs with a look at their mapping first, if they have no disks while their array seems to work."""
+    if match.remedy or not all(
+        _is_probably_deleted(examined.columns.get(cell.node), cell.wwid) for cell in match.broken
+    ):
+        return match
+    if examined.is_audit:
+        removal = (step("If so, stop what uses it, and flush its map with `multipath -f MAP` on NODE."),)
+    else:
+        removal = if_gone(((cell.wwid, cell.node) for cell in match.broken), examined)
+    steps = (step(_PROBABLY_DELETED), *removal, step("Otherwise check the ports, cables and switches to its array."))
+    return replace(match, action="check for deleted or unmapped LUNs", steps=steps)
+
+
+def _is_probably_deleted(column: Column | None, wwid: str) -> bool:
+    """Return whether a map has no path at all, while a LUN of the same vendor has all its paths."""
+    if column is None or wwid not in column.maps or column.maps[wwid].paths_total or wwid in column.nvme.maps:
+        return False
+    vendor = wwid[:_VENDOR_LENGTH]
+    siblings = (map_ for other, map_ in column.maps.items() if other.startswith(vendor))
+    return any(0 < map_.paths_active == map_.paths_total for map_ in siblings)
+
+
+def _adjust_failed(examined: Examined, match: Match) -> Match:
+    """Return failed LUNs with the first step that their paths and the logs point to."""
+    match = _if_passing_check(examined, match)
+    match = _if_probably_deleted(examined, match)
+    return _if_logged(luns_failed, examined, match)
+
+
 def _if_logged(rule: Rule, examined: Examined, match: Match) -> Match:
     """Return failed paths with the reasons in the logs of an audit. Agents give these to the causes."""
     from pathfleet.core.doctor import logged_reasons  # noqa: PLC0415 - `status` loads the rules only to print
@@ -233,7 +268,7 @@ luns_failed: Rule = _lun_rule(
     may_retire=True,
     title="{luns} {have} no working path on {nodes}",
     action="check ports, cables and array",
-    adjust=lambda examined, match: _if_logged(luns_failed, examined, _if_passing_check(examined, match)),
+    adjust=_adjust_failed,
     groups=(PATHS, PROXMOX, TOGETHER),
     for_nvme="Run `pathfleet status NODE --all` to see the controllers and ANA states. Check network and array.",
     without_agent="On NODE, check the ports, cables and switches that the failed paths share, and the array. If the "
