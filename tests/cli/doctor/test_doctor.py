@@ -42,7 +42,8 @@ class Node:
         (directory / "sys/block").mkdir(parents=True)
 
     def daemon(self, *paths: object) -> FakeDaemon:
-        daemon = FakeDaemon(str(self.directory / "multipathd"), reply(map_(LUN, group(*(paths or PATHS)))))  # type: ignore[arg-type]
+        lun = map_(LUN, group(*(paths or PATHS)), queueing="12 chk")  # type: ignore[arg-type]
+        daemon = FakeDaemon(str(self.directory / "multipathd"), reply(lun))
         daemon.replies["show config local"] = b"defaults {\n}\n"
         return daemon
 

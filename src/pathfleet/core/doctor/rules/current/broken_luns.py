@@ -229,7 +229,7 @@ def _if_probably_deleted(examined: Examined, match: Match) -> Match:
     ):
         return match
     if examined.is_audit:
-        removal = (step("If so, stop what uses it, and flush its map with `multipath -f MAP` on NODE."),)
+        removal: Steps = (step("If so, stop what uses it, and flush its map with `multipath -f MAP` on NODE."),)
     else:
         removal = if_gone(((cell.wwid, cell.node) for cell in match.broken), examined)
     steps = (step(_PROBABLY_DELETED), *removal, step("Otherwise check the ports, cables and switches to its array."))
