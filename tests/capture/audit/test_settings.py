@@ -32,8 +32,14 @@ def script_output(root, *, queueing, file="", config="", vendors=("ACME",), **fi
 
 @pytest.mark.parametrize(
     ("queueing", "fields", "is_advised"),
-    [("-", {}, True), ("off", {}, False), ("12 chk", {}, False), ("-", {"features": "1 queue_if_no_path"}, False)],
-    ids=["not set", "fail", "a number", "the feature"],
+    [
+        ("-", {}, True),
+        ("off", {}, False),
+        ("12 chk", {}, False),
+        ("-", {"features": "1 queue_if_no_path"}, False),
+        ("-", {"features": ""}, False),
+    ],
+    ids=["not set", "fail", "a number", "the feature", "unknown"],
 )
 def test_a_map_without_no_path_retry_is_advice(tmp_path, queueing, fields, is_advised):
     seen = advice(script_output(tmp_path, queueing=queueing, **fields), "never-queues")

@@ -184,7 +184,8 @@ def _listed(map_: Map, facts: Facts, device: MapDevice | None, shared: Container
     model = map_.vendor, map_.product
     paths = _paths(map_)
     # the kernel turns queueing off while a map is suspended
-    lacks_retries = map_.queueing == "-" and not queues and map_.dm_st != "suspend" and verdict.active > 0
+    shows_queueing = map_.features != "" and map_.dm_st != "suspend" and verdict.active > 0
+    lacks_retries = shows_queueing and map_.queueing == "-" and not queues
     is_alone = len(paths) == 1 and model not in shared
     return MapFacts(
         map_.uuid,
