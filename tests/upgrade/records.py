@@ -30,6 +30,15 @@ def read(file):
     return json.loads(file.read_bytes())
 
 
+def decoded_values(data):
+    """Return what the release decoded from the values of each node, without the encoded values themselves."""
+    nodes = read(data / "shown.json")["published"]
+    for published in nodes.values():
+        del published["values"]
+        (published["nvme"] or {}).pop("values", None)
+    return nodes
+
+
 def assert_whole(now, before):
     """Fail unless `now` has all values of the JSON document `before`. It can have more fields."""
 

@@ -14,6 +14,7 @@ from pathfleet.cli.config.apply import follower_of
 from pathfleet.cluster.view import live
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.config.rollout import applied, stages
+from pathfleet.core.doctor.problems.outputs import OUTDATED
 from pathfleet.core.fabric.observation import Memory
 from pathfleet.core.history.changes import Query
 from pathfleet.core.history.faults import Wanted
@@ -26,7 +27,7 @@ from pathfleet.system.maps.dropins import Files
 from pathfleet.system.maps.wwids import Wwids
 from pathfleet.system.process.state_file import StateFile
 from tests.upgrade import session
-from tests.upgrade.records import RELEASES, assert_whole, read, unpacked
+from tests.upgrade.records import RELEASES, WITH_INTERFACE, assert_whole, read, unpacked
 
 #: Release 0.1 has no history, and remembers no maps or connections.
 after_the_first = pytest.mark.parametrize(
@@ -69,6 +70,21 @@ async def test_reports_give_the_same_matrix(data):
     for cell in (cell for lun in shown["status"]["luns"] for cell in lun["nodes"].values()):
         del cell["age"], cell["reason"]
     assert_whole(seen.document().luns, shown["status"]["luns"])
+
+
+@pytest.mark.parametrize(
+    ("data", "is_too_old"),
+    [pytest.param(release, release not in WITH_INTERFACE, id=release.name) for release in RELEASES],
+    indirect=["data"],
+)
+async def test_a_member_that_is_too_old_has_one_message_and_no_alert(data, is_too_old):
+    now = read(data / "shown.json")["time"]
+    async with open_store(f"sqlite://{data}/store/cluster.db", node="pve1") as store:
+        await store.alive()
+        status = (await live.look(store, wall_clock=lambda: now)).document()
+    too_old = [(problem.nodes, problem.is_monitored) for problem in status.problems if problem.code == OUTDATED]
+    assert too_old.count((("pve1",), False)) == is_too_old
+    assert not [gap for gap in status.unexamined if is_too_old and "pve1" in gap.nodes]
 
 
 def test_other_values_and_files_of_the_store_are_decoded_whole(data):

@@ -24,11 +24,12 @@ from pathfleet.core.report.fabric import FabricReport, Initiator
 from pathfleet.core.report.users import FileSystem
 from pathfleet.executor.config import leftovers
 from pathfleet.migrations import history as migration
+from pathfleet.migrations import reports
 from pathfleet.store import open_store
 from pathfleet.system.maps.dropins import Files
 from pathfleet.system.process.state_file import StateFile
 from tests.upgrade import troubles
-from tests.upgrade.records import RELEASES, assert_whole, read, unpacked
+from tests.upgrade.records import RELEASES, assert_whole, decoded_values, read, unpacked
 
 pytestmark = pytest.mark.xdist_group("later-troubles")
 RECORDED = {release.name: release for release in RELEASES if release.name not in ("0.1", "0.2", "0.3", "0.4", "0.5")}
@@ -65,8 +66,8 @@ async def test_logged_events_and_outages_without_the_store_stay(data):
 
 async def test_further_fields_of_reports_stay(data):
     async with open_store(f"sqlite://{data}/store/cluster.db", node="pve1") as store:
-        nodes = {node: published.read(values) for node, values in (await store.all_values()).items()}
-    assert_whole(nodes, read(data / "shown.json")["published"])
+        nodes = {node: published.read(reports.migrated(values)) for node, values in (await store.all_values()).items()}
+    assert_whole(nodes, decoded_values(data))
     assert nodes["pve1"].fabric.stalls
     assert nodes["pve1"].examination.traits.keys() >= {EMPTY, RETIRED}
     assert nodes["pve2"].fabric.intact

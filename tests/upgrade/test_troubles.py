@@ -23,11 +23,12 @@ from pathfleet.core.matrix import published
 from pathfleet.core.report import etcd
 from pathfleet.lab.fabric import san_file
 from pathfleet.migrations import history as migration
+from pathfleet.migrations import reports
 from pathfleet.store import open_store
 from pathfleet.system.maps.dropins import Files
 from pathfleet.system.process.state_file import StateFile
 from tests.upgrade import session, troubles
-from tests.upgrade.records import RELEASES, assert_whole, read, unpacked
+from tests.upgrade.records import RELEASES, assert_whole, decoded_values, read, unpacked
 
 RECORDED = [each for each in RELEASES if each.name not in ("0.1", "0.2", "0.3")]
 
@@ -50,8 +51,8 @@ def file_of_store(data, name):
 async def test_the_values_of_nodes_mean_what_they_meant(data):
     async with open_store(f"sqlite://{data}/store/cluster.db", node="pve1") as store:
         values = await store.all_values()
-    found = {node: published.read(of) for node, of in values.items()}
-    assert_whole(found, read(data / "shown.json")["published"])
+    found = {node: published.read(reports.migrated(of)) for node, of in values.items()}
+    assert_whole(found, decoded_values(data))
     first = found["pve1"]
     assert all((first.failed_io.users, first.users.users, first.nvme.report.maps, first.nvme.had.maps))
     assert all((first.examination.matches, first.examination.boot.faults))

@@ -30,7 +30,6 @@ class Cluster:
     def __init__(self, **disks: tuple[Disk, ...] | Exception) -> None:
         self.disks = disks
         self.memory = Memory(files={configuration.FILE: File(f"wwid: {ALLOWED}\n\talias db\n\n".encode(), "c1")})
-        self.releases = dict.fromkeys(disks, __version__)
         self.names: dict[str, dict[str, str]] = {}
 
     async def add(self, name: str, *, may_be_unseen: bool = False, **properties: str) -> Plan:
@@ -38,7 +37,7 @@ class Cluster:
         for each in self.disks:
             async with MemoryStore(each, self.memory) as store:
                 await store.alive()
-                said = {"multipathd": "running", "start": 0, "versions": {"pathfleet": self.releases[each]}}
+                said = {"multipathd": "running", "start": 0, "versions": {"pathfleet": __version__}}
                 await store.put(node.KEY, wire.stamp(said, now))
                 named = self.names.get(each, {})
                 await store.put(report.KEY, report.plain({wwid: MapReport("optimal", 2, 2) for wwid in named}, now))
@@ -75,16 +74,6 @@ async def test_a_node_that_does_not_respond_leaves_nodes_unset() -> None:
     plan = await Cluster(a=SEES, b=(), c=Unreachable("c hangs")).add(LUN)
     assert added(plan) == {}
     assert plan.warnings == ("the LUN is not limited to certain nodes, because node c did not respond: c hangs",)
-
-
-async def test_an_old_node_leaves_nodes_unset() -> None:
-    cluster = Cluster(a=SEES, b=())
-    cluster.releases["b"] = "0.1.0"
-    plan = await cluster.add(LUN)
-    assert added(plan) == {}
-    (warning,) = plan.warnings
-    assert warning.startswith("`nodes` is not set: ")
-    assert "b has 0.1.0" in warning
 
 
 async def test_given_nodes_stay() -> None:

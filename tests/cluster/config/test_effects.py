@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from typing import TypeVar
-from unittest.mock import AsyncMock
 
 import pytest
 
@@ -83,8 +82,7 @@ async def test_a_new_lun_names_the_nodes_whose_initramfs_lacks_it() -> None:
         assert seen.initramfs == ()
 
 
-async def test_a_node_that_a_lun_leaves_out_is_not_promised_a_map(monkeypatch) -> None:
-    monkeypatch.setattr("pathfleet.cluster.config.old_releases.why_unread", AsyncMock(return_value=None))
+async def test_a_node_that_a_lun_leaves_out_is_not_promised_a_map() -> None:
     async with store_of("a", "b") as store:
         text = configuration.add_wwid("", LUN, {"nodes": "a"})
         _, seen = await reviewed(Nodes({"a": maps(), "b": maps()}), text, store)

@@ -92,7 +92,7 @@ async def test_a_node_that_does_not_respond_is_examined_by_its_report(memory: Me
 
     found = await of_cluster(store, silent)
     assert codes(found) == ["luns-failed"]
-    assert found.unexamined == [Unexamined("facts that only the node has", "no agent responds", "b")]
+    assert found.unexamined == [Unexamined("facts that only the node has", "no agent responds", "b", kind="other")]
     assert found.examined == ["a"]
 
 
@@ -101,7 +101,9 @@ async def test_an_offline_node_is_not_examined(memory: Memory, store: MemoryStor
     await report_of(memory, "b", {WWID: MapReport("failed", 0, 0)}, alive=False)
     found = await of_cluster(store, ask)
     assert (codes(found), found.examined) == (["last-report-failed", "node-not-reporting"], ["a"])
-    assert found.unexamined == [Unexamined("the node", "the node is offline, or its agent does not run", "b")]
+    assert found.unexamined == [
+        Unexamined("the node", "the node is offline, or its agent does not run", "b", kind="offline")
+    ]
 
 
 async def test_a_node_cannot_report_facts_of_another_one(memory: Memory, store: MemoryStore) -> None:
@@ -289,7 +291,7 @@ async def test_without_a_store_a_node_is_examined_by_its_own_facts(store: Memory
     sick = now_facts("a", maps=(map_(paths_active=1, paths_total=1),))
     found = await diagnosis.of_node(None, sick, time.time(), store_trouble="no quorum")
     assert codes(found) == ["store-unavailable", "single-path"]
-    assert found.unexamined == [Unexamined("the cluster configuration", "no quorum")]
+    assert found.unexamined == [Unexamined("the cluster configuration", "no quorum", kind="other")]
     store.faults["read"] = StoreUnavailable("gone")
     lost = await diagnosis.of_node(store, sick, time.time())
     assert codes(lost) == ["store-unavailable", "single-path"]

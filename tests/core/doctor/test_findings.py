@@ -25,7 +25,7 @@ from pathfleet.core.facts.node_facts import (
     NodeFacts,
     without_keys,
 )
-from pathfleet.core.matrix.column import UNACCEPTED, Published, judge, read
+from pathfleet.core.matrix.column import Published, judge, read
 from pathfleet.core.matrix.expectation import expectations
 from pathfleet.core.matrix.published import CUT
 from pathfleet.core.report import proxmox
@@ -112,7 +112,13 @@ def test_a_node_with_too_many_flags_for_one_value_is_no_finding_about_its_releas
 
 
 def test_a_node_whose_reports_do_not_reach_the_store_is_no_finding_about_its_release() -> None:
-    assert found(healthy(columns={"a": column(trouble=UNACCEPTED)}, facts={}), "report-unreadable") == []
+    assert (
+        found(
+            healthy(columns={"a": column(trouble="rejected", trouble_kind="unaccepted")}, facts={}),
+            "report-unreadable",
+        )
+        == []
+    )
 
 
 def test_an_offline_node_keeps_its_last_error_and_has_no_other_findings() -> None:

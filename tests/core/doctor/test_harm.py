@@ -11,7 +11,6 @@ from pathfleet.core.doctor.harm import harm
 from pathfleet.core.doctor.impacts import impacts
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.doctor.problems.examined import Noticed
-from pathfleet.core.doctor.problems.older import without_users
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.causes.actions import action_of
 from pathfleet.core.fabric.model.naming import Names
@@ -19,7 +18,7 @@ from pathfleet.core.fabric.model.parts import KINDS
 from pathfleet.core.history.episodes import Episodes
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.published import Published
-from pathfleet.core.report.cause_users import AffectedUser, Blocked, UsedDisk, sentences
+from pathfleet.core.report.cause_users import AffectedUser, Blocked, UsedDisk
 from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, User, Users
 from tests.cli.documents import broken_switch, cell
 
@@ -96,12 +95,6 @@ def test_users_are_named_once_and_counted_if_many() -> None:
 def test_unknown_users_are_not_taken_for_none() -> None:
     (line,) = stated(problem("luns-failed", "a", "x"), users=Users(unseen=HIDEPID))
     assert line.endswith("; not all guests and mounts are known")
-
-
-@pytest.mark.parametrize("kind", [GUEST, GROUP])
-def test_evidence_can_be_had_without_users(kind: str) -> None:
-    users = [AffectedUser("a", kind, "data", "no-path"), AffectedUser("b", GUEST, "VM 1", "fewer-paths")]
-    assert without_users(" ".join(("One. Two.", *sentences(users))), users) == "One. Two."
 
 
 @pytest.mark.parametrize("state", ["down", "isolated", "unsteady"])

@@ -20,7 +20,7 @@ from pathfleet.errors import BadRequest, NotFound
 from tests.core.doctor.clusters import ON_A_PATH, cluster
 from tests.core.examined import NOW, OTHER, WWID, column, disk, facts, found, info, lvm, map_
 
-WITHOUT_ROOT = facts(lvm=None, wwids=None, unexamined=(Unexamined("LVM", "reading LVM requires root"),))
+WITHOUT_ROOT = facts(lvm=None, wwids=None, unexamined=(Unexamined("LVM", "reading LVM requires root", kind="lvm"),))
 
 
 def codes(found):
@@ -125,18 +125,14 @@ def test_what_has_no_room_is_listed_as_not_examined_and_errors_stay():
 def test_a_node_without_a_result_or_with_a_later_finding_is_not_fully_examined():
     later = Examination(VERSION, (LocalMatch("new-danger", "error", "node", "a", "seen"),))
     assert [each.what for each in unchecked(cluster(later))] == ["the problem new-danger"]
-    old, starting = column("a", info=replace(info(), versions=Versions("0.3.0"))), column("b")
+    old, starting = column("a", info=replace(info(), outdated=True)), column("b")
     reasons = {each.nodes: each.why for each in unchecked(Examined(NOW, {"a": old, "b": starting}))}
-    assert "upgrade" in reasons["a",]
-    assert "not finished" in reasons["b",]
+    assert reasons == {("b",): "the first examination has not finished"}
 
 
-@pytest.mark.parametrize(
-    ("release", "version", "holds"),
-    [("0.4.0", VERSION, True), ("0.3.0", VERSION, False), ("0.5.0", VERSION + 1, False)],
-)
-def test_the_value_holds_only_while_the_agent_writes_this_version(release, version, holds):
-    own = stamp(node.content(NodeInfo("running", 1, Versions(release))), NOW)
+@pytest.mark.parametrize(("version", "holds"), [(VERSION, True), (VERSION + 1, False)])
+def test_the_value_holds_only_while_the_agent_writes_this_version(version, holds):
+    own = stamp(node.content(NodeInfo("running", 1, Versions())), NOW)
     values = {
         node.KEY: own,
         examination.KEY: examination.encode(replace(local.examination(ON_A_PATH), version=version)),
@@ -180,16 +176,15 @@ def test_a_full_value_keeps_the_luns_whose_paths_reject_requests():
 
 
 @pytest.mark.parametrize(
-    ("release", "log", "uncounted", "reasons"),
+    ("log", "uncounted", "reasons"),
     [
-        ("0.6.0", None, (), []),
-        ("0.5.0", None, (), ["the agent is too old for it; upgrade pathfleet"]),
-        ("0.6.0", NodeLog(1, unread="it hangs"), ("paths",), ["it hangs"]),
-        ("0.6.0", NodeLog(1, unread="no executor", lacks_executor=True), (), ["no executor"]),
-        ("0.6.0", NodeLog(1, unread="no executor", lacks_executor=True), ("paths",), []),
+        (None, (), []),
+        (NodeLog(1, unread="it hangs"), ("paths",), ["it hangs"]),
+        (NodeLog(1, unread="no executor", lacks_executor=True), (), ["no executor"]),
+        (NodeLog(1, unread="no executor", lacks_executor=True), ("paths",), []),
     ],
 )
-def test_an_unread_journal_is_not_examined(release, log, uncounted, reasons):
-    node = column("a", info=replace(info(), versions=Versions(release)))
+def test_an_unread_journal_is_not_examined(log, uncounted, reasons):
+    node = column("a")
     published = replace(node.published, log=log, applied=None, examination=Examination(VERSION, uncounted=uncounted))
     assert [gap.why for gap in unchecked(Examined(NOW, {"a": replace(node, published=published)}))] == reasons

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from pathfleet.core.matrix import column
-from pathfleet.core.matrix.column import UNACCEPTED, Column, Published, WrongClock
+from pathfleet.core.matrix.column import Column, Published, WrongClock
 from pathfleet.core.report import report
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.fabric import Target
@@ -428,7 +428,10 @@ def test_why_the_luns_of_a_node_are_unknown(found, kind):
         pytest.param(host(report=MAP, nvme=NVME, online=False), "offline", ("eui.1", "w"), id="offline"),
         pytest.param(host(STOPPED, report=MAP, nvme=NVME), "stopped", ("eui.1", "w"), id="agent stopped"),
         pytest.param(
-            host(report=MAP, nvme=NVME, trouble=UNACCEPTED), "unaccepted", ("eui.1", "w"), id="store rejects reports"
+            host(report=MAP, nvme=NVME, trouble="rejected", trouble_kind="unaccepted"),
+            "unaccepted",
+            ("eui.1", "w"),
+            id="store rejects reports",
         ),
         pytest.param(host(report=MAP, nvme=NVME, trouble="invalid"), None, ("w",), id="invalid maps"),
         pytest.param(
@@ -478,7 +481,9 @@ def test_a_node_with_only_namespaces_needs_no_multipathd(found, is_nvme_only, mi
         pytest.param(host(HANGING), "not-responding", False, id="hangs"),
         pytest.param(host(HANGING, online=False), None, False, id="offline"),
         pytest.param(host(HANGING, online=None), None, True, id="no quorum"),
-        pytest.param(host(HANGING, trouble=UNACCEPTED), None, True, id="store rejects reports"),
+        pytest.param(
+            host(HANGING, trouble="rejected", trouble_kind="unaccepted"), None, True, id="store rejects reports"
+        ),
         pytest.param(host(agent("not-running", stopped=True, age=16)), None, False, id="agent stopped"),
         pytest.param(host(agent("not-running", age=600)), None, False, id="stale"),
         pytest.param(host(agent("not-running", age=600), clock=FAST_CLOCK), None, False, id="wrong clock"),
@@ -490,12 +495,6 @@ def test_multipathd_counts_as_broken_only_by_a_current_report(found, broken, is_
 
 def test_a_wrong_clock_is_not_blamed_on_other_nodes():
     assert not host(clock=FAST_CLOCK).is_clock_wrong
-
-
-def test_a_column_from_the_words_of_an_older_release_has_their_kinds():
-    words = "stale: the last report is more than 180 s old"
-    found = Column("n1", True, Published(MAP), doubt=words, namespaces_doubt=words)
-    assert (found.doubt_kind, found.namespaces_doubt_kind, found.unknown_luns) == ("stale", "stale", ("w",))
 
 
 def test_a_column_is_the_current_report_of_an_agent_by_default():

@@ -3,7 +3,6 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.matrix.column import UNACCEPTED
 from pathfleet.core.matrix.published import CUT, Published, read
 from pathfleet.core.report import examination, report, users
 from pathfleet.core.report.detail import MapDetail
@@ -111,7 +110,6 @@ def test_only_the_current_users_of_the_running_agent_count(values, names):
     ("release", "version", "found"),
     [
         pytest.param("0.4.0", 1, MISLED, id="current"),
-        pytest.param("0.3.9", 1, None, id="left by a downgrade"),
         pytest.param("0.6.0", 2, None, id="later form"),
     ],
 )
@@ -143,18 +141,15 @@ def test_invalid_namespaces_keep_the_last_valid_ones():
 
 def test_details_that_were_cut_are_no_invalid_value():
     found = read(WITH_NVME | maps() | details(cut=1) | {"pathfleet-nvme-detail": b"{"})
-    (invalid,) = found.invalid_values
+    (invalid,) = found.invalid
     assert found.warnings == (CUT, invalid)
-    assert Published(warnings=found.warnings).invalid_values == (invalid,)
 
 
 @pytest.mark.parametrize(
     ("published", "kind"),
     [
-        pytest.param(Published(trouble=UNACCEPTED), "unaccepted", id="words of an older release"),
         pytest.param(Published(trouble="invalid"), "error", id="other words"),
         pytest.param(Published(trouble="full", trouble_kind="unaccepted"), "unaccepted", id="the kind counts"),
-        pytest.param(Published(trouble=UNACCEPTED, trouble_kind="error"), "error", id="the words do not count"),
     ],
 )
 def test_trouble_is_an_error_unless_the_store_rejects_reports(published, kind):

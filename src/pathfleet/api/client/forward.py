@@ -19,7 +19,7 @@ from pathfleet.api.client.client import Failure
 from pathfleet.api.client.exchange import Agent
 from pathfleet.cluster.store.tokens import Role, digest, secret_for
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.report.node import PublishedNodeInfo, is_first_release
+from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.text import typed_names
 from pathfleet.errors import Malformed, NotFound, PathfleetError, Unreachable
 from pathfleet.settings import Endpoint
@@ -163,10 +163,6 @@ class Peers:
             raise Unreachable(f"node {node} does not run pathfleet; install it there, or start pathfleet-agent")
         if not info.api:
             raise Unreachable(f"node {node} has published no API address; check the setting api-listen there")
-        if is_first_release(info):
-            raise Unreachable(
-                f"node {node} has pathfleet {info.versions.pathfleet}, which is too old for this request: upgrade it"
-            )
         return trusted(node, info, info.api)
 
 

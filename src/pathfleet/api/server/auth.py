@@ -13,15 +13,13 @@ from urllib.parse import unquote
 
 from starlette.requests import Request
 
-from pathfleet.__about__ import __version__
 from pathfleet.api.client.forward import CLIENT_HEADER, ROLE_HEADER
 from pathfleet.api.server.node_proof import Proofs
 from pathfleet.api.server.session import CSRF_HEADER, Sessions, proven
 from pathfleet.api.server.tickets import TICKET_HEADER, Tickets
 from pathfleet.cluster.store.tokens import NODE, USER, Access, Principal, Role, digest
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.report.node import is_first_release
-from pathfleet.errors import Forbidden, StoreUnavailable, TooMany, Unauthorized, Unreachable
+from pathfleet.errors import Forbidden, StoreUnavailable, TooMany, Unauthorized
 
 log = logging.getLogger(__name__)
 
@@ -133,18 +131,13 @@ class Authenticator:
     async def _node(self, name: str, secret: str) -> Principal | None:
         """Return the node that sent a secret, or None if it published another hash for this node.
 
-        A node can read, and forwards requests with the role of its client. Raises Unreachable for an older release.
+        A node can read, and forwards requests with the role of its client.
         """
         if self._proofs:
             info = await self._proofs.holders.info(name)
         else:
             column = self._columns().get(name)
             info = column.published.info if column is not None else None
-        if info is not None and is_first_release(info):
-            raise Unreachable(
-                f"node {self._this_node} has pathfleet {__version__}, which accepts no requests from releases before"
-                f" 0.2: upgrade pathfleet on node {name}"
-            )
         expected = info.api_token_hashes.get(self._this_node, "") if info is not None else ""
         same = hmac.compare_digest(digest(secret).encode(), expected.encode())
         if not same and info is not None and self._proofs:

@@ -22,8 +22,7 @@ from pathfleet.capture.maps import messages
 from pathfleet.capture.maps.subsystems import WHOLE
 from pathfleet.capture.sysfs.volumes import UNNAMED
 from pathfleet.core.config.reservations import HIDDEN
-from pathfleet.core.doctor.problems import older
-from pathfleet.core.facts.boot.facts import PARTS, ip_of
+from pathfleet.core.facts.boot.facts import ip_of, part_of
 from pathfleet.core.maps.maps import known
 from pathfleet.core.maps.nvme import is_namespace
 from pathfleet.system.fabric.ports import ip_address, pci_function
@@ -80,7 +79,7 @@ _ROWS: Final[Mapping[_Rule, str]] = {
     ("_wwid", "group"): "unlisted activated",
     ("user", "_word"): "obstacles",
     ("_wwid", "pv"): "physical_volumes",
-    ("_part", "_why_unread"): "BootFacts.unread",
+    ("_part", "_reason"): "BootFacts.unread",
     ("_word", "_reason"): "Failover.unread",
     ("_word", "_message"): "messages",
     (("_word", "_setting"), "_wwid"): "settings",
@@ -161,12 +160,8 @@ class Anonymizer:
         line = re.match(r"line [0-9]{1,7}: |", text)
         return f"{line[0] if line else ''}reason {self._number('reason', text)} is left out, as it may have names"
 
-    def _why_unread(self, text: str) -> str:
-        """Replace a reason, but keep what bundles and readers of release 0.4 tell by its words."""
-        return "it is not understood" if older.is_unclear(text) else self._reason(text)
-
     def _part(self, text: str) -> str:
-        part = older.boot_part(text, PARTS)
+        part = part_of(text)
         return f"{self._name('word', text)} of {part}" if part != text else self._word(text)
 
     def _message(self, text: str) -> str:

@@ -111,7 +111,7 @@ def lacks_of(capture: Capture) -> set[str]:
         return {"boot"} if capture.luns else set()
     transports = {each.transport for each in facts.sessions}
     needs = {RECORDS: ISCSI in transports, ENTRIES: not transports.isdisjoint(NETWORKS[1:])}
-    unclear = _LACKING.keys() & facts.unclear_parts
+    unclear = _LACKING.keys() & set(facts.unclear or ())
     unread = (_LACKING.keys() & facts.unread) - unclear
     if units.PROXMOX in facts.owners and not capture.storages:
         unread |= {*needs}

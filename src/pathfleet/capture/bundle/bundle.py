@@ -21,6 +21,7 @@ from pathfleet.capture.bundle.model import CAPTURES_LIMIT, OBJECTS_LIMIT, SIZE_L
 from pathfleet.core.maps.maps import PathGroup
 from pathfleet.core.maps.nvme import NvmePath
 from pathfleet.errors import CannotTell, PathfleetError
+from pathfleet.migrations import bundles
 
 START: Final = b'{"pathfleet-bundle":'
 VERSION: Final = 1
@@ -76,7 +77,8 @@ def read(first: bytes, stream: io.BufferedIOBase) -> Iterator[Capture]:
             raise CannotTell(f"a bundle must have 1 to {CAPTURES_LIMIT} captures")
         for line in _checked(stream, head.captures):
             number += 1
-            yield _typed(msgspec.json.decode(line, type=Capture))
+            capture = _typed(msgspec.json.decode(line, type=Capture))
+            yield replace(capture, facts=capture.facts and bundles.migrated(capture.facts))
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise CannotTell(f"line {number}: the bundle is cut off or damaged: {error}") from error
 

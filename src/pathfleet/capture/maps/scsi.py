@@ -232,6 +232,7 @@ def _cause(capture: Capture, maps: list[Map], title: str, effect: str, remedy: s
         severity="warning" if works else "error",
         title=title,
         effect=effect,
+        evidence=effect,
         remedy=remedy,
         nodes=nodes,
         luns=luns,

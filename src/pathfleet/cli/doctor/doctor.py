@@ -30,6 +30,7 @@ from pathfleet.core.facts.node_facts import Unexamined
 from pathfleet.core.text import quantities, typed_names
 from pathfleet.core.view.view import Status
 from pathfleet.core.wire.cluster_size import SMALL
+from pathfleet.core.wire.reasons import Unread
 from pathfleet.errors import NotFound, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
@@ -219,7 +220,7 @@ async def _diagnosis(current: Settings, *, here: bool, fresh: bool = False) -> D
     if not here and (told := await Asker(current).unvouched("doctor", Diagnosis, LIMIT_SECONDS + 5.0)):
         return told  # the agent has the last state of the store
     found = await cluster_doctor.of_node(None, await facts(current.node), time.time(), store_trouble=trouble)
-    others = [] if here else [Unexamined("all other nodes", "the cluster store cannot be read")]
+    others = [] if here else [Unexamined("all other nodes", "the cluster store cannot be read", kind=Unread.OTHER)]
     return replace(found, unexamined=[*others, *found.unexamined])
 
 

@@ -77,7 +77,7 @@ def _unread(current: Settings, node: str | None) -> list[str]:
             return [f"{UNREAD_STATE}: {why}" for why in asyncio.run(_read_here(current))[1].unread_state]
         rows = {row.node: row for row in Client(current.api_socket_file).get(("nodes",), list[NodeRow])}
         if row := rows.get(typed_names.node(node or current.node, rows)):
-            return [*row.state_file_warnings]
+            return list(row.unread or ())
     return []
 
 

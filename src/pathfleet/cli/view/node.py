@@ -169,7 +169,7 @@ def _print(name: str, found: NodeAnswer, known: NodeKnown, *, paths: bool) -> No
     if found.answer is None:
         by_proxmox = found.node is not None and found.node.by_proxmox
         render.say("reported by Proxmox VE:" if by_proxmox else "last report of the node:")
-        _print_reported(found.reported or [], found.node)
+        _print_reported(found.reported or [])
         _print_failed(found.failed_connections or [], name, known.notes)
         return
     if is_brief and found.answer.answer == "maps":
@@ -181,7 +181,7 @@ def _print(name: str, found: NodeAnswer, known: NodeKnown, *, paths: bool) -> No
         render.put("")
         is_known = found.answer.answer in ("maps", "no-maps")
         render.say("expected on this node, but without a map:" if is_known else "expected on this node:")
-        _print_reported(found.reported, found.node)
+        _print_reported(found.reported)
     _print_paths(name, found.answer.maps, found.causes if is_brief else [], of_all=paths)
 
 
@@ -238,15 +238,15 @@ def _print_head(name: str, found: NodeAnswer) -> None:
         render.say(f"  {line}")
 
 
-def _why(row: ReportedMap, node: NodeRow | None) -> str:
+def _why(row: ReportedMap) -> str:
     """Return the reason of a missing or unknown LUN, without the reason of the node, which is printed above."""
     if row.state not in (State.UNKNOWN, State.MISSING):
         return ""
-    reason = row.reason_without(node.reason if node else None)
+    reason = row.reason if row.own_reason is None else row.own_reason
     return reason if row.since is None else f"{reason}; since {render.moment(row.since)}"
 
 
-def _print_reported(maps: list[ReportedMap], node: NodeRow | None) -> None:
+def _print_reported(maps: list[ReportedMap]) -> None:
     if not maps:
         render.print_line("no maps")
         return
@@ -259,7 +259,7 @@ def _print_reported(maps: list[ReportedMap], node: NodeRow | None) -> None:
             render.size(row.size),
             row.transport or "?",
             flags_cell((*row.flags, IO_ERRORS) if row.io_errors else row.flags),
-            _why(row, node),
+            _why(row),
         )
         for row in maps
     ]

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 
 from msgspec.structs import replace
 
-from pathfleet.cluster.config import config_files, old_releases
+from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.plan import Plan
 from pathfleet.cluster.storage import lun_list
 from pathfleet.cluster.storage.lun_list import Ask, LunsSeen
@@ -53,7 +53,7 @@ async def plan_addition(
                 refuse_label(typed, (await live.look(store)).labels)
             unseen.append(_unseen(seen, typed))
         elif "nodes" not in properties:
-            nodes, note = await _expected(store, seen, having)
+            nodes, note = _expected(seen, having)
             new[wwid] |= {"nodes": nodes} if nodes else {}
             notes.append(note)
     if not new:
@@ -96,7 +96,7 @@ def _unseen(seen: LunsSeen, name: str) -> str:
     )
 
 
-async def _expected(store: Store, seen: LunsSeen, having: list[str]) -> tuple[str | None, str | None]:
+def _expected(seen: LunsSeen, having: list[str]) -> tuple[str | None, str | None]:
     """Return the value of `nodes` for the LUN, or None to leave it unset, with a note for the admin."""
     if seen.silent:
         node, why = next(iter(seen.silent.items()))
@@ -104,9 +104,5 @@ async def _expected(store: Store, seen: LunsSeen, having: list[str]) -> tuple[st
         return None, f"the LUN is not limited to certain nodes, because node {node} did not respond: {why}{others}"
     if len(having) == len(seen.nodes):
         return None, None
-    try:
-        await old_releases.refuse_unread(store, ("nodes",))
-    except old_releases.Unread as error:
-        return None, f"`nodes` is not set: {error}"
     nodes = ",".join(having)
     return nodes, f"`nodes` is set to {nodes} because only these nodes see the LUN; each one expects it from now on"

@@ -12,7 +12,7 @@ from contextlib import AsyncExitStack
 
 from msgspec.structs import replace
 
-from pathfleet.cluster.config import namespaces, old_releases, rollout_state
+from pathfleet.cluster.config import namespaces, rollout_state
 from pathfleet.cluster.config.plan import Current, Edit, Plan, Published, examined
 from pathfleet.cluster.config.record import recorded
 from pathfleet.cluster.platform import proxmox
@@ -99,14 +99,7 @@ async def plan_files(store: Store, before: Current, files: Files, *, digest: str
 
 
 async def _examined(store: Store, before: Current, after: Current, *, strict: bool = False) -> Plan:
-    # Proxmox VE does not need pathfleet on the members
-    if not after.proxmox_configures and (
-        news := old_releases.news(after.configuration) - old_releases.news(before.configuration)
-    ):
-        await old_releases.refuse_unread(store, news)
-    await namespaces.refuse_properties(
-        store, before.configuration, after.configuration, by_proxmox=after.proxmox_configures
-    )
+    await namespaces.refuse_properties(store, before.configuration, after.configuration)
     planned = await asyncio.to_thread(examined, before, after, await published(store), strict=strict)
     return replace(planned, dangers=await _storages_losing_luns(store, before, after))
 

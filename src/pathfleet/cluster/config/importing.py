@@ -9,7 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster.client.node_tasks import Nodes, ask
-from pathfleet.cluster.config import config_files, old_releases
+from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.plan import Current, Plan
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view import live
@@ -60,8 +60,6 @@ async def plan(
     reports = (await config_files.published(store)).values()
     oldest, _ = releases(info.versions.multipath_tools or "" for info in reports if info)
     merged = merge.merge(_proposal(files, without, oldest), current.configuration, current.overrides)
-    if not current.proxmox_configures and (why := await old_releases.why_unread(store, "0.3")):
-        merged = merge.without(merged, old_releases.NEWEST, f"{why}, and import again")
     if current.proxmox_configures:
         merged = merge.for_proxmox(merged, current.configuration)
     if platform_of(store).may_configure_multipath:
@@ -85,11 +83,7 @@ async def _fitted(store: Store, nodes: Nodes | None, merged: proposal.Proposal, 
     changes = fit(new, examined, setups, is_final=False, guests=await platform_of(store).guests())
     wwids = {wwid: values for wwid, values in merged.wwids.items() if wwid not in changes.left_out}
     warnings = [*merged.warnings, *changes.warnings]
-    if changes.nodes and not current.proxmox_configures and (why := await old_releases.why_unread(store, "0.2")):
-        warnings.append(f"the LUNs that only some nodes see are left out, because they need `nodes`: {why}")
-        wwids = {wwid: values for wwid, values in wwids.items() if wwid not in changes.nodes}
-    else:
-        wwids |= {wwid: {**wwids[wwid], "nodes": names} for wwid, names in changes.nodes.items()}
+    wwids |= {wwid: {**wwids[wwid], "nodes": names} for wwid, names in changes.nodes.items()}
     if changes.doubt:
         warnings.append(f"{changes.doubt}, so the last report counts; check the entries and their `nodes` later")
     left = (

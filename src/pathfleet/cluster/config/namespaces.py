@@ -8,7 +8,6 @@ from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.maps.nvme import is_namespace
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.text.typed_names import in_order
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 
@@ -31,16 +30,7 @@ def _is_native(columns: list[Column], wwid: str) -> bool:
     return not is_mapped and any(wwid in each.nvme.maps or wwid in each.nvme.had for each in columns)
 
 
-async def refuse_unread(store: Store, wwid: str) -> None:
-    """Raise Refused if the release of a node would show an expected namespace as missing; StoreError."""
-    if old := [each.node for each in await _columns(store) if each.published.info and not each.published.info.nvme]:
-        raise Refused(
-            f"LUN {wwid} is an NVMe namespace, nothing was changed: pathfleet on {', '.join(in_order(old))} does not"
-            " read namespaces and would show it as missing; upgrade it there first"
-        )
-
-
-async def refuse_properties(store: Store, before: Configuration, after: Configuration, *, by_proxmox: bool) -> None:
+async def refuse_properties(store: Store, before: Configuration, after: Configuration) -> None:
     """Raise Refused for a new property of a namespace that has no meaning for it; StoreError."""
     for wwid, values in after.wwids.items():
         new = {name for name, _ in values.items() - before.wwids.get(wwid, {}).items()}
@@ -51,5 +41,3 @@ async def refuse_properties(store: Store, before: Configuration, after: Configur
                 f"cannot set {', '.join(useless)}, nothing was changed: LUN {wwid} is an NVMe namespace, whose paths"
                 " the kernel handles without multipathd; it can have only nodes and paths-expected"
             )
-        if "nodes" in new and not by_proxmox:
-            await refuse_unread(store, wwid)

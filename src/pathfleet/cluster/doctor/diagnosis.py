@@ -28,7 +28,6 @@ from pathfleet.core.doctor import mute_subjects, mutes, nodes_to_ask
 from pathfleet.core.doctor.diagnosis import Problem, in_turn, run, unread_messages
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match, Rule
 from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems import older_diagnosis
 from pathfleet.core.doctor.problems.assembly import id_of, joined, problem_of
 from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT
 from pathfleet.core.doctor.problems.outputs import Finding
@@ -44,6 +43,7 @@ from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.wire.reasons import Unread
 from pathfleet.core.wire.wire import REFRESH
 from pathfleet.errors import BadRequest, StoreError
+from pathfleet.migrations.store_files import migrated
 from pathfleet.store import Store, change_file
 from pathfleet.store.common.extras import extras
 
@@ -85,8 +85,11 @@ class Diagnosis(Struct, frozen=True, rename="kebab"):
     def findings_with_problems(self) -> list[tuple[Finding, Problem | None]]:
         """Return each finding with its problem, None if it has none."""
         by_id: dict[str | None, Problem] = {problem.id: problem for problem in self.problems}
-        ids = self.problem_ids or older_diagnosis.problem_ids(self.findings, self.problems)
-        return [(finding, by_id.get(problem_id)) for finding, problem_id in zip_longest(self.findings, ids) if finding]
+        return [
+            (finding, by_id.get(problem_id))
+            for finding, problem_id in zip_longest(self.findings, self.problem_ids)
+            if finding
+        ]
 
 
 async def of_cluster(
@@ -267,7 +270,7 @@ def _place(finding: Finding) -> tuple[object, ...]:
 async def muted(store: Store) -> tuple[Mute, ...]:
     """Return all mutes, with those that have ended. Raises Malformed, StoreError."""
     file = await store.read(mutes.FILE)
-    return mutes.decode(file.content if file else None)
+    return _decoded_mutes(file.content if file else None)
 
 
 async def mute(store: Store, new: Mute, now: int, consent: Consent) -> None:
@@ -299,7 +302,7 @@ async def change_mutes(store: Store, now: int, edit: Callable[[tuple[Mute, ...]]
     """Store the result of `edit` for the mutes that have not ended. Raises Unfit, Malformed, StoreError."""
 
     def change(content: bytes | None) -> bytes | None:
-        changed = [*edit(tuple(each for each in mutes.decode(content) if each.until > now))]
+        changed = [*edit(tuple(each for each in _decoded_mutes(content) if each.until > now))]
         if len(changed) > mutes.LIMIT:
             raise Unfit({"code": f"there are already {mutes.LIMIT} mutes; remove some with `pathfleet doctor unmute`"})
         return mutes.encode(changed)
@@ -344,3 +347,7 @@ async def unmute(store: Store, code: str, subject: str | None, consent: Consent)
     if consent.allows(plan):
         key = (mutes.mute_code(code), subject)
         await change_mutes(store, int(time.time()), lambda known: (each for each in known if each.key != key))
+
+
+def _decoded_mutes(content: bytes | None) -> tuple[Mute, ...]:
+    return mutes.decode(content and migrated(mutes.FILE, content))

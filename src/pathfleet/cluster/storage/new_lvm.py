@@ -240,9 +240,8 @@ async def _fitting(store: Store, new: NewLvm, digest: str | None) -> str:
         wwid = storagecfg.base_of(known, new.base)
         storages.refuse_elsewhere(new.name, known[below].nodes, new.node)
     storages.refuse_elsewhere(new.name, frozenset(new.nodes.split(",")) if new.nodes else None, new.node)
-    if await namespaces.is_native(store, wwid):
-        await namespaces.refuse_unread(store, wwid)
-    elif wwid not in (await config_files.read(store)).configuration.wwids:
+    is_native = await namespaces.is_native(store, wwid)
+    if not is_native and wwid not in (await config_files.read(store)).configuration.wwids:
         hint = await lun_list.hint(store, wwid)
         raise Refused(
             f"LUN {wwid} is not on the allowlist{hint}; if that is its WWID, add it with `pathfleet storage add lun"

@@ -9,7 +9,6 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.doctor.harm import ProblemImpact
-from pathfleet.core.doctor.problems import older
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules.failed_io import luns_with_errors
 from pathfleet.core.fabric.node_ports import NodePort, placed, reported_ports
@@ -35,10 +34,6 @@ class ReportedMap(Cell, frozen=True, kw_only=True, rename="kebab"):
     own_reason: str | None = None
     label: str | None = None
     io_errors: bool = False
-
-    def reason_without(self, node_reason: str | None) -> str:
-        """Return the reason of the LUN without that of its node."""
-        return older.own_reason(self.reason, node_reason) if self.own_reason is None else self.own_reason
 
 
 class NodeKnown(Struct, frozen=True, rename="kebab"):

@@ -27,6 +27,8 @@ from pathfleet.core.view.view import Change as ViewChange
 from pathfleet.core.view.view import Source, Status, Values, View
 from pathfleet.core.wire.losses import FILE as LOSSES_FILE
 from pathfleet.errors import PathfleetError, StoreError
+from pathfleet.migrations import reports
+from pathfleet.migrations.store_files import migrated as migrated_file
 from pathfleet.store import Change, File, Members, Store
 from pathfleet.store.common.extras import extras
 
@@ -223,7 +225,8 @@ class Live:
 
     async def read_files(self, names: Collection[str]) -> dict[str, bytes]:
         """Return those of these files that exist, or of which this node has a copy. Raises StoreError."""
-        return await self._with_copies(names, await extras(self._store).read_each(names))
+        stored = await self._with_copies(names, await extras(self._store).read_each(names))
+        return {name: migrated_file(name, content) for name, content in stored.items()}
 
     async def _with_copies(self, names: Collection[str], files: Mapping[str, File]) -> dict[str, bytes]:
         contents = {name: file.content for name, file in files.items()}
@@ -384,7 +387,7 @@ class Live:
 
     def _take(self, values: Values, *, whole: bool = False) -> list[str]:
         """Take the values of nodes. Return the nodes that are writing their reports, as `View.take` does."""
-        torn, own = self.view.take(values, whole=whole), self._store.node
+        torn, own = self.view.take(migrated_values(values), whole=whole), self._store.node
         if own and own in values and own not in torn:
             self._on_own(values[own])
         self._judge(values)
@@ -458,6 +461,11 @@ class Live:
 
     def _now(self) -> int:
         return int(self._wall_clock())
+
+
+def migrated_values(values: Values) -> Values:
+    """Return the values of nodes in their current form."""
+    return {node: reports.migrated(of_node) for node, of_node in values.items()}
 
 
 async def look(store: Store, *, wall_clock: Callable[[], float] = time.time, node: str | None = None) -> Live:

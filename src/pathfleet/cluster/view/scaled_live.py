@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from enum import Enum, auto
 from typing import Final
 
-from pathfleet.cluster.view.live import Live
+from pathfleet.cluster.view.live import Live, migrated_values
 from pathfleet.cluster.view.live import NoView as NoView  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.report import log
 from pathfleet.core.view.cluster_files import FILES
@@ -200,6 +200,7 @@ class ScaledLive(Live):
         now, moment = self._wall_clock(), time.monotonic()
         if files is not None:
             view.take_files(files, now)
+        values = migrated_values(values)
         torn = {node: self._torn.get(node, moment) for node in view.take(values, whole=not self.ready)}
         waiting = {node: since for node, since in torn.items() if moment - since < _WRITTEN_SECONDS}
         view.take({node: values[node] for node in torn.keys() - waiting.keys()})

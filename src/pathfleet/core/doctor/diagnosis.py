@@ -30,7 +30,6 @@ _LETTERS, _DIGITS = "abcdefghjkmnpqrstuvwxyz", "23456789"
 _SHORT, _LONG = 3, 12
 _MESSAGES: Final = "the kernel's messages"
 _IN_STORE: Final = "the results are in the cluster store"
-_TOO_OLD: Final = "the agent is too old for it; upgrade pathfleet"
 _PLACES: Final = {rule.code: (rule.cause != "store", rule.delay != 0, place) for place, rule in enumerate(RULES)}
 
 
@@ -196,11 +195,11 @@ def unchecked(examined: Examined) -> tuple[Unchecked, ...]:
     nodes: dict[tuple[str, str], list[str]] = {}
     for node, column in examined.columns.items():
         info, found = column.published.info, column.published.examination
-        if not column.online or column.by_proxmox or info is None:
+        if not column.online or column.by_proxmox or info is None or info.outdated:
             continue
         gaps = [*found.unexamined] if found else []
         if found is None:
-            why = "the first examination has not finished" if info.examines else _TOO_OLD
+            why = "the first examination has not finished"
             gaps.append(("disks, LVM and local files", _IN_STORE if examined.is_store_unread else why))
         elif found.cut:
             gaps.append(("further problems", "they do not fit into the report; run `pathfleet doctor`"))
@@ -217,8 +216,6 @@ def unread_messages(column: Column) -> list[tuple[str, str]]:
     info, log = column.published.info, column.published.log
     if not column.online or column.by_proxmox or info is None:
         return []
-    if not info.reads_messages:
-        return [(_MESSAGES, _TOO_OLD)] if info.examines else []
     if log is None or log.unread is None or (log.lacks_executor and _shows_lack_of_executor(column)):
         return []
     return [(_MESSAGES, shortened(log.unread, 200))]

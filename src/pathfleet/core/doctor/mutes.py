@@ -25,14 +25,14 @@ LOWERED: Final = "fewer-paths"
 #: The findings about causes. Each cause is muted alone, so that a later one is reported.
 OF_CAUSES = ("part-down", "part-unsteady", "part-slow", "lun-not-served", "not-logged-in", "io-stalled")
 
-#: Codes that the store has under an earlier name, which nodes with an earlier release need.
+#: Codes that the store has under their former name.
 _EARLIER = {"local-config-conflict": "local-config-fights", "duplicate-wwid": "two-luns-one-wwid"}
 _RENAMED = {earlier: code for code, earlier in _EARLIER.items()}
-#: Findings of 0.1 that are now part of a wider one. Their mutes keep their code, and cover what they covered then.
+#: Former codes that are now part of a wider one. A mute with such a code covers only that part.
 _MERGED = {"stale-map": "luns-failed", "storage-expects-missing": "luns-missing"}
-#: Subjects that 0.4 counted as another one.
+#: Subjects that an acknowledgment of another one covers too.
 _WIDER = {("nvme-controller-gone", "cluster-fc"): "cluster"}
-#: The current finding for each code of an earlier release.
+#: The current finding for each former code, which admins can still type.
 FORMER_CODES = _RENAMED | _MERGED
 
 
@@ -108,8 +108,6 @@ class Mute(Struct, frozen=True, rename="kebab"):
         """Return whether a finding is muted. A node is also the subject of findings that only it has."""
         if code != self.code or is_of_luns(code):
             return False
-        if (code, self.subject) == ("queues-for-ever", "cluster"):  # what 0.3 called all LUNs
-            return True
         return self.subject in (None, subject) or nodes == (self.subject,)
 
     def accepts(self, severity: str, nodes: Collection[str], luns: Collection[str]) -> bool:
@@ -150,12 +148,12 @@ class Mute(Struct, frozen=True, rename="kebab"):
 
 
 def finding_of(code: str) -> str:
-    """Return the current finding for a code of any release."""
+    """Return the current finding for a current or former code."""
     return FORMER_CODES.get(code, code)
 
 
 def mute_code(code: str) -> str:
-    """Return the code that a mute has if it is set with a code of any release."""
+    """Return the code that a mute has if it is set with a current or former code."""
     return _RENAMED.get(code, code)
 
 
@@ -174,12 +172,7 @@ FORM: Final = Form(FILE, msgspec.json.Decoder(_Mutes).decode, "nothing is muted"
 def decode(content: bytes | None) -> tuple[Mute, ...]:
     """Return the mutes of the file, with those that have ended. Raises Malformed."""
     found = (FORM.read(content) or _Mutes()).mutes
-    return tuple(replace(mute, code=mute_code(mute.code), accepted=_accepted(mute)) for mute in found)
-
-
-def _accepted(mute: Mute) -> Literal["error", "warning", "info"] | None:
-    """Return what a mute accepts. Release 0.3 drops that when it writes the file, and the mute would never end."""
-    return mute.accepted or ("warning" if mute.until == FOREVER else None)
+    return tuple(replace(mute, code=mute_code(mute.code)) for mute in found)
 
 
 def encode(mutes: Iterable[Mute]) -> bytes | None:

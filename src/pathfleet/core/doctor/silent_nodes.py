@@ -26,7 +26,7 @@ class Remarked(Problem, frozen=True, kw_only=True):
     @property
     def silence_remark(self) -> str | None:
         """The `remark` if the problem is that one node does not report, None for another problem."""
-        return self.remark if self.silent and len(self.nodes) == 1 else super().silence_remark
+        return self.remark if self.silent and len(self.nodes) == 1 else None
 
 
 def is_silent(problem: Problem) -> bool:

@@ -11,10 +11,9 @@ from typing import Any
 
 import msgspec
 from msgspec import Raw, Struct
-from msgspec.structs import astuple, force_setattr, replace
+from msgspec.structs import astuple, replace
 
 from pathfleet.core.config.reservations import HIDDEN
-from pathfleet.core.doctor.problems import older
 from pathfleet.core.facts.boot.facts import INITRAMFS, BootFacts, Initramfs
 from pathfleet.core.facts.failover import Failover
 from pathfleet.core.facts.logins import Pathless
@@ -158,10 +157,6 @@ class Unexamined(Struct, frozen=True, rename="kebab"):
     node: str | None = None
     counts: bool = True
     kind: str = ""
-
-    def __post_init__(self) -> None:
-        if not self.kind:
-            force_setattr(self, "kind", older.unread_kind(self.what, self.why))
 
 
 class NodeFacts(Struct, frozen=True, rename="kebab"):

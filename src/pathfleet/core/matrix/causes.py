@@ -6,9 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Final, Literal, Protocol
 
 from msgspec import Struct
-from msgspec.structs import force_setattr
 
-from pathfleet.core.doctor.problems import older
 from pathfleet.core.report.cause_users import AffectedUser, UsedDisk
 from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.wire.wire import Severity
@@ -108,15 +106,9 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     background: bool = False
     in_window: bool = False
 
-    def __post_init__(self) -> None:
-        if not self.evidence:
-            force_setattr(self, "evidence", older.without_users(self.effect, self.users))
-
     @property
-    def is_silent(self) -> bool | None:
-        """Whether the cause is a node that does not report, outside of maintenance. None if that is unknown."""
-        if self.down is None:  # releases up to 0.4 set neither `down` nor `silence`
-            return None
+    def is_silent(self) -> bool:
+        """Whether the cause is a node that does not report, outside of maintenance."""
         return bool(self.silence) and self.maintenance is None
 
 

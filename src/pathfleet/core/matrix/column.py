@@ -7,9 +7,8 @@ from functools import cached_property
 from typing import TypeVar
 
 from msgspec import Struct
-from msgspec.structs import force_setattr, replace
+from msgspec.structs import replace
 
-from pathfleet.core.doctor.problems import older
 from pathfleet.core.maps import arrays
 from pathfleet.core.maps.health import Flag
 from pathfleet.core.maps.maps import Daemon
@@ -30,8 +29,6 @@ __all__ = ["NO_MAPS", "UNKNOWN", "Column", "Published", "Source", "again", "judg
 NO_MAPS = "no-maps"
 UNKNOWN = "unknown"
 
-#: The doubt about this node while the store rejects its reports.
-UNACCEPTED = NodeDoubt("unaccepted").says
 
 #: The start of the warning about a state file that cannot be read.
 UNREAD_STATE = "lost LUNs and paths may not be shown"
@@ -101,12 +98,6 @@ class Column(Struct, frozen=True, dict=True):
     namespaces_doubt_kind: DoubtKind | None = None
     is_away: bool = False
     is_booting: bool = False
-
-    def __post_init__(self) -> None:
-        if self.doubt and not self.doubt_kind:
-            force_setattr(self, "doubt_kind", older.doubt_kind(self.doubt))
-        if self.namespaces_doubt and not self.namespaces_doubt_kind:
-            force_setattr(self, "namespaces_doubt_kind", older.doubt_kind(self.namespaces_doubt))
 
     @property
     def is_clock_wrong(self) -> bool:
@@ -259,11 +250,6 @@ class Column(Struct, frozen=True, dict=True):
         unused = (connection for connection in connections_of(connections) if not connection.luns)
         hides = any(protocol_of(connection.initiator, connection.target) == "nvme" for connection in unused)
         return self.namespaces_doubt if hides else None
-
-    @property
-    def namespaces(self) -> Mapping[str, MapReport]:
-        """The name that `nvme.maps` has in release 0.2."""
-        return self.nvme.maps
 
     def absence_doubt(self, *, native: bool) -> str | None:
         """Return why a map, or a namespace if `native`, may exist although it is not reported; None if it does not."""

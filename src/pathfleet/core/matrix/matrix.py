@@ -9,7 +9,6 @@ from msgspec import Struct
 from msgspec.structs import asdict, force_setattr
 
 from pathfleet.core.config.rollout.applied import Applied
-from pathfleet.core.doctor.problems import older
 from pathfleet.core.maps import health
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix import reason
@@ -128,11 +127,6 @@ class NodeHead(_Judged, frozen=True, rename="kebab"):
     warnings: tuple[str, ...] = ()
     maps_known: bool = True
     by_proxmox: bool = False
-
-    @property
-    def state_file_warnings(self) -> tuple[str, ...]:
-        """The warnings about state files that the node cannot read."""
-        return older.unread_state(self.warnings) if self.unread is None else self.unread
 
 
 class NodeRow(NodeHead, frozen=True, rename="kebab"):

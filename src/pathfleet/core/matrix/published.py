@@ -12,7 +12,6 @@ from msgspec.structs import replace
 
 from pathfleet.core.config.rollout import applied
 from pathfleet.core.config.rollout.applied import Applied
-from pathfleet.core.doctor.problems import older
 from pathfleet.core.report import boot, detail, examination, fabric, failed_io, node, proxmox, report, users
 from pathfleet.core.report import log as _log
 from pathfleet.core.report import nvme as nvme_keys
@@ -46,7 +45,7 @@ class Published(Struct, frozen=True):
     the name of a map without a detail is its WWID. `values` are the encoded values.
 
     `nvme` has the same for NVMe namespaces. It is None if the agent of the node does not read them.
-    `invalid`: the `warnings` without CUT.
+    `invalid`: the `warnings` about values that cannot be used, which are all but CUT.
     """
 
     report: Report | None = None
@@ -69,7 +68,7 @@ class Published(Struct, frozen=True):
     boot: Boot | None = None
     failed_io: FailedIo | None = None
     trouble_kind: DoubtKind | None = None
-    invalid: tuple[str, ...] | None = None
+    invalid: tuple[str, ...] = ()
     #: Whether `details` has all about the `cut` maps too.
     is_cut_lossless: bool = False
     log: NodeLog | None = None
@@ -81,18 +80,12 @@ class Published(Struct, frozen=True):
         """The `trouble` with its kind."""
         if not self.trouble:
             return None
-        is_unaccepted = not self.trouble_kind and older.doubt_kind(self.trouble) == "unaccepted"
-        return NodeDoubt("unaccepted" if is_unaccepted else self.trouble_kind or "error", self.trouble)
+        return NodeDoubt(self.trouble_kind or "error", self.trouble)
 
     @property
     def is_unaccepted(self) -> bool:
         """Whether the store rejects newer values."""
         return self.doubt is not None and self.doubt.kind == "unaccepted"
-
-    @property
-    def invalid_values(self) -> tuple[str, ...]:
-        """The warnings about values that cannot be used."""
-        return older.invalid_values(self.warnings) if self.invalid is None else self.invalid
 
     def doubted(self, doubt: NodeDoubt) -> Published:
         """Return the values with this trouble."""
@@ -119,9 +112,9 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
 
     used = kept(users.KEY, before.users, users.decode)
     log = kept(_log.KEY, before.log, _log.decode)
-    examined = kept(examination.KEY, before.examination, examination.decode) if info and info.examines else None
+    examined = kept(examination.KEY, before.examination, examination.decode) if info else None
     fabric_key = nvme_keys.FABRIC_KEY if nvme and nvme_keys.FABRIC_KEY in values else fabric.KEY
-    of_nvme = nvme.invalid_values if nvme else ()
+    of_nvme = nvme.invalid if nvme else ()
     return replace(
         found,
         info=info,
@@ -132,7 +125,7 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
         applied=_of_key(values, applied.KEY, applied.decode, warnings),
         fabric=_of_key(values, fabric_key, fabric.decode, warnings),
         warnings=(*found.warnings, *warnings, *of_nvme),
-        invalid=(*found.invalid_values, *warnings, *of_nvme),
+        invalid=(*found.invalid, *warnings, *of_nvme),
         torn=found.torn or bool(nvme and nvme.torn),
         has_names=found.has_names and info is not None,
         nvme=nvme,

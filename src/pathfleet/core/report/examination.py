@@ -77,7 +77,7 @@ class Examination(Struct, frozen=True, omit_defaults=True):
     `not_logged_in` and `not_mapped`: what the last boot has left out. `pathless`: the logins that give no path.
     `uncounted`: the subjects of `unexamined` that do not change the exit code of the doctor.
     `lvm_read`: when LVM last ran, if a result rests on that (epoch seconds).
-    `kinds`: the kind of each entry of `unexamined`. Release 0.4 has none.
+    `kinds`: the kind of each entry of `unexamined`.
     """
 
     version: int
@@ -110,7 +110,8 @@ class Examination(Struct, frozen=True, omit_defaults=True):
         """Return what is `unexamined`, with its kinds."""
         kinds = iter(self.kinds)
         return [
-            Unexamined(what, why, node, what not in self.uncounted, next(kinds, "")) for what, why in self.unexamined
+            Unexamined(what, why, node, what not in self.uncounted, next(kinds, Unread.OTHER))
+            for what, why in self.unexamined
         ]
 
     @property

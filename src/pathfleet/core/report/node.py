@@ -8,18 +8,17 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config.releases import releases
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.nvme import NvmeInfo
 from pathfleet.core.wire import wire
 from pathfleet.core.wire.wire import Content, Count, Time
 
 KEY = "pathfleet"
-#: The store keeps the word of the first release for Daemon.NOT_RESPONDING, because older nodes read it.
+#: The word of the store for Daemon.NOT_RESPONDING.
 _STORED_NOT_RESPONDING = "cannot-tell"
 _OPTIONAL_KEYS = (
     *("unread-state", "nvme", "stopped", "examined", "store-certificate-end"),
-    *("shut-down", "booting", "clock-stepped"),
+    *("shut-down", "booting", "clock-stepped", "outdated"),
 )
 
 
@@ -43,6 +42,7 @@ class NodeInfo(Struct, frozen=True, rename="kebab"):
     `store_certificate_end`: when its client certificate for etcd expires. `shut_down`: it `stopped` in a clean
     shutdown of the node. `booting`: the node has just booted, and its storage may still be coming up.
     `clock_stepped`: its clock has just been set, so the time of the executor's value is not comparable.
+    `outdated`: its release does not work beside this one. No node publishes that; `migrations.reports` adds it.
     """
 
     multipathd: str
@@ -63,33 +63,13 @@ class NodeInfo(Struct, frozen=True, rename="kebab"):
     shut_down: bool = False
     booting: bool = False
     clock_stepped: bool = False
-
-    @property
-    def examines(self) -> bool:
-        """Whether the agent is of a release that examines its node."""
-        found, _ = releases((self.versions.pathfleet or "",))
-        return found is not None and found >= (0, 4, 0)
-
-    @property
-    def reads_messages(self) -> bool:
-        """Whether the agent is of a release that reads the journal."""
-        release, _ = releases((self.versions.pathfleet or "",))
-        return release is not None and release >= (0, 6, 0)
+    outdated: bool = False
 
 
 class PublishedNodeInfo(NodeInfo, frozen=True, kw_only=True):
     """The value, published at `time` (epoch seconds of the node's clock)."""
 
     time: Time
-
-
-def is_first_release(info: NodeInfo) -> bool | None:
-    """Return whether a node runs pathfleet before 0.2, None if unknown.
-
-    Such a node rejects a configuration with unknown properties, and uses one secret for all other nodes.
-    """
-    found, _ = releases((info.versions.pathfleet or "",))
-    return None if found is None else found < (0, 2, 0)
 
 
 def content(info: NodeInfo) -> Content:

@@ -226,19 +226,29 @@ class Follower:
             return await self._unchanged(str(error))
         return None if await self._resume(plan, cluster) else await self._in_turn(plan, cluster)
 
+    async def _are_all_upgraded(self) -> bool:
+        """Return whether each member that runs pathfleet adds the default too. Raises StoreError."""
+        from pathfleet.cluster.view import forgotten  # noqa: PLC0415 - it loads the whole view
+        from pathfleet.migrations.reports import may_lack_recheck_default  # noqa: PLC0415 - likewise
+
+        stored = (await self._store.members()).nodes, await self._store.all_values()
+        members, values = await forgotten.current(self._store, *stored)
+        for name, member in members.items():
+            if may_lack_recheck_default(values.get(name, {}), is_online=bool(member.online)):
+                return False
+        return True
+
     async def _add_default(self, plan: Wanted) -> Outcome:
         """Add pathfleet's default to files from before an upgrade, once all nodes are upgraded.
 
         The digest stays, so no report shows a canary. Nodes take the lock in turn, and a failure stops the rest.
         """
-        from pathfleet.cluster.config import old_releases  # noqa: PLC0415 - it loads the whole view
-
         unchanged = Outcome(plan.digest)
         if time.monotonic() < self._next_default_at:
             return unchanged
         # a try reads the values of all nodes, so the whole cluster makes one in each interval
         self._next_default_at = time.monotonic() + CHECK_SECONDS * len((await self._store.members()).nodes)
-        if await old_releases.why_unread(self._store, "0.8"):
+        if not await self._are_all_upgraded():
             return unchanged
         with contextlib.suppress(LockBusy):
             async with self._store.lock(stages.LOCK, wait_seconds=0):

@@ -19,6 +19,7 @@ from pathfleet.core.facts.node_facts import NodeFacts, Unexamined
 from pathfleet.core.maps import maps
 from pathfleet.core.maps.dmstatus import KernelPath
 from pathfleet.core.maps.ports import Port
+from pathfleet.core.wire.reasons import Unread
 from pathfleet.errors import CannotTell
 from pathfleet.lab.fabric import identity
 from pathfleet.lab.fabric.clock import Clock
@@ -400,7 +401,7 @@ def _of_daemon(node: Node) -> facts.Outputs:
         return facts.Outputs(maps.Daemon.NOT_RUNNING.value, "multipathd is not running")
     if not daemon.works or node.server.manner not in (Manner.ANSWERS, Manner.SLOW):
         why = "multipathd does not respond"
-        return facts.Outputs(reason=why, unexamined=(Unexamined("multipathd", why),))
+        return facts.Outputs(reason=why, unexamined=(Unexamined("multipathd", why, kind=Unread.OTHER),))
     listed = maps.decode(b"".join(Replies(daemon).maps_json()))
     effective = config_text(daemon, local=True).decode(errors="replace")
     return facts.Outputs(maps.Daemon.RUNNING.value, None, listed, node.host.version, effective)

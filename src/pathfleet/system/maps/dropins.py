@@ -23,6 +23,7 @@ from msgspec.structs import replace
 from pathfleet.atomic_files import Directory, Disk, DiskTrouble, read_json, told
 from pathfleet.core.config import proxmox, retired
 from pathfleet.core.config.render import BASELINE_FILE, OUR_FILES, DropIns
+from pathfleet.migrations import node_state
 
 log = logging.getLogger(__name__)
 
@@ -121,24 +122,16 @@ class Files:
                 raise Locked("another process is applying a configuration; try again in a minute") from None
             yield
 
-    def adopt(self, former: Path) -> None:
-        """Move the records of release 0.1 here from the agent's state directory, unless another user could write them.
+    def adopt(self, agent_directory: Path) -> None:
+        """Take over records that are still in the agent's state directory.
 
         Logs errors, because the agent's user must not be able to stop the executor.
         """
-        if not os.path.lexists(former / "apply"):
+        if not node_state.has_executor_records(agent_directory):
             return
         try:
-            with Directory(former / "apply", self.disk, private=True) as old, self.locked():
-                for name in (_JOURNAL, "owned-wwids.json", "leaving-maps.json"):
-                    if (content := old.read(name)) is not None and not os.path.lexists(self.state / name):
-                        if not os.path.lexists(self.state):
-                            self._make(self.state, 0o700)
-                        with Directory(self.state, self.disk, private=True) as new:
-                            new.replace(name, content, mode=0o600)
-                    old.remove(name)
-            with contextlib.suppress(OSError):
-                self.disk.rmdir(former / "apply")
+            with self.locked():
+                node_state.move_executor_records(agent_directory, self.state, self.disk)
         except DiskTrouble as error:
             log.warning("former-record-not-adopted error=%s", error)
 

@@ -10,7 +10,6 @@ from pathfleet.core.doctor import rules
 from pathfleet.core.doctor.diagnosis import of_matches, run
 from pathfleet.core.doctor.findings import Examined, Match, Rule, per_lun
 from pathfleet.core.doctor.harm import _KINDS
-from pathfleet.core.doctor.problems import older_diagnosis
 from pathfleet.core.text.remedy import step, verbatim, worded
 from tests.core.examined import OTHER, WWID, facts, healthy, map_, missed_by_shortcuts
 
@@ -76,4 +75,3 @@ def test_each_finding_of_the_doctor_names_its_problem():
     single = facts("a", maps=tuple(map_(wwid, None, wwid, paths_active=1, paths_total=1) for wwid in (WWID, OTHER)))
     found = _diagnosis(healthy(facts={"a": replace(single, wwids=None), "b": facts("b", daemon="not-running")}), [])
     assert found.problem_ids == ("daemon-not-running:b", "single-path", "single-path")
-    assert (*older_diagnosis.problem_ids(found.findings, found.problems),) == found.problem_ids

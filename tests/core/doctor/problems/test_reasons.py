@@ -1,33 +1,21 @@
-"""Code decides by kinds. Sentences that releases 0.3 and 0.4 test keep their wording, which `older` has copies of."""
+"""Code decides by kinds, not by sentences."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.capture.bundle.assemble import assemble
 from pathfleet.capture.bundle.model import Output
 from pathfleet.capture.maps.repeated_listings import Listed
-from pathfleet.core.config.record import UNFINISHED
-from pathfleet.core.doctor.nodes_to_ask import SINCE
-from pathfleet.core.doctor.problems import older
-from pathfleet.core.fabric.maintenance.window_status import PLANNED
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.facts.boot import facts as boot
-from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.history import changes as history
 from pathfleet.core.matrix import cells, column
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.matrix.matrix import Cell, NodeHead, State
 from pathfleet.core.matrix.published import Published
-from pathfleet.core.report import examination
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.text import words
 from pathfleet.core.wire import reasons
-from pathfleet.core.wire.reasons import NodeDoubt, Unread
-from pathfleet.system.boot import logins
-from pathfleet.system.boot.files import CONFIG, DATABASES, DISCOVERY
-from pathfleet.system.facts import examine
-from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.core.wire.reasons import NodeDoubt
 from tests.core.fabric.published import NOW, PORT, columns, values
 
 REPORT = Report({"w": MapReport("optimal", 2, 2)}, NOW)
@@ -58,11 +46,6 @@ def test_a_fabric_without_a_view_calls_luns_by_their_aliases():
     assert fabric.names.lun("w") == "erp"
 
 
-def test_a_column_with_only_a_sentence_gets_its_kind():
-    assert column.Column("a", True, doubt="the node's clock is more than 180 s ahead of this node's").is_ahead
-    assert column.Column("a", True, Published(trouble=column.UNACCEPTED)).is_unheard
-
-
 def test_the_parts_of_the_reason_of_a_cell_do_not_depend_on_its_words():
     error = "x; last reported: y"
     published = Published(REPORT, Report({"lost": MapReport("failed", 0, 2)}, NOW), error)
@@ -90,14 +73,7 @@ def test_a_cause_has_the_part_that_is_down(node):
 
 def test_a_cause_says_why_a_node_is_silent():
     (cause,) = causes(columns(values(), "pve1"))
-    assert (cause.silence, cause.down, older.after_silence(cause.title, "pve1")) == ("offline", "", "")
-
-
-def test_an_examination_of_any_release_has_kinds():
-    old = examination.decode(b'{"version":1,"unexamined":[["LVM","x"],["/etc/multipath.conf","x"],["disks","x"]]}')
-    assert [gap.kind for gap in old.gaps()] == [Unread.LVM, Unread.CONFIGURATION, Unread.DISKS]
-    later = examination.decode(examination.encode(replace(old, kinds=("other", "pods", "lvm"))))
-    assert [gap.kind for gap in later.gaps()] == [Unread.OTHER, "pods", Unread.LVM]
+    assert (cause.silence, cause.down) == ("offline", "")
 
 
 @pytest.mark.parametrize("file", ["a", "not found", "only root"])
@@ -120,41 +96,6 @@ def test_changes_in_the_history_have_their_tags():
         *history.node_changes(up, down),
     ]
     assert [change.tag for change in changes] == ["", "flags", "flags", "presence", "presence"]
-
-
-@pytest.mark.parametrize(
-    ("path", "text"),
-    [
-        (CONFIG, "["),
-        (CONFIG, '[{"subsystems": [{"application": "stas"}]}]'),
-        (DISCOVERY, "--transport=pigeon"),
-        (f"{DATABASES[0]}/iqn.a/10.0.0.1,3260,1/default", ""),
-        (f"{DATABASES[0]}/iqn.a/10.0.0.1,3260,1/default", "node.name = iqn.b\nnode.startup = manual"),
-    ],
-)
-def test_older_releases_know_a_boot_file_that_is_not_understood(path, text):
-    unread = {}
-    for read in logins.records, logins.entries:
-        list(read({path: text}, unread))
-    assert older.unclear_parts(unread, boot.PARTS) == (boot.ENTRIES if path in (CONFIG, DISCOVERY) else boot.RECORDS,)
-
-
-async def test_older_releases_know_that_lvm_was_not_examined(tmp_path):
-    (gap,) = (await examine.with_lvm(NodeFacts("a", NOW), Sysfs(tmp_path), None, None)).unexamined
-    assert gap.kind == older.unread_kind(gap.what, gap.why) == Unread.LVM
-
-
-def test_words_that_older_releases_test_stay():
-    assert (PLANNED, UNFINISHED) == ("Maintenance: ", "not finished: ")
-    assert older.unread_state([column.UNREAD_STATE])
-    assert older.unread_kind(SINCE, "") == Unread.RECENT
-    assert (*boot.PARTS, boot.INITRAMFS) == (
-        "the iSCSI node records",
-        "NVMe's discovery files",
-        "the units that start at boot",
-        "/etc/fstab",
-        "the initramfs",
-    )
 
 
 def test_lists_and_plurals():

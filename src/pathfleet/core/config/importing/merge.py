@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 
 from pathfleet.core.config import configuration, properties, proxmox
 from pathfleet.core.config.configuration import Configuration
@@ -60,22 +60,6 @@ def _lun(
         else:
             added[name] = value
     return added
-
-
-def without(proposal: Proposal, settings: Collection[tuple[str, str]], why: str) -> Proposal:
-    """Return a proposal that reports these names with these values as not imported."""
-    left = list(proposal.left)
-
-    def rest(values: Mapping[str, str], where: str) -> dict[str, str]:
-        gone = [name for name in values if (name, values[name]) in settings]
-        for name in gone:
-            outcome = f"; until then, all nodes use `{properties.STRICT}`" if name == properties.POLICY else ""
-            left.append(Left(_CLUSTER, None, f"{name} {values[name]!r}{where}", why + outcome))
-        return {name: value for name, value in values.items() if name not in gone}
-
-    defaults = rest(proposal.defaults, "")
-    wwids = {wwid: rest(values, f" of LUN {wwid}") for wwid, values in proposal.wwids.items()}
-    return Proposal(defaults, wwids, proposal.overrides, tuple(left), proposal.warnings)
 
 
 def for_proxmox(proposal: Proposal, there: Configuration) -> Proposal:

@@ -8,7 +8,6 @@ from typing import Final, Literal
 from msgspec import Struct
 
 from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems import older
 from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.report.notes import OnDemandOffer
 from pathfleet.core.wire.wire import Severity as Severity  # noqa: PLC0414 - also a name of this module
@@ -17,6 +16,7 @@ Kind = Literal["cluster", "node", "lun", "storage", "cause"]
 Plugin = Literal["CRITICAL", "WARNING", "UNKNOWN", "OK"]
 
 NO_TARGET: Final = "no-notification-target"
+OUTDATED: Final = "release-too-old"
 #: The doctor prints these remedies for each finding, because they have the exact commands.
 _OWN_REMEDIES: Final = (
     "nvme-controller-gone",
@@ -93,8 +93,8 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     it is. `since`: epoch seconds, null if unknown. `settled`: only a further failure can change it.
     `short-id` stands for `id` in commands. `action`: the first step of the remedy. `note`: text that a user typed.
     `as-of`: when the doctor found it in LVM's metadata (epoch seconds), null if it rests on current facts.
-    `silent`: it is that one node does not report. Null from releases up to 0.4.
-    `offers`: always empty since release 0.7.
+    `silent`: it is that one node does not report.
+    `offers`: always empty.
     `events`: the messages that show it or its reason.
     `incidents`: of failed I/O, an id that stays when `id` changes with the number of incidents. `arrays`: the ids of
     the arrays that have refused its requests.
@@ -121,8 +121,11 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
 
     @property
     def is_monitored(self) -> bool:
-        """Whether alerts, metrics and the history can have it. The lack of a target is only for an admin to see."""
-        return self.code != NO_TARGET
+        """Whether alerts, metrics and the history can have it.
+
+        The lack of a target is only for an admin to see. An outdated node would end its own alert again and again.
+        """
+        return self.code not in (NO_TARGET, OUTDATED)
 
     @property
     def is_by_lun(self) -> bool:
@@ -137,9 +140,7 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     @property
     def silence_remark(self) -> str | None:
         """The rest of a title about one node that does not report, None for another problem."""
-        if len(self.nodes) != 1 or self.silent is False:
-            return None
-        return older.after_silence(self.title, self.nodes[0]) if self.silent is None else ""
+        return "" if self.silent and len(self.nodes) == 1 else None
 
 
 #: The API has another schema of this name: an invalid line of a file.

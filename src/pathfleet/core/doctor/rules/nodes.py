@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from pathfleet.core.config import render
 from pathfleet.core.config.releases import release, releases
 from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.problems.outputs import OUTDATED
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.matrix import proxmox_warnings
@@ -97,6 +98,23 @@ def _known_defects(version: str) -> list[str]:
 
 
 @rule(
+    OUTDATED,
+    "warning",
+    "The release of pathfleet on the node is too old to work beside this one. Until its upgrade, alerts can be "
+    "repeated or end early, and problems of the node can go unnoticed.",
+    "Upgrade pathfleet on NODE.",
+    title="pathfleet is too old on {nodes}",
+    action="upgrade it",
+    needs=("cluster",),
+)
+def release_too_old(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        info = column.published.info
+        if info and info.outdated and column.online and not column.by_proxmox:
+            yield on_node(node, f"it has pathfleet {info.versions.pathfleet}")
+
+
+@rule(
     "report-unreadable",
     "warning",
     "Values that the node published are invalid. Another release or program may have written them.",
@@ -109,7 +127,7 @@ def _known_defects(version: str) -> list[str]:
 )
 def report_unreadable(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
-        wrong = [text for text in (column.published.trouble, *column.published.invalid_values) if text]
+        wrong = [text for text in (column.published.trouble, *column.published.invalid) if text]
         if wrong and not column.published.torn and not column.is_unheard:
             yield on_node(node, "; ".join(shortened(text) for text in wrong))
 

@@ -43,7 +43,7 @@ def _doubt(column: Column) -> str:
     info = column.published.info
     if not column.online or column.is_unheard or column.has_stopped or column.by_proxmox:
         return "no agent reports"
-    if examination is None and info and info.examines:  # its release does examine
+    if examination is None and info and not info.outdated:
         return "the first examination has not finished"
     if examination is None or examination.boot is None:
         return "its release of pathfleet does not examine that, or cannot read its files"

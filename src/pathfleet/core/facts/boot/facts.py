@@ -9,8 +9,6 @@ from typing import Annotated, Final
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.problems import older
-
 Text = Annotated[str, Meta(max_length=600)]
 
 ISCSI: Final = "iscsi"
@@ -204,10 +202,10 @@ class BootFacts(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     #: None if the guests of libvirt cannot be listed.
     defined_disks: tuple[DefinedDisk, ...] | None = ()
 
-    @property
-    def unclear_parts(self) -> tuple[str, ...]:
-        """The unread parts whose files were read, but not understood."""
-        return older.unclear_parts(self.unread, PARTS) if self.unclear is None else self.unclear
+
+def part_of(unread: str) -> str:
+    """Return the part to which a key of `BootFacts.unread` belongs."""
+    return next((part for part in PARTS if unread.endswith(part)), unread)
 
 
 @lru_cache(maxsize=256)  # each session is compared with each record

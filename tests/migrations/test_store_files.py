@@ -1,0 +1,29 @@
+"""The mutes that release 0.3 wrote."""
+
+import pytest
+
+from pathfleet.core.doctor import mutes
+from pathfleet.core.doctor.mutes import FOREVER, Mute
+from pathfleet.migrations.store_files import migrated
+
+
+def read(mute):
+    (current,) = mutes.decode(migrated(mutes.FILE, mutes.encode([mute])))
+    return current
+
+
+def test_an_acknowledgment_without_its_severity_still_ends_with_its_problem():
+    assert read(Mute("single-path", FOREVER, "known")).accepted == "warning"
+    assert read(Mute("single-path", 9, "known")).accepted is None
+
+
+def test_the_former_subject_for_all_luns_covers_each():
+    assert read(Mute("queues-for-ever", 9, "known", "cluster")).covers("queues-for-ever", "3600a", ("pve1",))
+
+
+@pytest.mark.parametrize(
+    "content",
+    [b"", b"torn", b'{"version":2}', mutes.encode([Mute("duplicate-wwid", FOREVER, "clone", accepted="error")])],
+)
+def test_other_content_stays(content):
+    assert migrated(mutes.FILE, content) is content
