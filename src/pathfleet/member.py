@@ -20,22 +20,25 @@ from pathfleet.agent.fabric.node_ports import PortReader
 from pathfleet.agent.fabric.sessions import KnownSessions
 from pathfleet.agent.history.own_outages import OwnOutages
 from pathfleet.agent.history.recorder import Recorder
-from pathfleet.agent.io_errors.errors_watch import read_users_of_errors, watch_acknowledgment
-from pathfleet.agent.io_errors.unchecked_watch import watch_unchecked
+from pathfleet.agent.io_errors.watches import (
+    read_users_of_errors,
+    watch_acknowledgment,
+    watch_open_maps,
+    watch_unchecked,
+)
 from pathfleet.agent.load.recorder import LoadRecorder
 from pathfleet.agent.logs.watch import LogWatch
 from pathfleet.agent.maps.collector import Collector, Snapshot
 from pathfleet.agent.maps.device_names import DeviceNames
 from pathfleet.agent.maps.on_demand import OnDemand
-from pathfleet.agent.maps.open_maps import watch_open_maps
 from pathfleet.agent.maps.own_maps import read_for_command
 from pathfleet.agent.report.loop import NOT_COLLECTING, Agent, UeventSource
 from pathfleet.agent.report.without_store import OwnReport
 from pathfleet.agent.storage.plugin_disks import PluginDisks
 from pathfleet.agent.traffic.recorder import IoRecorder
+from pathfleet.agent.use.last_users import follow_unmounts
 from pathfleet.agent.use.publisher import Reader, publish_users
 from pathfleet.agent.use.removals import release_unused
-from pathfleet.agent.use.unmounts import follow_unmounts
 from pathfleet.api.alerts.operations import ask_permit, elsewhere
 from pathfleet.api.client.exchange import transport_errors
 from pathfleet.api.client.forward import Peers

@@ -4,7 +4,7 @@ import io
 import os
 import tarfile
 
-from pathfleet.capture.sources import sources
+from pathfleet.capture.sources import contents
 
 TIME = 1_700_000_000
 
@@ -49,4 +49,4 @@ def summary(captures):
 
 def read(tmp_path, content):
     (tmp_path / "file").write_bytes(content)
-    return [*sources.of_path(tmp_path / "file")]
+    return [*contents.of_path(tmp_path / "file")]

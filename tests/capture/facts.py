@@ -5,7 +5,7 @@ import gzip
 from pathfleet.capture.audit.audit import Audited
 from pathfleet.capture.bundle import bundle
 from pathfleet.capture.bundle.anonymize import Anonymizer
-from pathfleet.capture.sources import sources
+from pathfleet.capture.sources import contents
 from tests.capture.hosts import UP, archive, listing, scripted, wwid
 
 MAP = listing(UP, UP)
@@ -48,7 +48,7 @@ def kept(tmp_path, captures):
     found, texts = Audited(captures).document(), []
     for name, each in {"plain": captures, "hidden": [*map(Anonymizer().capture, captures)]}.items():
         bundle.write(each, tmp_path / name)
-        again = Audited([*sources.of_path(tmp_path / name)]).document()
+        again = Audited([*contents.of_path(tmp_path / name)]).document()
         assert (again.result, [*found_in(again)]) == (found.result, [*found_in(found)])
         texts.append(gzip.decompress((tmp_path / name).read_bytes()).decode())
     return found, *texts
@@ -81,4 +81,4 @@ def pvereport(files=(), **outputs):
 
 def read(tmp_path, content):
     (tmp_path / "source").write_bytes(content)
-    return [*sources.of_path(tmp_path / "source")]
+    return [*contents.of_path(tmp_path / "source")]

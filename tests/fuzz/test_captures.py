@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from pathfleet.capture.audit.audit import Audited
 from pathfleet.capture.bundle.anonymize import Anonymizer
-from pathfleet.capture.sources import sources
+from pathfleet.capture.sources import contents
 from tests.capture import damage
 from tests.capture.hosts import archive, codes
 from tests.capture.reports import sos, supportconfig
@@ -37,7 +37,7 @@ def damaged(draw):
 @given(damaged())
 def test_a_damaged_source_is_judged_and_is_healthy_only_if_it_was_understood(tmp_path_factory, content):
     (file := tmp_path_factory.getbasetemp() / "source").write_bytes(content)
-    captures = [*sources.of_path(file)]
+    captures = [*contents.of_path(file)]
     found = Audited(captures, captures).document()
     assert "check-failed" not in codes(found)
     assert found.result != "healthy" or not any(each.trouble for each in captures)

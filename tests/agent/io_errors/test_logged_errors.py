@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.agent.history import faults
-from pathfleet.agent.io_errors import errors_watch
+from pathfleet.agent.io_errors import watches
 from pathfleet.agent.io_errors.failed_io import Failures
 from pathfleet.cli.doctor.problem_lines import io_errors
 from pathfleet.core.doctor import mutes
@@ -302,10 +302,10 @@ async def test_a_stopped_file_system_also_ends_an_acknowledgment_on_a_node_witho
     failure = node.logs(FULL, STOP)
     mute = plan(*judged(failure, node.now), view.fabric, None, "known", date="").mute
     view.take_files({mutes.FILE: mutes.encode([mute])}, node.now)
-    monkeypatch.setattr(errors_watch, "_LOOK_SECONDS", 0)
-    monkeypatch.setattr(errors_watch, "time", SimpleNamespace(time=lambda: node.now))
+    monkeypatch.setattr(watches, "_LOOK_SECONDS", 0)
+    monkeypatch.setattr(watches, "time", SimpleNamespace(time=lambda: node.now))
     live = SimpleNamespace(ready=False, files=view.files)
-    watch = asyncio.create_task(errors_watch.watch_acknowledgment(node.failures, "n1", live))
+    watch = asyncio.create_task(watches.watch_acknowledgment(node.failures, "n1", live))
     for _ in range(3):
         await asyncio.sleep(0)
     watch.cancel()

@@ -135,7 +135,7 @@ async def test_the_number_of_paths_is_known_without_root(tmp_path: Path) -> None
 async def test_the_maps_of_the_kernel_can_be_counted(tmp_path: Path, count: int) -> None:
     for number in range(count):
         device(tmp_path, f"dm-{number}", f"wwid{number}")
-    assert await kernel(tmp_path).map_count() == count
+    assert len(await kernel(tmp_path).map_devices()) == count
 
 
 async def test_an_equal_reading_leaves_no_second_copy(tmp_path: Path) -> None:

@@ -11,8 +11,7 @@ from msgspec.structs import replace
 
 from pathfleet.agent.io_errors.failure_users import FailureUsers
 from pathfleet.agent.io_errors.path_losses import Loss, PathLosses
-from pathfleet.agent.use.last_users import LastUsers
-from pathfleet.agent.use.unmounts import follow_unmounts
+from pathfleet.agent.use.last_users import LastUsers, follow_unmounts
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.system.maps.sysfs import Sysfs

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from pathfleet.capture.audit.audit import Audited
 from pathfleet.capture.bundle import bundle
 from pathfleet.capture.bundle.anonymize import Anonymizer
-from pathfleet.capture.sources import sources
+from pathfleet.capture.sources import contents
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.faults import inflict
 from tests.capture.hosts import captured, cells, codes, of_lab
@@ -45,7 +45,7 @@ def test_an_audit_agrees_with_the_agents(name, tmp_path):
 
     hidden = [*map(Anonymizer().capture, (*after, *before))]
     bundle.write(hidden, tmp_path / "bundle")
-    assert [*sources.of_path(tmp_path / "bundle")] == hidden
+    assert [*contents.of_path(tmp_path / "bundle")] == hidden
     assert outline(Audited(hidden[: len(after)], hidden[len(after) :])) == outline(audited)
     names = re.findall(r"[0-9a-f]{16,}|[0-9]+(?:\.[0-9]+){3}|[in]qn\.[\w.:-]+", repr(before))
     text = gzip.decompress((tmp_path / "bundle").read_bytes()).decode()

@@ -12,7 +12,7 @@ from pathfleet.capture.audit.audit import Audited
 from pathfleet.capture.bundle import bundle
 from pathfleet.capture.bundle.anonymize import Anonymizer
 from pathfleet.capture.bundle.model import Capture
-from pathfleet.capture.sources import contents, sources
+from pathfleet.capture.sources import contents
 from pathfleet.capture.sources.streams import Stream
 from pathfleet.core.fabric.observation import Session
 from pathfleet.core.facts.node_facts import NodeFacts
@@ -128,7 +128,7 @@ KINDS = {
     ),
     "sos": lambda _: sos() | {f"sosreport-x/{name}": text for name, text in FILES.items()},
     "supportconfig": lambda _: supportconfig(),
-    "bundle": lambda _: b"".join(bundle.lines([next(sources.of_path(DATA / "bundle-1.jsonl"))])).decode(),
+    "bundle": lambda _: b"".join(bundle.lines([next(contents.of_path(DATA / "bundle-1.jsonl"))])).decode(),
 }
 
 

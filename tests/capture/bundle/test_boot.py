@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from pathfleet.capture.audit.audit import Audited
 from pathfleet.capture.bundle import bundle
 from pathfleet.capture.bundle.anonymize import Anonymizer
-from pathfleet.capture.sources import sources, ssh
+from pathfleet.capture.sources import contents, ssh
 from pathfleet.core.fabric.state.boot_forecast import forecast
 from pathfleet.core.facts.boot.facts import Initramfs
 from pathfleet.lab.fabric import san_file
@@ -128,7 +128,7 @@ class Host:
 
     def _read(self, files):
         (file := self.root.parent / "report").write_bytes(archive(files))
-        return next(iter(sources.of_path(file)))
+        return next(iter(contents.of_path(file)))
 
     def sos(self, without="^$", **more):
         files = self._files() | {
@@ -172,7 +172,7 @@ def test_the_script_has_the_facts_of_the_node_and_hides_its_names_on_request(fau
     assert (advice(capture), lacks(capture)) == (FAULTS[fault], [])
     assert SECRET not in printed
     bundle.write([Anonymizer().capture(capture)], tmp_path / "bundle")
-    assert advice(*sources.of_path(tmp_path / "bundle")) == FAULTS[fault]
+    assert advice(*contents.of_path(tmp_path / "bundle")) == FAULTS[fault]
     text = gzip.decompress((tmp_path / "bundle").read_bytes()).decode()
     assert re.findall(r"org\.example|10\.10[01]\.|hba[0-9]|pve1|vm-prod|/mnt|UUID=[0-9a-f]{8}", text) == []
 
@@ -400,7 +400,7 @@ def test_reports_have_the_timeouts_that_a_vendor_requires(tmp_path):
         "/sys/module/scsi_mod/parameters/inq_timeout=20\n",
     }
     (tmp_path / "report").write_bytes(archive(files))
-    found = [sorted(each.facts.failover.kernel.values()) for each in sources.of_path(tmp_path / "report")]
+    found = [sorted(each.facts.failover.kernel.values()) for each in contents.of_path(tmp_path / "report")]
     assert found == [[20], [20, 30]]
 
 

@@ -11,7 +11,7 @@ from pathfleet.capture.audit.audit import Audited
 from pathfleet.capture.bundle import bundle
 from pathfleet.capture.bundle.anonymize import Anonymizer
 from pathfleet.capture.bundle.model import Capture
-from pathfleet.capture.sources import sources
+from pathfleet.capture.sources import contents
 from pathfleet.core.fabric.observation import Session
 from pathfleet.core.report.fabric import Initiator, Target
 from tests.capture.hosts import UP, audited, captured, listing
@@ -28,7 +28,7 @@ def leaves(value, place=()):
 
 
 def test_a_bundle_of_version_1_opens_whole():
-    captures = [*sources.of_path(STORED)]
+    captures = [*contents.of_path(STORED)]
     stored = [*map(json.loads, STORED.read_text().splitlines()[1:])]
     assert leaves(stored) <= leaves(json.loads(msgspec.json.encode(captures)))
     results = {each.node: Audited([each]).document().result for each in captures}
@@ -40,7 +40,7 @@ def test_a_bundle_of_version_1_opens_whole():
 def test_a_line_that_is_not_understood_stays_out(tmp_path, before, line):
     bundle.write(captured(a=before + line), tmp_path / "b")
     assert b"hunter2" not in gzip.decompress((tmp_path / "b").read_bytes())
-    (found,) = sources.of_path(tmp_path / "b")
+    (found,) = contents.of_path(tmp_path / "b")
     assert found.maps or found.trouble.startswith("line ")
 
 

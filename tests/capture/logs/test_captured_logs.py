@@ -12,7 +12,7 @@ from pathfleet.capture.bundle.anonymize import Anonymizer
 from pathfleet.capture.bundle.facts import lacks_of
 from pathfleet.capture.logs import script_log
 from pathfleet.capture.logs.events import with_log
-from pathfleet.capture.sources import sources
+from pathfleet.capture.sources import contents
 from pathfleet.core.logs.kinds import KINDS
 from pathfleet.core.logs.reader import Message, event_of
 from pathfleet.core.report.log_events import Event
@@ -153,7 +153,7 @@ SOS = {
 
 def of_report(directory, files):
     (directory / "report.tar").write_bytes(archive({f"report/{name}": text for name, text in files.items()}))
-    (capture,) = sources.of_path(directory / "report.tar")
+    (capture,) = contents.of_path(directory / "report.tar")
     return capture
 
 

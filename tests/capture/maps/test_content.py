@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from pathfleet.capture.audit.audit import Audited
 from pathfleet.capture.bundle import bundle
 from pathfleet.capture.bundle.anonymize import Anonymizer
-from pathfleet.capture.sources import sources
+from pathfleet.capture.sources import contents
 from tests.capture.hosts import DOWN, UP, audit_of, captured, cells, codes, listing, wwid
 from tests.capture.texts import FOREIGN, HALF, SUBSYSTEM, inspected
 from tests.cli.commands import run
@@ -204,7 +204,7 @@ def test_a_subsystem_without_controllers_has_failed_unless_the_list_may_be_of_on
 
 def test_an_unknown_lun_survives_a_bundle(tmp_path):
     bundle.write(captures := captured(a=DB + WEB[:-30]), tmp_path / "b")
-    assert Audited([*sources.of_path(tmp_path / "b")]).document() == Audited(captures).document()
+    assert Audited([*contents.of_path(tmp_path / "b")]).document() == Audited(captures).document()
     hidden = Anonymizer().capture(captures[0])
     assert "web" not in repr(hidden)
     assert sorted(cells(Audited([hidden]).document()).values()) == ["optimal 2/2", UNKNOWN]

@@ -110,7 +110,7 @@ def generated(chance, nodes, depth=0):
 def test_an_archive_has_the_result_of_its_directory(tmp_path, seed):
     chance, nodes = random.Random(seed), {}
     files = generated(chance, nodes)
-    expected = [*sources.of_path(unpack(files, tmp_path / "case"))]
+    expected = [*contents.of_path(unpack(files, tmp_path / "case"))]
     assert summary(expected) == sorted(nodes.items())
     top = chance.choice((".", "case", "var/tmp/case", ".hidden/case"))
     shuffled = dict(chance.sample([*files.items()], len(files)))
@@ -182,7 +182,7 @@ def test_a_sparse_file_is_read(tmp_path):
 def test_a_link_out_of_a_directory_is_followed_but_not_in_circles(tmp_path):
     files = {"a.txt": GOOD, "far/b.txt": GOOD, "far/back": link("../case"), "case/a": link("../a.txt")}
     unpack(files | {"case/far": link("../far"), "case/up": link("..")}, tmp_path)
-    found = summary(sources.of_path(tmp_path / "case"))
+    found = summary(contents.of_path(tmp_path / "case"))
     assert {("a", True), ("b", True), ("up", False)} <= {*found}
 
 
@@ -197,9 +197,9 @@ def test_a_report_without_storage_is_unknown(tmp_path):
 
 
 def test_an_unpacked_report_keeps_the_time_of_its_archive(tmp_path):
-    assert next(sources.of_path(unpack(supportconfig("a"), tmp_path))).time == TIME
+    assert next(contents.of_path(unpack(supportconfig("a"), tmp_path))).time == TIME
     (tmp_path / "mpio.txt").touch()  # as after a plain copy
-    assert next(sources.of_path(tmp_path)).time is None
+    assert next(contents.of_path(tmp_path)).time is None
 
 
 def nested(content, times):
@@ -275,7 +275,7 @@ def test_the_tree_of_ansible_is_read(tmp_path):
         "n3": {"changed": False, "msg": "No route to host", "unreachable": True},
     }
     unpack({name: json.dumps(each) for name, each in results.items()}, tmp_path)
-    assert {each.node: each.trouble for each in sources.of_path(tmp_path)} == {
+    assert {each.node: each.trouble for each in contents.of_path(tmp_path)} == {
         "n1": None,
         "n2": "the command failed: 'failed'",
         "n3": "the command failed: 'No route to host'",

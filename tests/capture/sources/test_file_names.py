@@ -7,7 +7,7 @@ import pytest
 
 from pathfleet.capture.audit import changes
 from pathfleet.capture.bundle.model import Capture
-from pathfleet.capture.sources import sources
+from pathfleet.capture.sources import contents
 from tests.capture.archives import below, read, summary, tar, unpack
 from tests.capture.hosts import DOWN, UP, audited, listing
 from tests.cli.commands import run
@@ -47,7 +47,7 @@ def result(**more):
     ],
 )
 def test_files_get_to_their_hosts_in_a_directory_and_in_its_archive(tmp_path, files, known, unknown):
-    found = [*sources.of_path(unpack(files, tmp_path / "case"))]
+    found = [*contents.of_path(unpack(files, tmp_path / "case"))]
     expected = [*((node, True) for node in known.split()), *((node, False) for node in unknown.split())]
     assert summary(found) == sorted(expected)
     assert read(tmp_path, tar({"case": None} | below("case", dict(reversed(files.items()))))) == found

@@ -6,7 +6,7 @@ from pathlib import Path
 import msgspec
 
 from pathfleet import read_captures
-from pathfleet.capture.sources import sources
+from pathfleet.capture.sources import contents
 from tests.capture.hosts import cells
 
 DATA = Path(__file__).parents[2] / "data/captures"
@@ -22,7 +22,7 @@ def leaves(value, *place):
 def test_a_bundle_of_the_first_version_opens_whole():
     file = DATA / "bundle-1.txt"
     stored = [*map(json.loads, file.read_text().splitlines()[1:])]
-    assert leaves(stored) <= leaves(msgspec.to_builtins([*sources.of_path(file)]))
+    assert leaves(stored) <= leaves(msgspec.to_builtins([*contents.of_path(file)]))
     assert [*cells(read_captures(file)).values()] == ["optimal 4/4"] * 4
 
 

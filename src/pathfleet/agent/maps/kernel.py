@@ -103,10 +103,6 @@ class Kernel:
         """Read sysfs again next time, even if the devices are the same."""
         self._read_again = -math.inf
 
-    async def map_count(self) -> int:
-        """Return the number of the kernel's multipath maps, 0 if it cannot be read."""
-        return len(await self.map_devices())
-
     async def map_devices(self) -> dict[str, MapDevice]:
         """Return the device of each of the kernel's multipath maps by WWID, none if they cannot be read."""
         return await asyncio.to_thread(self._sysfs.multipath_maps) or {}

@@ -20,8 +20,10 @@ from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import CRASHED, FORMER, GROUP, GUEST, PROGRAM, FileSystem, User, Users
 from pathfleet.core.use.ended import Memory, remembered, unusable_luns, with_mounts, with_released, without_records
 from pathfleet.core.use.order import JOURNAL_SECONDS, KEPT_SECONDS, Departure, Lines, came_first, with_events
+from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.maps.uevents import Uevent
 from pathfleet.system.process.state_file import KeptFile
+from pathfleet.system.use.mount_changes import mounted_places, watch_mounts
 from pathfleet.system.use.scan import YOUNG_SECONDS
 
 #: A reading of the maps shows the loss of a last path within this time.
@@ -272,3 +274,27 @@ class Order:
                 undecided.append(departure)
         self._undecided = undecided
         return has_released
+
+
+async def follow_unmounts(last_users: LastUsers, snapshot: Callable[[], Snapshot | None], sysfs: Sysfs) -> None:
+    """Tell `last_users` of each change of the mounts on LUNs, until cancelled.
+
+    That tells an admin's unmount from the one with which systemd follows the loss of a disk.
+    """
+    loop = asyncio.get_running_loop()
+    proc = sysfs.root.parent / "proc"
+
+    def is_alive(disk: str) -> bool:
+        # The kernel's del_gendisk sets the size to 0 before the first uevent, which is that of a partition.
+        return bool(sysfs.size_bytes(disk))
+
+    def look() -> None:
+        current = snapshot()
+        if current is None or not last_users.memory.mounts:
+            return
+        places = mounted_places(proc)
+        if places is not None and last_users.see_mounts(places, current, is_alive):
+            loop.call_soon_threadsafe(last_users.wants_reading.set)
+
+    last_users.is_alive = is_alive
+    await watch_mounts(proc, look)

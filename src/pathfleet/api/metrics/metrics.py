@@ -43,7 +43,6 @@ from pathfleet.core.maps.listing import Answer, MapRow, PathRow
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, State
 from pathfleet.core.view.view import Status
-from pathfleet.decoding import decoded
 
 T = TypeVar("T")
 
@@ -99,7 +98,7 @@ async def metrics(call: Call, query: MetricsQuery) -> Response:
         with suppress(msgspec.DecodeError, KeyError, TimeoutError):
             async with asyncio.timeout(_URGENT_RELAY_SECONDS if own and own.store_trouble else None):
                 content = await relay.get(PREFIX + of_cluster.path, call.principal)
-            relayed = decoded(content or b"", dict[str, Families])["data"]
+            relayed = msgspec.json.decode(content or b"", type=dict[str, Families])["data"]
     scrape = Scrape(
         call.service.maps(),
         _cluster(call) if query.cluster and live.ready and not rests else None,

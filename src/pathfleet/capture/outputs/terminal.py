@@ -120,11 +120,6 @@ class _Host(Struct):
         return capture
 
 
-def captures(session: Sequence[Output], name: str, documents: Documents) -> list[Capture]:
-    """Return a capture for each host that was asked for a listing. `name` is for one without. Raises CannotTell."""
-    return read(session, name, documents)[0]
-
-
 def read(session: Sequence[Output], name: str, documents: Documents) -> tuple[list[Capture], dict[int, str]]:
     """Return the `captures`, and the host of each output by its first line. Raises CannotTell."""
     budget = Budget()

@@ -42,9 +42,11 @@ def read(
                 progress(done, len(hosts), each.result())
     finally:
         pool.shutdown(cancel_futures=True)
-    every = (
-        (name, each) for name in names for each in ([running[name].result()] if name in hosts else of_path(Path(name)))
-    )
+
+    def captures_of(name: str) -> Iterable[Capture]:
+        return [running[name].result()] if name in hosts else contents.of_path(Path(name))
+
+    every = ((name, capture) for name in names for capture in captures_of(name))
     found = [*islice(every, CAPTURES_LIMIT + 1)]
     if len(found) > CAPTURES_LIMIT:
         raise BadRequest(_TOO_MANY)
@@ -66,8 +68,3 @@ def _distinct(captures: Iterable[Capture]) -> Iterator[Capture]:
             name = next(each for number in count(2) if (each := f"{name}~{number}") not in taken)
         taken.add(name)
         yield replace(capture, node=name)
-
-
-def of_path(path: Path, *, is_inner: bool = False) -> Iterator[Capture]:  # noqa: ARG001 - a released parameter
-    """Yield the captures in a file, a report, or a directory of them. `-` is standard input."""
-    return contents.of_path(path)

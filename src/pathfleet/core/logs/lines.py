@@ -64,13 +64,12 @@ _NOTE: Final = re.compile(
 class LineReader:
     """Reads the lines of one log in their order.
 
-    `now`: when the log was taken, and `booted`: when its host started, both in epoch seconds. Without them, times
-    that need them stay undated. `utc_offset`: the seconds by which times without a known zone are ahead of UTC.
+    `now`: when the log was taken, in epoch seconds. Without it, times that need it stay undated, as do those that
+    count from the boot. `utc_offset`: the seconds by which times without a known zone are ahead of UTC.
     """
 
-    def __init__(self, now: int | None = None, utc_offset: int = 0, booted: int | None = None) -> None:
+    def __init__(self, now: int | None = None, utc_offset: int = 0) -> None:
         self._clock = Clock(now, utc_offset)
-        self._booted = booted or 0
         self._boots = 0
         self._host = ""
         #: The time to which `dmesg -H` adds its next step.
@@ -151,16 +150,16 @@ class LineReader:
             return Message(text.strip() if program in _DAEMONS else "", "daemon", time, host, self._boot)
         if inner := _INNER_UPTIME.match(text):
             text = text[inner.end() :]
-            time = time or self._booted + int(inner["uptime"])
+            time = time or int(inner["uptime"])
         return Message(text.strip(), "kernel", time, host, self._boot)
 
     def _time(self, lead: str, stamp: re.Match[str]) -> int | None:
         if stamp["clock"]:
             return self._wall_time(lead, stamp["clock"], stamp)
         if stamp["uptime"]:
-            return self._booted + int(stamp["uptime"])
+            return int(stamp["uptime"])
         if stamp["microseconds"]:
-            return self._booted + int(stamp["microseconds"]) // 1_000_000
+            return int(stamp["microseconds"]) // 1_000_000
         if stamp["epoch"]:
             return int(stamp["epoch"])
         if stamp["minute"]:

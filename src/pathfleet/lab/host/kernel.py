@@ -152,10 +152,6 @@ class Kernel:
             if adapter == f"host{nexus.instance}":
                 self._find_again(Change("back", nexus))
 
-    def has_devices(self, nexus: Nexus) -> bool:
-        """Whether there are devices over a nexus."""
-        return bool(self._by_nexus.get(nexus))
-
     def kernel_paths(self) -> dict[str, tuple[KernelPath, ...]]:
         """Return the state of each map's paths by map name, as `dmsetup status` prints it."""
         return {

@@ -196,9 +196,9 @@ def conflict(name: str, *, exists: bool, revision: str | None) -> Conflict:
     return Conflict(f"file {name!r} {state}; read it again, merge your change and retry")
 
 
-def not_a_member(node: str, hint: str = "") -> NotFound:
+def not_a_member(node: str) -> NotFound:
     """Return the error for removing a node that the store does not have."""
-    return NotFound(f"no node {node!r} in the cluster store{hint}; `pathfleet status` lists the nodes")
+    return NotFound(f"no node {node!r} in the cluster store; `pathfleet status` lists the nodes")
 
 
 def no_quorum() -> StoreUnavailable:

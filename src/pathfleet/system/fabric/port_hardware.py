@@ -21,7 +21,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.node_ports import NodePort, PortHardware, link_state
 from pathfleet.system.fabric.connections import FC_LINK
-from pathfleet.system.fabric.ports import pci_function
+from pathfleet.system.fabric.ports import mbit_of, pci_function
 from pathfleet.system.maps.sysfs import Sysfs, cleaned
 
 #: The longest time that a caller waits for a reading.
@@ -92,12 +92,6 @@ def _sas_port(sysfs: Sysfs, port: NodePort) -> NodePort:
         return replace(port, device=host, hardware=hardware)
     state = "up" if port.state == "unknown" else port.state
     return replace(port, device=host, state=state, hardware=replace(hardware, speed_mbit=min(rates), lanes=len(rates)))
-
-
-def mbit_of(speed: str | None) -> int | None:
-    """Return the number for a text such as `32 Gbit` or `22.5 Gbit`."""
-    gbit = re.fullmatch(r"([0-9]{1,4}(?:\.[0-9])?) Gbit", speed or "")
-    return round(float(gbit[1]) * 1000) if gbit else None
 
 
 def _nic(sysfs: Sysfs, name: str) -> PortHardware:

@@ -110,3 +110,9 @@ def is_complete(port: Port) -> bool:
 def _wwpn(address: str | None) -> str | None:
     match = _WWPN.search(address or "")
     return hex(int(match[1], 16)) if match else None  # the admin can type it in another form than sysfs has
+
+
+def mbit_of(speed: str | None) -> int | None:
+    """Return the number for a text such as `32 Gbit` or `22.5 Gbit`."""
+    gbit = re.fullmatch(r"([0-9]{1,4}(?:\.[0-9])?) Gbit", speed or "")
+    return round(float(gbit[1]) * 1000) if gbit else None

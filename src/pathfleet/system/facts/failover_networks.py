@@ -12,8 +12,7 @@ from typing import Final
 from pathfleet.core.facts.failover import ARP_SETTINGS, MOST, MOST_LINKS, Links, NetworkInterface, StorageNetwork
 from pathfleet.core.report.fabric import DOWN
 from pathfleet.system.fabric.cables import Cables
-from pathfleet.system.fabric.port_hardware import mbit_of
-from pathfleet.system.fabric.ports import host_of, ip_address
+from pathfleet.system.fabric.ports import host_of, ip_address, mbit_of
 from pathfleet.system.facts.failover_files import SYSCTLS
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.process.addresses import Interface

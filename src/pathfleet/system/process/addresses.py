@@ -13,7 +13,7 @@ from msgspec import Struct
 _HEADER = struct.Struct("=IHHII")  # nlmsghdr
 _ADDRESS = struct.Struct("=BBBBI")  # ifaddrmsg
 _ATTRIBUTE = struct.Struct("=HH")  # rtattr
-_RTM_NEWADDR, _RTM_GETADDR, _NLMSG_DONE = 20, 22, 3
+_RTM_NEWADDR, _RTM_GETADDR = 20, 22
 _REQUEST_DUMP = 0x301
 _IFA_ADDRESS, _IFA_LOCAL = 1, 2
 _ROUTE = struct.Struct("=BBBBBBBBI")  # rtmsg
