@@ -108,7 +108,7 @@ def _plan_addition(known: Mapping[str, Route], name: str, route: Route, checked:
 
 
 def _secured(route: Route, checked: Result) -> Route:
-    """Return a route that needs TLS for its password. That is in its URL, so that nodes of any release obey it."""
+    """Return a route that needs TLS for its password. That is in its URL, so that every node obeys it."""
     if not checked.tls_options:
         return route
     return replace(route, url=route.url + ("&" if "?" in route.url else "?") + checked.tls_options)
