@@ -36,6 +36,7 @@ from pathfleet.agent.report.loop import NOT_COLLECTING, Agent, UeventSource
 from pathfleet.agent.report.without_store import OwnReport
 from pathfleet.agent.storage.plugin_disks import PluginDisks
 from pathfleet.agent.traffic.recorder import IoRecorder
+from pathfleet.agent.use.contents import ContentsPublisher
 from pathfleet.agent.use.last_users import follow_unmounts
 from pathfleet.agent.use.publisher import Reader, publish_users
 from pathfleet.agent.use.removals import release_unused
@@ -78,6 +79,7 @@ from pathfleet.core.maps.listing import (
     with_stalls,
 )
 from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.matrix.leaving import Demand
 from pathfleet.core.report.examination import mark
@@ -131,7 +133,8 @@ class Member:
         self._traffic = collector.traffic
         if users is None:
             sysfs = Sysfs(Path(settings.sysfs))
-            users = LunUsers(sysfs.root, self._executor.do_in_thread, self._unusable_luns).read
+            ask = self._executor.do_in_thread
+            users = LunUsers(sysfs.root, ask, self._unusable_luns, ask_tables=ask).read
             self._beside["unmounts"] = partial(follow_unmounts, self._failures.last_users, self._snapshot, sysfs)
         self._add_loads(collector)
         own_report = OwnReport(
@@ -282,6 +285,8 @@ class Member:
 
     def _add_users(self, collector: Collector, own_report: OwnReport, users: Reader) -> None:
         """Set up the tasks that follow the guests and mounts on the LUNs of this node."""
+        contents = ContentsPublisher(self._settings.node, self._columns)
+        self._on_store["rivals"] = partial(contents.watch_rivals, own_report.has_new_users.set)
         self._on_store["users"] = partial(
             publish_users,
             self._store,
@@ -289,6 +294,7 @@ class Member:
             own_report.read_users,
             self._plugin_disks.learn_from,
             own_report.has_new_users,
+            contents=contents,
         )
         unused = partial(ask_unused, self._live, self._relay, self._settings.node)
         self._on_store["removals"] = partial(release_unused, collector, unused, self._wake)
@@ -373,6 +379,9 @@ class Member:
     def _unusable_luns(self) -> frozenset[str]:
         snapshot = self.agent.snapshot
         return unusable_luns(snapshot) if snapshot else frozenset()
+
+    def _columns(self) -> Iterable[Column] | None:
+        return self._live.view.matrix.columns.values() if self._live.has_view else None
 
     def _is_large(self) -> bool:
         return self._holders is not None and self._holders.is_large

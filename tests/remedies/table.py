@@ -60,6 +60,10 @@ TABLE = {
     InGuest("platforms/test_zfs_and_sbd.py::test_sbd_keeps_its_lun_and_survives_a_lost_path_after_the_remedy"): [
         f"systemd-run --wait {_SBD_FILES} sbd -1 … -4 … create",
     ],
+    InGuest("cluster/test_writers.py::test_a_double_mount"): ["umount --all-targets …"],
+    InGuest("cluster/test_writers.py::test_a_thin_pool_on_two_nodes_that_then_fills_up"): [
+        "lvchange -an --select 'lv_name=… || pool_lv=…' …", "lvextend --extents +20%lv …/…",
+    ],
     _case("disks", "a_deleted_disk[agent]"): _own("storage rescan"),
     _case("disks", "a_deleted_disk[audit]"): ["echo '- - -' | tee …"],
     _case("disks", "a_session_without_disks"): ["echo '- - -' | tee /sys/class/iscsi_host/*/device/scsi_host/*/scan"],

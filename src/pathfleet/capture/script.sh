@@ -112,11 +112,10 @@ routes() {
 
 # `zpool` can block. Without a pool, the pattern itself shows that they were listed.
 zfs() {
-    pools='' suspended=
+    pools=''
     for pool in ../proc/spl/kstat/zfs/*/; do
         printf 'file %s\n' "${pool%/}"
         [ -d "$pool" ] && pools=1 && printf 'file %s\n' "${pool}state" && values "${pool%/}" guid state
-        [ -e "${pool}state" ] && read -r value <"${pool}state" && [ "$value" = SUSPENDED ] && suspended=1
     done
 }
 
@@ -156,7 +155,7 @@ sysfs() {
         limit
         case $disk in
         block/dm-*) values "$disk" size dev dm/name dm/uuid; names "$disk"/slaves/* "$disk"/holders/*
-            [ -n "$suspended" ] && udev "$disk"
+            [ -n "$pools" ] && values "$disk" stat && udev "$disk"
             continue ;;
         block/sd*)
             values "$disk" size ro
@@ -182,6 +181,7 @@ sysfs() {
     class iscsi_connection address port persistent_address persistent_port recv_tmo ping_tmo
     iscsi_daemon
     names fs/ext4/* fs/xfs/*
+    for device in fs/ext4/dm-* fs/ext4/nvme*; do values "../proc/$device" options; done
     for table in fs/gfs2/*; do values "$table" id withdraw; done
     class sas_device sas_address
     class sas_phy sas_address
@@ -538,12 +538,14 @@ guest_disks() {
         while read -r _ path; do printf '%s\n' "$path"; done
 }
 
-# What has devices open. `dmsetup info` waits for no I/O, but it would load device-mapper on a host without it.
+# What has devices open, and where volumes lie. Neither waits for I/O, but dmsetup would load a missing device-mapper.
 openers() {
     guest_disks
     section open-counts
     set -- "$root"/sys/block/dm-*
     ! [ -e "$1" ] || dmsetup info --columns --noheadings --separator : -o minor,open
+    section linear-tables
+    ! [ -e "$1" ] || dmsetup table --target linear
 }
 
 # A query would start multipathd through its socket, so look for the process first.
@@ -599,6 +601,7 @@ rport-[0-9:-]+ blocked|qla2xxx .*LOOP|lpfc .*(Link Up|Link Down|Devloss)
 qla2xxx .*(Dropped frame|Abort command|RESET ISSUED)|lpfc .*(SCSI layer issued|abort handler timed out)|scsi host[0-9]+: hdr status = FCPIO
 (sd|scsi) [0-9:]+ .*Power-on or device reset
 [^ ]+ [0-9a-f:.]+ [^ ]+: .*Link (is )?([Uu]p|[Dd]own)|[^ ]+ [(]slave [^ ]+ link status definitely
+device-mapper: thin: [0-9:]+ switching pool to (out-of-data-space|write)
 device-mapper: (multipath: .*(Failing|Reinstating) path|table: [0-9:]+ multipath: )'
 daemon_messages='((connection|session ?)[0-9:-]+ )?(conn [0-9]+ )?login rejected: |Login [a-z ]+ with target
 ((connection|session ?)[0-9:-]+ )?(connect to [^ ]+ failed|cannot make a connection to|can.t bind conn)

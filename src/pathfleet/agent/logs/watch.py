@@ -18,7 +18,7 @@ from pathfleet.agent.maps.collector import Collector
 from pathfleet.core.fabric.observation import Portals
 from pathfleet.core.logs import selection
 from pathfleet.core.logs.binding import bound, offline_disks
-from pathfleet.core.logs.kinds import OFFLINED, STOPPED_SOMEWHERE, kind_of
+from pathfleet.core.logs.kinds import OFFLINED, STOPPED_SOMEWHERE, THIN_POOL_FULL, kind_of
 from pathfleet.core.logs.lun_errors import shows_failure
 from pathfleet.core.logs.tally import Tally
 from pathfleet.core.report import log as _log
@@ -151,10 +151,20 @@ class LogWatch:
         for event in news:
             if kind_of(event).role == "mark" or selection.is_of_storage(event):
                 self._tally.add(event)
+        self._end_deactivated_pools()
         events = self._tally.events()
         named = (replace(event, target=portals.name(event.target)) if event.initiator else event for event in events)
         offline = self._offline_disks() if any(event.code == OFFLINED for event in events) else ()
         return tuple(selection.selected(named, int(time.time()), offline))
+
+    def _end_deactivated_pools(self) -> None:
+        """End the events of full thin pools whose device is gone or new. The kernel has no message for that."""
+        full = [event for event in self._log.events if event.kind == THIN_POOL_FULL and not event.is_over]
+        if not (full and self._snapshot):
+            return
+        for event in bound([replace(event, luns=()) for event in full], self._devices(self._snapshot).look_up):
+            if not event.luns:
+                self._tally.add(Event("thin-pool-writable", event.device))
 
     def _offline_disks(self) -> set[str]:
         luns = self._snapshot.luns if self._snapshot else None

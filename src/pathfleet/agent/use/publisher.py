@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from functools import partial
@@ -10,6 +11,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.agent.use.contents import ContentsPublisher
 from pathfleet.core.report import node, users
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import User, Users
@@ -31,10 +33,12 @@ async def publish_users(
     read: Reader,
     complete: Callable[[Users, Snapshot], Awaitable[Users]] | None = None,
     wake: asyncio.Event | None = None,
+    *,
+    contents: ContentsPublisher | None = None,
 ) -> None:
     """Write the users whenever the store has others, until cancelled. `complete` adds to each reading.
 
-    `wake` ends the pause between two readings.
+    `wake` ends the pause between two readings. `contents` writes what lies on the LUNs.
     """
     wake = wake or asyncio.Event()
     pause, devices = 1.0, dict[str, str]()
@@ -44,11 +48,15 @@ async def publish_users(
         if current := snapshot():
             # the kernel keeps the maps and their users while multipathd does not work
             devices = {**devices, **current.kernel_devices, **current.devices} if current.failing else current.devices
+            began = time.time()
             found = await deadlines.begun(partial(read, devices))
             if complete:
                 found = await complete(found, current)
             with suppress(PathfleetError):  # the publisher of the report logs the errors of the store
-                await _publish(store, found, unusable_luns(snapshot() or current))
+                stored = await store.values(store.node or "")
+                await _publish(store, stored, found, unusable_luns(snapshot() or current))
+                if contents and node.KEY in stored:
+                    await contents.publish(store, stored, node.decode(stored[node.KEY]).start, found.contents, began)
 
 
 async def read_last_users(snapshot: Snapshot, read: Reader) -> Users:
@@ -59,7 +67,7 @@ async def read_last_users(snapshot: Snapshot, read: Reader) -> Users:
 
 async def publish_last_users(store: Store, last_users: Users) -> None:
     """Write the users once. Raises PathfleetError."""
-    await _publish(store, last_users)
+    await _publish(store, await store.values(store.node or ""), last_users)
 
 
 async def _namespaces_change(snapshot: Callable[[], Snapshot | None], seconds: float, wake: asyncio.Event) -> bool:
@@ -79,8 +87,9 @@ async def _namespaces_change(snapshot: Callable[[], Snapshot | None], seconds: f
     return namespaces() != before
 
 
-async def _publish(store: Store, found: Users, unusable: frozenset[str] = frozenset()) -> None:
-    stored = await store.values(store.node or "")
+async def _publish(
+    store: Store, stored: Mapping[str, bytes], found: Users, unusable: frozenset[str] = frozenset()
+) -> None:
     if unusable:  # the store also has those that ended before a restart of the agent
         found = with_ended(found, users.salvage(stored.get(users.KEY)).ended, unusable)
     # other nodes can still have a value that this one has cleared, and would wait for a new one

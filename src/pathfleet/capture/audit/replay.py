@@ -27,9 +27,10 @@ from pathfleet.core.maps.health import Facts, Health, Verdict, judge_all
 from pathfleet.core.maps.maps import Daemon, Map, PathGroup
 from pathfleet.core.maps.nvme import Namespace
 from pathfleet.core.maps.ports import Port
-from pathfleet.core.report import detail, examination, failed_io, log, node, report
+from pathfleet.core.report import detail, examination, failed_io, log, lun_contents, node, report
 from pathfleet.core.report.examination import Examination, LocalMatch
 from pathfleet.core.report.fabric import UNREADABLE, Initiator
+from pathfleet.core.report.lun_contents import LunContents
 from pathfleet.core.report.report import NO_MAP, MapReport
 from pathfleet.core.report.snapshot import Snapshot, contents
 from pathfleet.core.text.words import count
@@ -177,6 +178,7 @@ def values(capture: Capture, peers: Peers, before: Capture | None, now: int) -> 
     if failed := failed_io_of(capture, found, now):
         told[failed_io.KEY] = failed_io.content(failed)
     stamped = {key: wire.stamp(content, now) for key, content in told.items() if content is not None}
+    stamped[lun_contents.KEY] = lun_contents.encode(LunContents(info.start, now, capture.contents), SIZE_LIMIT)
     if capture.log:
         name = connections.portals().name
         events = (

@@ -25,6 +25,7 @@ from pathfleet.core.config.reservations import HIDDEN
 from pathfleet.core.facts.boot.facts import ip_of, part_of
 from pathfleet.core.maps.maps import known
 from pathfleet.core.maps.nvme import is_namespace
+from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.system.fabric.ports import ip_address, pci_function
 
 #: Reserved for benchmarks (RFC 2544).
@@ -41,7 +42,7 @@ _Rule = str | tuple["_Rule", ...]
 #: By rule, the fields of any class, or of one.
 _ROWS: Final[Mapping[_Rule, str]] = {
     "node": "Capture.node NodeFacts.node Unexamined.node",
-    "user": "mounts users volumes Holder.name GuestGroup.volume DefinedDisk.guest",
+    "user": "mounts users volumes Holder.name GuestGroup.volume DefinedDisk.guest LunObject.guest",
     "group": "LvmDevice.group LvmGroup.name GuestGroup.group",
     "file": "Login.file Initramfs.file",
     "pv": "pv",
@@ -58,6 +59,8 @@ _ROWS: Final[Mapping[_Rule, str]] = {
     "_address": "address",
     "_iface": "iface",
     "_device": "Holder.device LvmDevice.device Stop.device",
+    "_mapped": "LunObject.name",
+    "id": "LunObject.uuid",
     "_holder": "Holder.uuid",
     "_source": "Mount.source stable",
     "_place": "place deviceless dispensable",
@@ -214,6 +217,15 @@ class Anonymizer:
 
     def _device(self, name: str) -> str:
         return name if KERNEL_NAME.fullmatch(name) else self._name("device", name)
+
+    def _mapped(self, name: str) -> str:
+        """Replace the parts of a name in device-mapper, and keep what tells a pool or the volume of a guest."""
+        group, _, volume = volume_of_dm(name.removesuffix("-tpool")).partition("/")
+        if not volume:
+            return self._device(name)
+        owner = "vm--100--" if volume.startswith("vm-") else ""
+        suffix = "-tpool" if name.endswith("-tpool") else ""
+        return f"{self._name('group', group)}-{owner}{self._name('volume', volume)}{suffix}"
 
     def _filter(self, text: str) -> str:
         return f"{'r' if text.startswith('r') else 'a'}|{self._name('filter', text)}|"

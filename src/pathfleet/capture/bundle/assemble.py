@@ -11,6 +11,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.capture.bundle import facts
+from pathfleet.capture.bundle.contents import with_contents, with_listed_contents
 from pathfleet.capture.bundle.model import LINES_LIMIT, MAPS_LIMIT, OBJECTS_LIMIT, Capture, Doubt, Kind, Output, paths
 from pathfleet.capture.bundle.users import mounts_on, with_openers
 from pathfleet.capture.logs import report_logs, script_log
@@ -101,6 +102,9 @@ def assemble(name: str, kind: Kind, outputs: Outputs, time: int | None = None) -
     if kind != "script":
         luns = (*capture.maps, *map(subsystems.with_disk, capture.namespaces))
         capture = replace(capture, volumes=volumes.listed_volumes(outputs, luns))
+        capture = with_listed_contents(capture, outputs)
+    else:
+        capture = with_contents(capture, tree, mounts[0], f"{text('open-counts')}\n{text('linear-tables')}")
     log = script_log.read(text(script_log.SECTION)) if kind == "script" else report_logs.read(outputs, capture.time)
     if log is None:
         return capture

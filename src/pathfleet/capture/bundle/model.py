@@ -15,6 +15,7 @@ from pathfleet.core.maps.nvme import Namespace
 from pathfleet.core.maps.ports import Port
 from pathfleet.core.report.fabric import Initiator
 from pathfleet.core.report.log import NodeLog
+from pathfleet.core.report.lun_contents import LunObject
 from pathfleet.core.wire.wire import Bytes, Time
 
 #: Of one text, in bytes. It is the limit of multipathd's own clients.
@@ -169,6 +170,7 @@ class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
     #: Of the LUNs in the log: those that something has open, and those whose volumes or guests may hide that.
     open_luns: tuple[str, ...] = ()
     maybe_open_luns: tuple[str, ...] = ()
+    contents: tuple[LunObject, ...] = ()
 
     @property
     def knows_all_devices(self) -> bool:

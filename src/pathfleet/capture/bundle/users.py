@@ -22,7 +22,8 @@ _STOPPED: Final = "0:stopped"
 _OCFS2: Final = "0:ocfs2"
 
 
-def _luns_by_layer(luns: Iterable[Map], sysfs: Sysfs) -> dict[Layer, set[str]]:
+def luns_by_layer(luns: Iterable[Map], sysfs: Sysfs) -> dict[Layer, set[str]]:
+    """Return these LUNs and the devices on them, each with the WWIDs below it."""
     stacks = Stacks(sysfs, {}, sysfs.names("block") or ())
     below = defaultdict[Layer, set[str]](set)
     for lun in luns:
@@ -35,7 +36,7 @@ def _luns_by_layer(luns: Iterable[Map], sysfs: Sysfs) -> dict[Layer, set[str]]:
 def mounts_on(luns: Iterable[Map], sysfs: Sysfs, mounts: Mounts) -> tuple[LunMount, ...]:
     """Return the first mount of each device on these LUNs."""
     result = []
-    for layer, wwids in _luns_by_layer(luns if mounts else (), sysfs).items():
+    for layer, wwids in luns_by_layer(luns if mounts else (), sysfs).items():
         names = (sysfs.text(f"{layer.directory}/dev"), *layer.paths)
         if places := [place for name in names if name for place in mounts.get(name, ())]:
             is_read_only = places[0] in mounts.get(READ_ONLY, ())
@@ -53,7 +54,7 @@ def stops_on(luns: Iterable[Map], sysfs: Sysfs, mounts: Mounts) -> tuple[Stop, .
     if not (numbers or suspended):
         return ()
     stops = []
-    for layer, wwids in _luns_by_layer(luns, sysfs).items():
+    for layer, wwids in luns_by_layer(luns, sysfs).items():
         names = {sysfs.text(f"{layer.directory}/dev"), *layer.paths}
         if names & numbers:
             stops.append(Stop(layer.name, tuple(sorted(wwids)), is_clustered=bool(names & clustered)))
@@ -68,10 +69,16 @@ def _devices_under(key: str, mounts: Mounts) -> set[str]:
     return {device for device, places in mounts.items() if device and places and listed.issuperset(places)}
 
 
+def open_counts(printed: str) -> dict[str, int]:
+    """Return how often each `dm-N` is open, from the output of the script's function `openers`."""
+    rows = re.findall(r"(?m)^ *+(\d{1,9}): *+(\d{1,9})\s*?$", printed)
+    return {f"dm-{minor}": int(count) for minor, count in rows}
+
+
 def with_openers(capture: Capture, sysfs: Sysfs, printed: str) -> Capture:
     """Return a capture with its open LUNs. `printed` is the output of the script's function `openers`."""
     logged = {wwid for event in capture.log.events for wwid in event.luns} if capture.log else set()
-    counts = {f"dm-{minor}": int(count) for minor, count in re.findall(r"(?m)^ *+(\d{1,9}): *+(\d{1,9})\b", printed)}
+    counts = open_counts(printed)
     guest_disks = set(printed.split())
     stacks = Stacks(sysfs, {})
 

@@ -19,6 +19,7 @@ from pathfleet.core.maps import nvme
 from pathfleet.core.maps.health import Flag
 from pathfleet.core.maps.maps import UNKNOWN_WORDS, Daemon
 from pathfleet.core.report import fabric as report
+from pathfleet.core.report import lun_contents
 from pathfleet.system.boot.files import COMMAND_LINES
 from pathfleet.system.maps.dropins import TRIAL
 
@@ -58,7 +59,7 @@ _VALUES: Final = frozenset((
     *nvme.CONTROLLER_STATES, *nvme.SERVING, *nvme.REFUSING, boot.WIRED, *boot.PARTS, *COMMAND_LINES, *units.JUDGED,
     boot.SCANS, boot.REMOTE, boot.UNCLEAR, boot.GROUP_OFF, boot.VOLUME_OFF, boot.SKIPPED, *boot.VOLUME_LISTS,
     *(owner.name for owner in units.OWNERS.values()), *(kind.name for kind in KINDS_AND_HINTS),
-    "READ", "WRITE", "FLUSH", *report.PORT_FAULTS,
+    "READ", "WRITE", "FLUSH", *report.PORT_FAULTS, *lun_contents.KINDS, *lun_contents.SINGLE_NODE, "gfs2", "ocfs2",
     report.UP, report.DOWN, report.GONE, report.NAMESPACES, report.UNNAMED, report.NO_ROOM, report.UNREADABLE,
 ))  # fmt: skip
 

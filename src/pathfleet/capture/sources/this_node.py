@@ -9,6 +9,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from pathfleet.agent.maps.kernel import KernelPaths
+from pathfleet.capture.bundle.contents import with_contents
 from pathfleet.capture.bundle.facts import with_facts
 from pathfleet.capture.bundle.model import Capture, paths
 from pathfleet.capture.bundle.users import with_openers
@@ -46,17 +47,19 @@ async def read(settings: Settings) -> Capture:
     if (sysfs.multipath_maps() or {}).keys() - {map_.uuid for map_ in outputs.maps or () if paths(map_)}:
         with suppress(CannotTell):
             status = await devicemapper.kernel_paths()
-    return await _with_messages(capture_of(facts, sysfs, outputs, status, at_start=at_start), sysfs)
+    capture = capture_of(facts, sysfs, outputs, status, at_start=at_start)
+    openers = await _run_script("openers", sysfs)
+    return await _with_messages(with_contents(capture, sysfs, outputs.mounts[0], openers), sysfs, openers)
 
 
-async def _with_messages(capture: Capture, sysfs: Sysfs) -> Capture:
+async def _with_messages(capture: Capture, sysfs: Sysfs, openers: str) -> Capture:
     """Add the log and the open LUNs as the script reads them."""
     printed = await _run_script("messages", sysfs)
     log = script_log.read(printed.partition(f"#pathfleet {script_log.SECTION}")[2])
     if log is None:
         return capture
     capture = with_log(capture, log.events, log.as_of, sysfs, booted=log.booted, is_partial=log.is_partial)
-    return with_openers(capture, sysfs, await _run_script("openers", sysfs))
+    return with_openers(capture, sysfs, openers)
 
 
 async def _run_script(part: str, sysfs: Sysfs) -> str:

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 
 #: Without `--all`, the page lists this number of nodes, the paths of fewer, and this number of users for each.
 _NODES, _NODES_WITH_PATHS, _USERS = 16, 4, 8
+#: Nor does it list more of what lies on the LUN.
+_OBJECTS: Final = 12
 #: A degraded LUN with only these flags still completes its I/O.
 _HARMLESS: Final = frozenset(
     (Flag.BELOW_EXPECTED, Flag.SINGLE_DOMAIN, Flag.NON_PREFERRED_GROUP, Flag.MIXED_PRIORITIES)
@@ -38,6 +40,8 @@ _FAILING: Final = {
     "io-failed": "had I/O errors",
     "luns-read-only-in-use": "is read-only",
     "size-differs": "differs in size",
+    "two-writers": "has two writers",
+    "thin-pool-full": "has a full thin pool",
 }
 _ABSENT: Final = 6
 _PREFIXES: Final = {
@@ -140,6 +144,24 @@ def _print(found: LunStatus, *, everything: bool, details: bool) -> None:
             table(shown)
         if more := len(nodes) - len(shown):
             render.print_lines(_text(f"to show {what.format(number(more, 'more node'))}: `{rest}`", width, "dim"))
+    if found.contents:
+        render.put("")
+        _print_contents(found, None if everything else _OBJECTS, rest)
+
+
+def _print_contents(status: LunStatus, most: int | None, command_for_all: str) -> None:
+    rows = []
+    for item in status.contents[:most]:
+        kind = f"{item.kind}, {item.file_system}" if item.file_system else item.kind
+        rows.append((item.name, kind, item.uuid or "-", render.size(item.size) if item.size else "-", item.text))
+    render.print_table(None, ("ON THE LUN", "KIND", "UUID", "SIZE", "STATE"), rows)
+    notes = []
+    if more := len(status.contents) - len(rows):
+        notes.append(f"to show {more} more: `{command_for_all}`")
+    if status.contents_unknown:
+        notes.append(f"more may be active on {listed(status.contents_unknown)}")
+    for note in notes:
+        render.print_lines(_text(note, render.terminal_width(), "dim"))
 
 
 def _text(text: str, width: int | None, style: str = "", indent: int = 0) -> Iterator[Line]:

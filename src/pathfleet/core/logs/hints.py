@@ -190,6 +190,14 @@ _REFUSALS: Final = (
 )
 _MAP_FAULTS: Final = (
     Kind(
+        "device-name-taken",
+        "reason",
+        "a volume cannot be activated, because the node still has an older device of that name",
+        "Find it with `dmsetup info -c`. If its open count is 0, run `dmsetup remove VOLUME`, and try again. Then "
+        "look for such devices on the other nodes, because they can point at the data of another guest.",
+        pasted=(r"(?:.{0,200} )?device-mapper: create ioctl on \S+ LVM-\S+ +failed: Device or resource busy",),
+    ),
+    Kind(
         "luns-changed",
         "reason",
         "the array has changed its LUNs or their size",

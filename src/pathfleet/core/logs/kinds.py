@@ -25,6 +25,8 @@ STOPPED_SOMEWHERE: Final = "pool-or-cluster-stopped"
 #: Only an unmount has a code.
 MOUNT_CHANGED: Final = "mount-changed"
 NAMESPACES_CHANGE: Final = "namespaces-change"
+#: That of LVM. It lasts until the pool has space again, or is deactivated.
+THIN_POOL_FULL: Final = "thin-pool-full"
 RESERVED: Final = "reservation-conflict"
 UNMAPPED: Final = "lun-unmapped"
 RESET: Final = "device-reset"
@@ -81,6 +83,7 @@ EMULEX: Final = rf"lpfc (?P<device>{PCI_FUNCTION}): (?:\d+: ?)(?:\(\d+\):)?"
 _FNIC: Final = r"scsi host(?P<host>\d+): hdr status = FCPIO_"
 _INTERFACE: Final = rf"\w+ {PCI_FUNCTION}:? (?P<device>[\w.-]+): (?:\w+: [\w.-]+ )?(?:NIC )?Link (?:is )?"
 _BONDED: Final = r"[\w.-]+: \(slave (?P<device>[\w.-]+)\): link status definitely "
+_THIN_POOL: Final = r"device-mapper: thin: (?P<device>\d+:\d+): switching pool to "
 _BLOCK: Final = r"(?:(?:blk_update_request|print_req_error|end_request): )?"
 DEVICE: Final = r"(?P<device>[a-z][a-z0-9-]*)"
 _NAMESPACE: Final = r"nvme\d+(?:c\d+)?n\d+"
@@ -206,6 +209,14 @@ KINDS: Final = (
         kernel=(*_sense("Logical unit not supported", "25 ASCQ=0x0"), _nvme_status("sct 0x0 / sc 0xb")),
         daemon=(rf"{PATH}\w+ checker no access to this device",),
         action="map the LUN again",
+    ),
+    Kind(
+        THIN_POOL_FULL,
+        "reason",
+        "a thin pool of LVM has no space left",
+        "Extend the pool with lvextend.",
+        kernel=(rf"{_THIN_POOL}out-of-data-space",),
+        action="extend the thin pool",
     ),
     Kind(
         "pool-nearly-full",
@@ -650,6 +661,7 @@ KINDS: Final = (
         daemon=(rf"{_SESSION_TO}is operational now", rf"{_CONNECTION}is operational"),
         ends=_LOGIN_FAULTS,
     ),
+    Kind("thin-pool-writable", "mark", kernel=(rf"{_THIN_POOL}write mode",), ends=(THIN_POOL_FULL,)),
     Kind("session-ended", "mark", daemon=(rf"{_SESSION_TO}is shutdown",)),
     Kind(
         "link-up",

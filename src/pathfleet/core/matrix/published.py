@@ -12,7 +12,18 @@ from msgspec.structs import replace
 
 from pathfleet.core.config.rollout import applied
 from pathfleet.core.config.rollout.applied import Applied
-from pathfleet.core.report import boot, detail, examination, fabric, failed_io, node, proxmox, report, users
+from pathfleet.core.report import (
+    boot,
+    detail,
+    examination,
+    fabric,
+    failed_io,
+    lun_contents,
+    node,
+    proxmox,
+    report,
+    users,
+)
 from pathfleet.core.report import log as _log
 from pathfleet.core.report import nvme as nvme_keys
 from pathfleet.core.report.boot import Boot
@@ -21,6 +32,7 @@ from pathfleet.core.report.examination import Examination
 from pathfleet.core.report.fabric import FabricReport
 from pathfleet.core.report.failed_io import FailedIo
 from pathfleet.core.report.log import NodeLog
+from pathfleet.core.report.lun_contents import LunContents
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.report import Report
 from pathfleet.core.report.users import Users
@@ -74,6 +86,7 @@ class Published(Struct, frozen=True):
     log: NodeLog | None = None
     #: The time of the last `info` in the store, if this one is newer. `applied` is known only up to then.
     stored_at: int | None = None
+    contents: LunContents | None = None
 
     @property
     def doubt(self) -> NodeDoubt | None:
@@ -111,6 +124,7 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
         return known if is_known else _of_key(values, key, decode, warnings)
 
     used = kept(users.KEY, before.users, users.decode)
+    contents = kept(lun_contents.KEY, before.contents, lun_contents.decode)
     log = kept(_log.KEY, before.log, _log.decode)
     examined = kept(examination.KEY, before.examination, examination.decode) if info else None
     fabric_key = nvme_keys.FABRIC_KEY if nvme and nvme_keys.FABRIC_KEY in values else fabric.KEY
@@ -120,6 +134,7 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
         info=info,
         users=used if used and info and used.start == info.start else None,
         log=log if log and info and log.start == info.start else None,
+        contents=contents if contents and info and contents.start == info.start else None,
         boot=kept(boot.KEY, before.boot, boot.decode),
         failed_io=kept(failed_io.KEY, before.failed_io, failed_io.decode),
         applied=_of_key(values, applied.KEY, applied.decode, warnings),

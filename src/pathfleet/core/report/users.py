@@ -16,6 +16,7 @@ import msgspec
 from msgspec import UNSET, Meta, Struct, UnsetType
 from msgspec.structs import replace
 
+from pathfleet.core.report.lun_contents import LunObject
 from pathfleet.core.report.plugin_disks import PluginDisk
 from pathfleet.core.text.typed_names import natural
 from pathfleet.core.wire import wire
@@ -130,6 +131,8 @@ class Users(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     pools: frozenset[str] = frozenset()
     #: Nor are the disks of the guests.
     guest_disks: tuple[GuestDisk, ...] = ()
+    #: What lies on the LUNs has a key of its own.
+    contents: tuple[LunObject, ...] = ()
 
     @cached_property
     def used_luns(self) -> frozenset[str]:

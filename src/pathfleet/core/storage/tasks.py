@@ -210,6 +210,12 @@ class OpenDevices(Struct, frozen=True, rename="kebab"):
     counts: dict[str, int] | None = None
 
 
+class LinearTables(Struct, frozen=True, rename="kebab"):
+    """The output of `dmsetup table --target linear`."""
+
+    text: str = ""
+
+
 class Opened(Struct, frozen=True, rename="kebab"):
     """The maps that something holds open, other than their unused partitions."""
 
@@ -485,6 +491,12 @@ class FindOpenDevices(Task[OpenDevices], frozen=True, tag="open-devices"):
     with_counts: bool = False
 
 
+class ReadLinearTables(Task[LinearTables], frozen=True, tag="linear-tables"):
+    """Read where volumes and partitions lie. The kernel has that in memory."""
+
+    deadline_seconds = 8.0
+
+
 class CountPaths(Task[PathCounts], frozen=True, tag="count-paths"):
     """Count the valid paths of each map in the kernel, without multipathd. It opens no map."""
 
@@ -531,6 +543,7 @@ AnyTask = (
     | OpenMaps
     | AllOpeners
     | FindOpenDevices
+    | ReadLinearTables
     | CountPaths
     | ReadSetup
     | ReadFiles
@@ -550,6 +563,7 @@ READING = (
     OpenMaps,
     AllOpeners,
     FindOpenDevices,
+    ReadLinearTables,
     CountPaths,
     ReadSetup,
     ReadFiles,

@@ -30,6 +30,7 @@ from pathfleet.core.text import typed_names
 from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.text.words import listed
 from pathfleet.core.use import texts
+from pathfleet.core.use.contents import ObjectOnLun, incomplete_nodes, objects_on
 from pathfleet.core.use.reports import current_users
 from pathfleet.core.use.states import Need, Use, UseState, use_of
 from pathfleet.core.view.luns.answer import StorageHealth
@@ -78,6 +79,7 @@ class LunStatus(LunHead, frozen=True, kw_only=True, rename="kebab"):
     sentences about what is left out. `names`: those that admins gave to the components in its paths, by id. `absent`:
     the other nodes, which have no map of it and need none. `array-name`: what texts call its array. `namesakes`: a
     warning if its name also stands for other LUNs. `storage`: the storage with the requested name.
+    `contents`: what lies on it, as far as a node has it active. The nodes in `contents-unknown` may have more.
     """
 
     nodes: tuple[LunOnNode, ...]
@@ -93,6 +95,8 @@ class LunStatus(LunHead, frozen=True, kw_only=True, rename="kebab"):
     namesakes: str | None = None
     impacts: tuple[ProblemImpact, ...] = ()
     storage: StorageHealth | None = None
+    contents: tuple[ObjectOnLun, ...] = ()
+    contents_unknown: tuple[str, ...] = ()
 
 
 def lun_status(view: View, name: str, now: float, *, only: str | None = None) -> LunStatus:
@@ -146,6 +150,8 @@ def lun_status(view: View, name: str, now: float, *, only: str | None = None) ->
         array_name=view.fabric.array_name(lun.wwid),
         namesakes=namesakes(view, name, lun.wwid) or namesakes(view, lun.known_as, lun.wwid),
         storage=storage_health(view, name, now),
+        contents=() if only else objects_on(lun.wwid, examined.columns),
+        contents_unknown=incomplete_nodes(examined.columns[node] for node in cells),
     )
 
 

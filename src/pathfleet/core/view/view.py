@@ -414,7 +414,7 @@ class View:
 
 def _beside_matrix(published: Published) -> tuple[object, ...]:
     """Return the values that change problems, but no cell."""
-    return published.examination, published.failed_io, published.log
+    return published.examination, published.failed_io, published.log, published.contents
 
 
 def _ageless(found: Iterable[Problem]) -> tuple[Problem, ...]:

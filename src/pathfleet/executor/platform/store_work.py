@@ -18,7 +18,20 @@ from pathfleet.cluster.store import tokens
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration
 from pathfleet.core.config.render import wanted
-from pathfleet.core.report import boot, detail, examination, fabric, failed_io, log, node, nvme, outages, report, users
+from pathfleet.core.report import (
+    boot,
+    detail,
+    examination,
+    fabric,
+    failed_io,
+    log,
+    lun_contents,
+    node,
+    nvme,
+    outages,
+    report,
+    users,
+)
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage import store_tasks as tasks
 from pathfleet.core.storage.store_tasks import AnyStoreTask, Stored
@@ -32,6 +45,7 @@ _REPORTS: Final = (report.KEY, report.OWN_KEY, report.EXPECTED_KEY, nvme.KEY, nv
 _VALUES: Final[Mapping[str, Callable[[bytes], object]]] = {
     node.KEY: node.decode,
     users.KEY: users.decode,
+    lun_contents.KEY: lun_contents.decode,
     failed_io.KEY: failed_io.decode,
     boot.KEY: boot.decode,
     log.KEY: log.decode,

@@ -67,7 +67,14 @@ _WITHOUT_STORAGE: Final = (
     EndTrial,
     Notify,
 )
-_KernelTask = tasks.CheckIdentities | tasks.OpenMaps | tasks.AllOpeners | tasks.CountPaths | tasks.FindOpenDevices
+_KernelTask = (
+    tasks.CheckIdentities
+    | tasks.OpenMaps
+    | tasks.AllOpeners
+    | tasks.CountPaths
+    | tasks.FindOpenDevices
+    | tasks.ReadLinearTables
+)
 #: The tasks that write to the LUNs of a volume group.
 _WRITING: Final = (tasks.CreateVolume, tasks.ResizeVolume, tasks.TemporaryTask, *tasks.DESTROYING)
 #: Log lines per minute about the tasks of a user other than root.
@@ -160,6 +167,8 @@ class Executor:
                 return await self._maps.count_paths()
             case tasks.CheckIdentities():
                 return await self._check_identities(task) if self._check_identities else tasks.Identities()
+            case tasks.ReadLinearTables():
+                return tasks.LinearTables(await self._maps.linear_tables())
             case tasks.FindOpenDevices():
                 return await self._open_devices.do(task)
 

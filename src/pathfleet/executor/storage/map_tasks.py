@@ -292,6 +292,13 @@ class MapWork:
             raise CannotTell(f"cannot check which maps are open; dmsetup printed {seen.said}")
         return {f"dm-{minor}": int(count) for minor, count in re.findall(r"([0-9]+): *([0-9]+)", seen.out)}
 
+    async def linear_tables(self) -> str:
+        """Return where volumes and partitions lie. Unlike a status, a table waits for no I/O. Raises CannotTell."""
+        tables = await run_tool(self._run, "dmsetup", "table", "--target", "linear", seconds=_LOOK_SECONDS)
+        if tables.code != 0:
+            raise CannotTell(f"cannot read the tables of volumes; dmsetup printed {tables.said}")
+        return tables.out
+
     async def opened(self) -> Opened:
         """Return the maps that are open, by the kernel's counts. Raises CannotTell."""
         counts = await self.open_counts()

@@ -101,7 +101,7 @@ class Demo:
         )
         self.groups = Groups()
         self.workload = Workload(self.san, self.groups)
-        self._volumes = {host: VolumeDevices(self.groups, node.kernel) for host, node in self.san.nodes.items()}
+        self._volumes = {host: VolumeDevices(self.groups, self.san, host) for host in self.san.nodes}
         for host, node in self.san.nodes.items():
             node.sysfs.volumes = self._volumes[host].directory
         self._trees = {

@@ -15,7 +15,7 @@ from pathfleet.lab.fabric.san import Applied, San
 from pathfleet.lab.host.node import Node
 from pathfleet.lab.host.startup import CONNECTS, LINES, UNITS, disk_of, line_of
 from pathfleet.lab.maps.server import Manner
-from pathfleet.lab.use import plugin
+from pathfleet.lab.use import contents, plugin
 from pathfleet.system.maps.uevents import Uevent
 
 #: Kinds of components of the fabric. Further kinds: `way` (`PORT>PORT`), `host`, `lun`, `path` (`HOST:sda`), `store`.
@@ -273,6 +273,12 @@ FAULTS: Mapping[str, Fault] = {
     "offline": Fault("the path device is set offline in sysfs", ("path",), _offline),
     "unmap": Fault("the array no longer presents the LUN to HOST, or to any host", ("lun",), _hide, "[HOST]"),
     "full": Fault("the LUN's pool is full: writes fail, but all paths stay usable", ("lun",), _full),
+    contents.MOUNT: Fault("HOST mounts the LUN; two hosts are two writers", ("lun",), contents.require_host, "HOST"),
+    contents.THIN: Fault("HOST activates a thin pool on the LUN", ("lun",), contents.require_host, "HOST"),
+    contents.THIN_FULL: Fault("HOST has a full thin pool on the LUN", ("lun",), contents.fill_pool, "HOST"),
+    contents.STALE: Fault(
+        "HOST keeps an old device of a guest's volume, if the LUN has one", ("lun",), contents.require_host, "HOST"
+    ),
     "lag": Fault("it delays I/O, but all paths stay usable", (*PARTS, "way", "lun"), _lag),
     "noisy": Fault("a guest on HOST floods the LUN, which slows its other guests", ("lun",), _flood, "HOST"),
     "detach": Fault("a plug-in closes the LUN on HOST, deletes its disks and unmaps it", ("lun",), _detach, "HOST"),

@@ -8,8 +8,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.report.users import GuestDisk, Users
-from pathfleet.lab.host.kernel import Kernel
+from pathfleet.lab.fabric.san import San
 from pathfleet.lab.storage.lvm import Groups, Tools, Volume, guest_title
+from pathfleet.lab.use.contents import mapped_name, objects_of
 
 #: The maps of a host keep the lower numbers, even if it gets more LUNs.
 _SPARE_MINORS: Final = 100
@@ -18,7 +19,9 @@ _SPARE_MINORS: Final = 100
 class VolumeDevices:
     """A volume keeps its `dm-N` while the lab runs."""
 
-    def __init__(self, groups: Groups, kernel: Kernel) -> None:
+    def __init__(self, groups: Groups, san: San, host: str) -> None:
+        kernel = san.node(host).kernel
+        self._san = san
         self._groups = groups
         self._kernel = kernel
         self._tools = Tools(groups, kernel)
@@ -31,15 +34,16 @@ class VolumeDevices:
         for group in [*self._groups.by_name.values()]:
             for volume in self._tools.active(group):
                 device = self._device(volume)
-                name = "-".join(part.replace("-", "--") for part in (group.name, volume.name))
+                name = mapped_name(group, volume)
                 directories["block"][device] = ""
                 directories[f"block/{device}/dm"] = {"name": name, "uuid": f"LVM-{name}"}
                 directories[f"block/{device}/slaves"] = dict.fromkeys(filter(None, map(self._disk, group.disks)), "")
         return directories.get(path, {})
 
     def users(self, luns: Mapping[str, str]) -> Users:
-        """Return the users of these LUNs, with the disks of the guests."""
-        return replace(self._tools.users(luns), guest_disks=tuple(self._guest_disks(luns)))
+        """Return the users of these LUNs, with the disks of the guests and all else that lies on them."""
+        contents = tuple(objects_of(self._san, self._groups, self._kernel.host, luns))
+        return replace(self._tools.users(luns), guest_disks=tuple(self._guest_disks(luns)), contents=contents)
 
     def _guest_disks(self, luns: Mapping[str, str]) -> Iterator[GuestDisk]:
         for group in [*self._groups.by_name.values()]:

@@ -38,6 +38,7 @@ class MountEntry(Struct, frozen=True):
     #: Whether the file system has stopped, None if mountinfo does not show that.
     is_stopped: bool | None = None
     is_clustered: bool = False
+    file_system: str = ""
 
 
 def mount_entries(lines: Iterable[str]) -> Iterator[MountEntry]:
@@ -52,7 +53,7 @@ def mount_entries(lines: Iterable[str]) -> Iterator[MountEntry]:
             is_stopped = _is_stopped(source[0], modes, source[-1].strip().split(","))
             place, device = unescaped(fields[4]), unescaped("".join(source[1:2]))
             is_clustered = source[0] in ("gfs2", "ocfs2")
-            yield MountEntry(fields[2], place, device, modes == ["ro", "ro"], is_stopped, is_clustered)
+            yield MountEntry(fields[2], place, device, modes == ["ro", "ro"], is_stopped, is_clustered, source[0])
 
 
 def _is_stopped(kind: str, modes: list[str], options: list[str]) -> bool | None:

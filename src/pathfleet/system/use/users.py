@@ -32,7 +32,7 @@ from pathfleet.core.report.users import (
     User,
     Users,
 )
-from pathfleet.core.storage.tasks import OpenDisk, Opener
+from pathfleet.core.storage.tasks import LinearTables, OpenDisk, Opener, ReadLinearTables
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.system.disks.dead_disks import dead_disks
 from pathfleet.system.facts.failover_files import used_by_sbd
@@ -50,6 +50,7 @@ from pathfleet.system.storage.stack import (
 )
 from pathfleet.system.storage.zfs import Pools
 from pathfleet.system.use import openers
+from pathfleet.system.use.contents import ContentsReader, Placed
 from pathfleet.system.use.guests import Guest, guests, used_devices
 from pathfleet.system.use.mount_changes import superblock
 from pathfleet.system.use.openers import DiskNames
@@ -72,12 +73,14 @@ class _Device(Struct, frozen=True):
     volume: str | None
     luns: set[str]
     pool: str | None
+    layer: Layer
 
 
 class LunUsers:
     """Reads them again and again. `proc` and `run` are beside `sysfs`.
 
     Without an answer from `ask`, the disks of guests are inferred. `unusable` returns the LUNs without a path.
+    `ask_tables` tells where volumes lie.
     """
 
     def __init__(
@@ -86,6 +89,7 @@ class LunUsers:
         ask: openers.Ask | None = None,
         unusable: Callable[[], Collection[str]] = tuple,
         clock: Callable[[], float] = time.monotonic,
+        ask_tables: Callable[[ReadLinearTables], LinearTables] | None = None,
     ) -> None:
         self._scans = openers.Scans(ask, clock)
         self._unusable = unusable
@@ -121,6 +125,8 @@ class LunUsers:
         self._pools: dict[str, FileSystem] = {}
         #: The kernel's name of each device on a LUN, by its number.
         self._numbered: dict[str, str] = {}
+        self._contents = ContentsReader(self._sysfs, ask_tables)
+        self._placed: list[Placed] = []
         self._lock = threading.Lock()
 
     def read(self, luns: Mapping[str, str]) -> Users:
@@ -149,10 +155,10 @@ class LunUsers:
         self._programs = [*openers.programs(filter(self._is_program, scan.openers), self._names.of)]
         self._programs += [program for program in openers.kernel_programs(self._sysfs) if program.disks]
         processes = self._running, of_guests, self._programs
-        made_of = luns, processes, self._zfs.guids, self._sbd_disks, mounts, self._calls // _CALLS
+        made_of = luns, processes, scan.is_complete, self._zfs.guids, self._sbd_disks, mounts, self._calls // _CALLS
         if self._have_devices_changed() or made_of != self._made_of:
             self._made_of = None
-            self._find(luns, mounts, of_guests)
+            self._find(luns, mounts, of_guests, knows_openers=scan.is_complete)
             self._made_of = made_of
         if scan.is_complete and self._unidentified.wants_counts and not wants_counts:
             scan = self._scans.current(with_counts=True)
@@ -172,9 +178,12 @@ class LunUsers:
             on_devices=self._on_devices,
             pools=frozenset(self._zfs.guids),
             guest_disks=self._guest_disks,
+            contents=self._contents.read(self._placed, mounts, self._zfs.guids),
         )
 
-    def _find(self, luns: Mapping[str, str], mounts: list[MountEntry], of_guests: _OpenDisks) -> None:
+    def _find(
+        self, luns: Mapping[str, str], mounts: list[MountEntry], of_guests: _OpenDisks, *, knows_openers: bool
+    ) -> None:
         """Read the devices on the LUNs, and find their users."""
         block = self._sysfs.names("block") or ()
         there = {*block}
@@ -194,6 +203,11 @@ class LunUsers:
         self._on_devices = tuple((name, users) for name, users in by_device_name.items() if users)
         in_use = (UsedDevice(name, devices[name].volume, users) for name, users in self._on_devices)
         self._guest_disks = guest_disks(in_use, luns.values())
+        whole = set(luns.values())
+        self._placed = [
+            _placed(devices[name], users, is_lun=name in whole, knows_openers=knows_openers)
+            for name, users in by_device_name.items()
+        ]
         self._candidates = [_candidate(name, devices[name], users) for name, users in by_device_name.items()]
         self._found = self._with_last(found, lost, of_guests) if lost else found
         self._last_guests, self._open_disks, self._last_programs = self._running, of_guests, self._programs
@@ -343,7 +357,7 @@ class LunUsers:
         needs_links = self._running or self._programs or self._zfs.guids or self._sbd_disks
         links = self._names.links(number) if needs_links else []
         names = number, *layer.paths, *([f"/dev/{volume}"] if volume else []), *links
-        return _Device(names, volume, set(), self._zfs.of_label(layer))
+        return _Device(names, volume, set(), self._zfs.of_label(layer), layer)
 
 
 def _own_users(
@@ -355,6 +369,18 @@ def _own_users(
         for name in user.luns:
             users[name].append(User(user.kind, user.name, frozenset(devices[name].luns)))
     return {name: tuple(own) for name, own in users.items()}
+
+
+def _placed(device: _Device, users: Iterable[User], *, is_lun: bool, knows_openers: bool) -> Placed:
+    """Return a device with whether one of its own users has it open."""
+    is_open = False if knows_openers else None
+    guest = ""
+    for user in users:
+        if user.kind != GROUP:
+            is_open = True
+        if user.kind == GUEST:
+            guest = user.name
+    return Placed(device.layer, device.names[0], tuple(sorted(device.luns)), is_lun, is_open, guest)
 
 
 def _candidate(name: str, device: _Device, users: Iterable[User]) -> FileSystem:

@@ -14,6 +14,7 @@
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import { current } from "../configuration/current.svelte";
+  import Contents from "./Contents.svelte";
   import Jobs from "./Jobs.svelte";
   import LunName from "./LunName.svelte";
   import Paths from "./Paths.svelte";
@@ -75,6 +76,7 @@
       {#if node}<Paths {row} {places} {node} {cell} {question} map={paths.fresh} />{/if}
     </div>
     <Performance {wwid} node={chosen} />
+    {#if found?.contents?.length}<Contents objects={found.contents} unknown={found["contents-unknown"] ?? []} />{/if}
     {#if node && cell && cell["paths-total"] !== null}
       <Section title={t.devicesOn(node)}>
         {#snippet actions()}<a href={link(["nodes", node], { map: wwid })}>{texts.node.open}</a>{/snippet}

@@ -20,6 +20,7 @@ from pathfleet.core.doctor.rules import (
     leftovers,
     links,
     logins,
+    lun_contents,
     luns,
     lvm,
     map_names,
@@ -79,6 +80,7 @@ _CURRENT_FAILURES: tuple[Rule, ...] = (
 RULES = _CURRENT_FAILURES + _rules(
     failed_io,
     identity,
+    lun_contents,
     lvm,
     logins,
     compared,

@@ -23,6 +23,8 @@ from pathfleet.core.report.examination import mark
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count, listed
 from pathfleet.core.use.guests.located import Located
+from pathfleet.core.use.stale_devices import blocked_guests
+from pathfleet.core.use.writers import current_contents
 
 
 class _Reason(Struct, frozen=True):
@@ -42,6 +44,7 @@ _REASONS: Final[Mapping[str, _Reason]] = {
     "other-lun": _Reason(False, "a path leads to another LUN"),
     "read-only": _Reason(False, "read-only"),
     "other-name": _Reason(False, "the map has another name"),
+    "stale-device": _Reason(False, "a stale device has the name of its volume"),
     "maintenance": _Reason(False, "in maintenance"),
     "no-report": _Reason(None, "no current report"),
     "standby": _Reason(None, "only standby paths"),
@@ -117,6 +120,7 @@ class _Obstacles:
         self._groups_by_node = defaultdict[str, list[LunGroup]](list)
         for group in (*graph.luns, *graph.last_luns):
             self._groups_by_node[group.node].append(group)
+        self._blocked_by_device = blocked_guests(current_contents(evidence.columns.values()))
         self._lun_reasons: dict[Hashable, str] = {}
 
     def gravest_reason(self, guest: Located, node: str) -> str:
@@ -129,6 +133,8 @@ class _Obstacles:
         if column is None or node in self._untrusted_nodes:
             return "no-report"
         reasons = ["luns-unknown" if guest.is_partial else ""]
+        if (guest.name, node) in self._blocked_by_device:
+            reasons.append("stale-device")
         for wwid in guest.luns | guest.fixed | guest.detached:  # those in use, and those in its configuration
             reasons.append(self._lun_reason(wwid, guest, column))
             is_opened_by_name = wwid in guest.map_names and wwid in column.maps

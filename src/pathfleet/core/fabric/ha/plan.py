@@ -22,6 +22,7 @@ _STEPS: Final = {
     "no-map": "`pathfleet status GUEST` names the LUNs that it needs there",
     "no-storage": "check `nodes` and `disable` of its storages",
     "other-name": "give the map the same name on all nodes",
+    "stale-device": "`pathfleet status` has the command that removes it",
     "maintenance": "end the window there first",
 }
 

@@ -1,0 +1,244 @@
+"""Rules about what lies on a LUN: two writers, stale devices and full thin pools. All paths can be up meanwhile."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from pathfleet.core.doctor.findings import Examined, Match, rule
+from pathfleet.core.doctor.rules.captures import apart
+from pathfleet.core.logs.kinds import THIN_POOL_FULL, as_evidence
+from pathfleet.core.report.examination import mark
+from pathfleet.core.report.lun_contents import THIN_POOL, ZFS_POOL, LunObject
+from pathfleet.core.storage.volumes import volume_of_dm
+from pathfleet.core.text.pasted_commands import argument
+from pathfleet.core.text.remedy import Step, is_plain, step, verbatim
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import count, listed
+from pathfleet.core.use.contents import described, full_pools
+from pathfleet.core.use.stale_devices import Device, Stale, leftovers
+from pathfleet.core.use.writers import Claim, conflicts, current_contents
+
+#: A command names no more devices. The problem then lasts, with the next ones.
+_MOST_IN_COMMAND: Final = 8
+#: dmeventd can extend a pool within this time, and writes wait twice as long before they fail.
+_EXTENSION_SECONDS: Final = 30
+
+_CHECK_FILE_SYSTEM: Final = (
+    "Then unmount it on the other nodes too, check it with its repair tool, and mount it on one node only. To share "
+    "files, use a cluster file system or NFS."
+)
+_STOP_CONTAINER: Final = "On NODE, stop the container or service that has mounted it."
+_DEACTIVATE_POOL: Final = (
+    "On NODE, stop the guests in the pool, and run `lvchange -an --select 'lv_name=POOL || pool_lv=POOL' GROUP`. Back "
+    "up its volumes from the node that keeps it. Restrict its storage to that node. If the pool belongs to a guest, "
+    "hide the LUN from LVM on all nodes."
+)
+_EXPORT_POOL: Final = (
+    "On NODE, stop what uses the pool, and run `zpool export POOL`. Back up its data from the node that keeps it, and "
+    "scrub it there. The pool's property multihost prevents a second import."
+)
+
+
+@rule(
+    "two-writers",
+    "error",
+    "Several nodes use a file system or pool that is made for one. That can destroy its data while all paths work.",
+    "On NODE, stop what uses it, and unmount, deactivate or export it. Then check its data on one node.",
+    action="stop using it on NODE",
+    delay=0,
+    error_if="data-at-risk",
+)
+def two_writers(examined: Examined) -> Iterator[Match]:
+    for claims in conflicts(current_contents(examined.columns.values())):
+        if sum(not claim.item.is_read_only for claim in claims) > 1:
+            yield _conflict(claims, examined, "is in use on")
+
+
+@rule(
+    "mounted-beside-writer",
+    "warning",
+    "A node has mounted a file system read-only while another writes to it. It reads inconsistent data, and ext4 and "
+    "XFS replay their journal even for such a mount.",
+    "Unmount it on NODE. To read it there, mount a snapshot.",
+    action="unmount it on NODE",
+)
+def mounted_beside_writer(examined: Examined) -> Iterator[Match]:
+    for claims in conflicts(current_contents(examined.columns.values())):
+        if sum(not claim.item.is_read_only for claim in claims) == 1:
+            yield _conflict(claims, examined, "has a writer and a reader on")
+
+
+def _conflict(claims: Sequence[Claim], examined: Examined, verb: str) -> Match:
+    """Return the match of one object. Its steps are for the node that loses least by letting go."""
+    nodes = tuple(in_order(claim.node for claim in claims))
+    leaving = max(reversed(claims), key=lambda claim: _is_dispensable(claim, claims))
+    item = leaving.item
+    what = f"{described(item)} on LUN {listed(map(examined.label, item.luns))}"
+    seen = "; ".join(_use_in_words(claim) for claim in claims)
+    captures = examined.captures or {}
+    time_gap = apart({node: captures[node] for node in nodes if node in captures})
+    if time_gap:
+        seen += f". {time_gap} A failover in between looks the same"
+    names = _pool_names(item) | {"NODE": leaving.node}
+    return Match(
+        "cluster",
+        "cluster",
+        seen,
+        nodes,
+        names,
+        severity="warning" if time_gap else None,
+        title=f"The {what} {verb} {listed(nodes)}",
+        luns=item.luns,
+        key=mark(repr(item.identity)),
+        steps=tuple(_steps_to_leave(item)),
+    )
+
+
+def _is_dispensable(claim: Claim, claims: Sequence[Claim]) -> bool:
+    """Return whether a node is the one to let go: a second writer, else a reader. A pool in use stays."""
+    writers = [other for other in claims if not other.item.is_read_only]
+    if len(writers) == 1:
+        return claim.item.is_read_only
+    is_busy_pool = claim.item.kind == THIN_POOL and claim.item.is_open
+    return claim in writers and not is_busy_pool
+
+
+def _use_in_words(claim: Claim) -> str:
+    item = claim.item
+    if item.kind == ZFS_POOL:
+        return f"{claim.node} has imported it"
+    if item.kind == THIN_POOL:
+        return f"{claim.node} has activated it"
+    mode = "read-only" if item.is_read_only else "for writing"
+    place = f"at {item.place}" if item.place else "in a container or service"
+    return f"{claim.node} has mounted it {mode} {place}"
+
+
+def _pool_names(item: LunObject) -> dict[str, str]:
+    if item.kind == ZFS_POOL:
+        return {"POOL": item.name}
+    if item.kind != THIN_POOL:
+        return {}
+    group, _, pool = volume_of_dm(item.name.removesuffix("-tpool")).partition("/")
+    return {"GROUP": group, "POOL": pool}
+
+
+def _steps_to_leave(item: LunObject) -> Iterator[Step]:
+    if item.kind in (THIN_POOL, ZFS_POOL):
+        yield step(_DEACTIVATE_POOL if item.kind == THIN_POOL else _EXPORT_POOL)
+        return
+    if item.place:
+        yield step("On NODE, stop what uses it, and run")
+        yield verbatim(f"`umount --all-targets {argument(item.place, 'DIRECTORY')}`.")
+    else:
+        yield step(_STOP_CONTAINER)
+    if not item.is_read_only:
+        yield step(_CHECK_FILE_SYSTEM)
+
+
+@rule(
+    "stale-device",
+    "warning",
+    "The node keeps the device of a volume that was deleted or replaced on another node. A migration or a new disk "
+    "with that name fails there, and the device can point at the data of another guest.",
+    "On NODE, run `dmsetup remove VOLUME`. That changes nothing on the LUN, and refuses a device that is open.",
+    action="remove the device on NODE",
+)
+def stale_device(examined: Examined) -> Iterator[Match]:
+    stale_by_node = defaultdict[str, list[Stale]](list)
+    for stale in leftovers(current_contents(examined.columns.values())).stale:
+        stale_by_node[stale.device.node].append(stale)
+    for node, of_node in stale_by_node.items():
+        items = [stale.device.item for stale in of_node]
+        is_certain = all(stale.rival.item.is_open and not stale.device.item.is_open for stale in of_node)
+        volumes = listed(volume_of_dm(item.name) for item in items)
+        devices = "a stale device" if len(items) == 1 else "stale devices"
+        yield Match(
+            "node",
+            node,
+            "; ".join(map(_contradiction, of_node[:_MOST_IN_COMMAND])),
+            (node,),
+            title=f"{node} {'has' if is_certain else 'may have'} {devices} of {volumes}",
+            luns=tuple(sorted({wwid for item in items for wwid in item.luns})),
+            steps=tuple(_steps_to_remove(items, is_certain=is_certain)),
+        )
+
+
+def _contradiction(stale: Stale) -> str:
+    item, rival = stale.device.item, stale.rival
+    volume = volume_of_dm(item.name)
+    where = f"on {rival.node}"
+    if rival.item.is_open:
+        where += f", where {rival.item.guest or 'something'} has it open"
+    if stale.has_same_name:
+        return f"{volume} has the UUID {item.uuid}, but {rival.item.uuid} {where}"
+    return f"{volume} overlaps {volume_of_dm(rival.item.name)} {where}"
+
+
+def _steps_to_remove(items: Sequence[LunObject], *, is_certain: bool) -> Iterator[Step]:
+    if not is_certain:
+        yield step("A device is current if its UUID begins as in `lvs -o +lv_uuid`. Stop the user of one that is not.")
+    names = [item.name for item in items if is_plain(item.name)][:_MOST_IN_COMMAND]
+    yield step("On NODE, run")
+    yield verbatim(f"`dmsetup remove {' '.join(names) or 'VOLUME'}`.")
+    yield step("That changes nothing on the LUN, and refuses a device that is open.")
+
+
+@rule(
+    "volume-active-elsewhere",
+    "info",
+    "Volumes are active on nodes on which their guests do not run. Such a device becomes stale when its volume is "
+    "deleted.",
+    "On NODE, run `lvchange -an GROUP/VOLUME`. If it returns at the next boot, turn off its autoactivation.",
+    action="deactivate the volumes",
+    is_advice=True,
+)
+def volume_active_elsewhere(examined: Examined) -> Iterator[Match]:
+    idle_by_group = defaultdict[str, list[Device]](list)
+    for device in leftovers(current_contents(examined.columns.values())).idle:
+        idle_by_group[volume_of_dm(device.item.name).partition("/")[0]].append(device)
+    for group, devices in idle_by_group.items():
+        nodes = tuple(in_order({device.node for device in devices}))
+        first = devices[0]
+        volume = volume_of_dm(first.item.name)
+        seen = f"{volume} is active on {first.node}, and in use on another node"
+        if len(devices) > 1:
+            seen += f"; the same holds for {count(len(devices) - 1, 'further device')}"
+        yield Match(
+            "cluster",
+            "cluster",
+            seen,
+            nodes,
+            {"NODE": first.node, "GROUP": group, "VOLUME": volume.partition("/")[2]},
+            title=f"Volumes of {group} are active on {listed(nodes)} without their guests",
+            luns=tuple(sorted({wwid for device in devices for wwid in device.item.luns})),
+            key=group,
+        )
+
+
+@rule(
+    THIN_POOL_FULL,
+    "error",
+    "A thin pool of LVM has no space left. Writes that need space wait and then fail, and QEMU pauses their guests.",
+    "On NODE, run `lvextend --extents +20%lv GROUP/POOL`. If the group has no free space, first grow its LUN. Then "
+    "resume the paused guests.",
+    action="extend the pool",
+    delay=_EXTENSION_SECONDS,
+    error_if="failed-io",
+)
+def thin_pool_full(examined: Examined) -> Iterator[Match]:
+    for node in current_contents(examined.columns.values()):
+        for pool, event in full_pools(examined.columns[node].published).items():
+            yield Match(
+                "node",
+                node,
+                f"the kernel has found no free block in it, on LUN {listed(map(examined.label, pool.luns))}",
+                (node,),
+                _pool_names(pool),
+                title=f"The {described(pool)} is full on {node}",
+                luns=pool.luns,
+                key=f"{node}:{mark(repr(pool.identity))}",
+                events=(as_evidence(node, event),),
+            )

@@ -1,0 +1,74 @@
+"""Find the file systems and pools that are made for one node, and that several nodes have at the same time.
+
+After a failover, the last report of the old node still has its claim. So two reports prove an overlap only if each
+node has seen its own claim again after the other first saw its one. An agent reads again when it finds a rival.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.report.lun_contents import Identity, LunContents, LunObject
+from pathfleet.core.use.reports import is_current
+
+#: The clocks of two nodes may differ by this much.
+MARGIN_SECONDS: Final = 3
+
+
+class Claim(Struct, frozen=True):
+    """An object that a node had from `item.since` until at least `seen_at`."""
+
+    node: str
+    item: LunObject
+    seen_at: int
+
+
+def current_contents(columns: Iterable[Column]) -> dict[str, LunContents]:
+    """Return the contents by node, where an agent reports them now."""
+    contents = {}
+    for column in columns:
+        if column.published.contents and is_current(column):
+            contents[column.node] = column.published.contents
+    return contents
+
+
+def _is_confirmed_after(claim: Claim, rival: LunObject) -> bool:
+    return claim.seen_at >= rival.since + MARGIN_SECONDS
+
+
+def _conflict(one: LunObject, other: LunObject) -> bool:
+    return not (one.is_read_only and other.is_read_only)
+
+
+def _overlap(one: Claim, other: Claim) -> bool:
+    if one.node == other.node or not _conflict(one.item, other.item):
+        return False
+    return _is_confirmed_after(one, other.item) and _is_confirmed_after(other, one.item)
+
+
+def conflicts(contents: Mapping[str, LunContents]) -> Iterator[list[Claim]]:
+    """Yield for each object the claims that are proven to overlap, the oldest first."""
+    claims_by_object = defaultdict[Identity, list[Claim]](list)
+    for node, own in sorted(contents.items()):
+        for identity, item in own.claims.items():
+            claims_by_object[identity].append(Claim(node, item, own.time))
+    for claims in claims_by_object.values():
+        proven = [claim for claim in claims if any(_overlap(claim, other) for other in claims)]
+        if proven:
+            yield sorted(proven, key=lambda claim: claim.item.since)
+
+
+def latest_rival(own: LunContents, others: Iterable[LunContents]) -> int | None:
+    """Return the last time at which another node began a claim that conflicts with one of `own`, None without any."""
+    starts = []
+    for other in others:
+        for identity in own.claims.keys() & other.claims.keys():
+            rival = other.claims[identity]
+            if _conflict(own.claims[identity], rival):
+                starts.append(rival.since)
+    return max(starts, default=None)
