@@ -165,6 +165,7 @@ TABLE = {
 
     Reads(): [
         "dmesg", "dmsetup status --target multipath", "grep . /sys/block/sd*/device/state", "ip address",
+        "dmsetup info -c", "lvs -o +lv_uuid",
         "iscsi-iname", "iscsiadm -m session -P 3", "nvme list-subsys", "ps -C multipathd -o stat,wchan",
         "journalctl -k -g 'Failing path'", "journalctl -k | grep -e CDB -e Sense", "journalctl -u etcd",
         "journalctl -b -k", "journalctl -u iscsid", "journalctl -u multipathd", "journalctl -u pathfleet-agent",

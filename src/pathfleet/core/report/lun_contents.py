@@ -142,11 +142,11 @@ def _pack(objects: Iterable[LunObject]) -> str:
         columns[field] = [value[:300] if isinstance(value, str) else value for value in values]
     columns["ranges"] = list(_relative_ranges(ordered))
     # a block for each column, so that each gets a code of its own
-    packer = zlib.compressobj(9)
+    packer = zlib.compressobj(9, strategy=zlib.Z_FILTERED)
     stream = b""
     for part in msgspec.json.encode(columns, order="sorted").replace(b'],"', b'],\0"').split(b"\0"):
         stream += packer.compress(part) + packer.flush(zlib.Z_BLOCK)
-    return base64.b64encode(stream + packer.flush()).decode()
+    return base64.b85encode(stream + packer.flush()).decode()
 
 
 def _relative_ranges(objects: Iterable[LunObject]) -> Iterator[list[tuple[int, int, int]]]:
@@ -169,7 +169,7 @@ def decode(value: bytes) -> LunContents:
     if stored.version != VERSION:
         return LunContents()
     try:
-        text = zlib.decompressobj().decompress(base64.b64decode(stored.packed), _UNPACKED_BYTES)
+        text = zlib.decompressobj().decompress(base64.b85decode(stored.packed), _UNPACKED_BYTES)
         objects = tuple(_objects(wire.read(_columns_decoder, text, KEY)))
     except (ValueError, IndexError, zlib.error) as error:
         raise Malformed(f"the value of `{KEY}` is invalid: {error}") from error

@@ -1,0 +1,27 @@
+"""What an agent reads on its LUNs, in a sysfs and a /proc."""
+
+import shutil
+
+from pathfleet.core.report.lun_contents import Range
+from pathfleet.core.storage.tasks import LinearTables
+from pathfleet.system.use.users import LunUsers
+from tests.system.processes import LUNS, MAP, NAMESPACE, host
+
+VOLUME = "san--a-vm--104--disk--0"
+FILES = {"sys/block/dm-1/dm/uuid": f"LVM-{'G' * 32}abcdef{'x' * 26}", "sys/kernel/uevent_seqnum": "1"}
+
+
+def test_volumes_partitions_and_mounts_are_read_and_tables_only_after_a_uevent(tmp_path):
+    host(tmp_path, ("/usr/bin/kvm", "-id", "104", "-name", "erp"), FILES)
+    tables = [f"{VOLUME}: 0 8 linear 252:0 2048\n{VOLUME}: 8 16 linear 252:0 4096\n", ""]
+    reader = LunUsers(tmp_path / "sys", ask_tables=lambda _: LinearTables(tables.pop(0)))
+    volume, partition = reader.read(LUNS).contents
+    assert (volume.kind, volume.uuid, volume.guest, volume.is_open) == ("volume", "abcdef", "VM 104 (erp)", True)
+    assert volume.ranges == (Range(MAP, 2048, 8), Range(MAP, 4096, 16))
+    assert partition.identity == ((NAMESPACE,), "1")
+    assert (partition.file_system, partition.place, partition.is_claim) == ("xfs", "/srv/my images", True)
+    shutil.rmtree(tmp_path / "proc/77")
+    closed, _ = reader.read(LUNS).contents
+    assert (closed.is_open, closed.ranges) == (None, volume.ranges)
+    (tmp_path / "sys/kernel/uevent_seqnum").write_text("2")
+    assert not reader.read(LUNS).contents[0].ranges

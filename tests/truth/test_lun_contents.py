@@ -1,0 +1,75 @@
+"""Agents of a lab find two writers, stale devices and full thin pools, and take no failover for two writers."""
+
+import asyncio
+
+import pytest
+
+from tests.truth.admin import rehearse, site
+
+
+async def ends(admin, code):
+    await admin.until(lambda problems: all(problem["code"] != code for problem in problems), seconds=60)
+
+
+@pytest.mark.parametrize("fault", ["mount", "thin"])
+@pytest.mark.parametrize("head_start", [0, 47, 200])
+def test_two_writers_are_an_error_within_45_seconds(fault, head_start):
+    async def work(admin):
+        await admin.breaks("vm1", fault, "pve2", wait=head_start)
+        await admin.breaks("vm1", fault, "pve3", wait=45)
+        (problem,) = await admin.problems("two-writers")
+        assert (problem["severity"], problem["nodes"]) == ("error", ["pve2", "pve3"])
+        assert not head_start or problem["remedy"].startswith("On pve3, ")
+        page = (await admin.types("status vm1", code=None)).out
+        assert "has two writers" in page
+        assert "on pve2 and pve3" in page.partition("ON THE LUN")[2]
+        await admin.repairs("vm1", fault, "pve3", wait=0)
+        await ends(admin, "two-writers")
+
+    rehearse(site(), work)
+
+
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_a_failover_is_never_two_writers(is_killed):
+    async def work(admin):
+        await admin.breaks("vm1", "mount", "pve2", wait=70)
+        await admin.breaks("pve3", "agent", wait=1)
+        if is_killed:
+            await admin.breaks("pve2", wait=0)
+        else:
+            await admin.repairs("vm1", "mount", "pve2", wait=0)
+        await admin.breaks("vm1", "mount", "pve3", wait=0)
+        await admin.repairs("pve3", "agent", wait=0)  # so it reports at once, beside the old report of pve2
+        for _ in range(25):
+            await asyncio.sleep(2)
+            assert not await admin.problems("two-writers")
+        assert "mounted at /mnt/shared on pve3" in (await admin.types("status vm1", code=None)).out
+
+    rehearse(site(), work)
+
+
+def test_a_stale_device_rules_out_a_migration_target():
+    async def work(admin):
+        await admin.breaks("vm1", "stale", "pve2", wait=35)
+        (problem,) = await admin.problems("stale-device")
+        assert (problem["severity"], problem["nodes"]) == ("warning", ["pve2"])
+        assert "`dmsetup remove vm1-vm--101--disk--0`" in problem["remedy"]
+        (guest,) = (await admin.reads("impact pve1"))["destinations"]
+        assert (guest["able"], guest["reasons"]) == (["pve3"], {"pve2": "stale-device"})
+        assert "a stale device" in (await admin.types("status 101", code=None)).out
+        await admin.repairs("vm1", "stale", "pve2", wait=0)
+        await ends(admin, "stale-device")
+
+    rehearse(site(), work)
+
+
+def test_a_full_pool_is_named_until_it_has_space():
+    async def work(admin):
+        await admin.breaks("vm1", "thin", "pve2", wait=0)
+        await admin.breaks("vm1", "thin-full", "pve2", wait=100)
+        await admin.restarts("pve2")
+        assert (await admin.problem("thin-pool-full"))["title"] == "The thin pool thin/data is full on pve2"
+        await admin.repairs("vm1", "thin-full", "pve2", wait=0)
+        await ends(admin, "thin-pool-full")
+
+    rehearse(site(hosts=2), work)
