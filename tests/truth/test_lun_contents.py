@@ -66,10 +66,10 @@ def test_a_stale_device_rules_out_a_migration_target():
 def test_a_full_pool_is_named_until_it_has_space():
     async def work(admin):
         await admin.breaks("vm1", "thin", "pve2", wait=0)
-        await admin.breaks("vm1", "thin-full", "pve2", wait=100)
+        await admin.breaks("vm1", "exhausted", "pve2", wait=100)
         await admin.restarts("pve2")
         assert (await admin.problem("thin-pool-full"))["title"] == "The thin pool thin/data is full on pve2"
-        await admin.repairs("vm1", "thin-full", "pve2", wait=0)
+        await admin.repairs("vm1", "exhausted", "pve2", wait=0)
         await ends(admin, "thin-pool-full")
 
     rehearse(site(hosts=2), work)

@@ -12,7 +12,7 @@ from pathfleet.lab.fabric.san import San
 from pathfleet.lab.storage.lvm import Group, Groups, Tools, Volume, guest_title
 
 #: The faults that `objects_of` shows.
-MOUNT, THIN, THIN_FULL, STALE = _FAULTS = ("mount", "thin", "thin-full", "stale")
+MOUNT, THIN, THIN_FULL, STALE = _FAULTS = ("mount", "thin", "exhausted", "stale")
 _THIN_MODES: Final = {True: "out-of-data-space (queue IO)", False: "write"}
 
 
