@@ -60,7 +60,8 @@ def _by_kind() -> Iterator[list[Case]]:
             continue
         if name == "reuse":  # only an examination finds it, so `maps` differs from the matrix; the histories have it
             continue
-        if name in ("speed", "routed"):  # they change no path, and test_peers.py has them
+        # these change no path, and test_peers.py and test_lun_contents.py have them
+        if name in ("speed", "routed", "mount", "thin", "exhausted", "stale"):
             continue
         if name == "detach":  # the LUN is then rightly absent if it is on demand; the histories have it
             continue

@@ -33,6 +33,8 @@ OF_KERNEL = [
     ("sd 2:0:0:1: reservation conflict", "reservation-conflict", "2:0:0:1"),
     ("sd 2:0:0:1: [alua] Add. Sense: Logical unit not supported", "lun-unmapped", "2:0:0:1"),
     (f"{SD}ASC=0x38 ASCQ=0x7 ", "pool-nearly-full", "sdb"),
+    ("device-mapper: thin: 252:6: switching pool to out-of-data-space (queue IO) mode", "thin-pool-full", "252:6"),
+    ("device-mapper: thin: 252:6: switching pool to write mode", "thin-pool-writable", "252:6"),
     (f"{SD}Add. Sense: Logical unit not accessible, target port in standby state", "port-not-serving", "sdb"),
     (f"{SD}Add. Sense: Reported luns data has changed", "unit-attention", "sdb"),
     (f"{SD}<<vendor>>ASC=0x94 ASCQ=0x1 ", "other-answer", "sdb"),
@@ -127,6 +129,7 @@ OF_DAEMONS = [
     ("data: addmap [0 8 multipath 0 0 0 0]", "map-added", "data"),
 ]
 HINTS = {
+    "device-name-taken": "device-mapper: create ioctl on san-a LVM-abc failed: Device or resource busy",
     "module-missing": "DM multipath kernel driver not loaded",
     "initiator-name-missing": "iscsid: Warning: InitiatorName file /etc/iscsi/initiatorname.iscsi does not exist",
     "iscsid-unreachable": "iscsiadm: can not connect to iSCSI daemon (111)!",

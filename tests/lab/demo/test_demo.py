@@ -340,6 +340,7 @@ SAMPLES = {
 }
 VALUES = {"resize": "20G", "clone": "vm2", "alua": "array1-ct0=standby", "suspend": "pve1", "detach": "pve1"}
 VALUES |= {"disabled": "multipathd", "fstab": "pve1=uuid"}
+VALUES |= dict.fromkeys(("mount", "thin", "exhausted", "stale"), "pve1")
 
 
 async def test_no_fault_stops_an_agent_or_the_lab(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:

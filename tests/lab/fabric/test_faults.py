@@ -254,6 +254,7 @@ def test_every_fault_can_be_undone(fault: str) -> None:
     }
     values = {"resize": "20G", "clone": "vm2", "alua": "array1-ct0=standby", "suspend": "pve1", "detach": "pve1"}
     values |= {"disabled": "multipathd", "fstab": "pve1=uuid", "noisy": "pve1"}
+    values |= dict.fromkeys(("mount", "thin", "exhausted", "stale"), "pve1")
     component = samples[FAULTS[fault].applies_to[0]]
     bench.inflict(fault, component, values.get(fault, ""))
     bench.relieve(fault, component)

@@ -114,6 +114,11 @@ def test_a_thin_pool_on_two_nodes_that_then_fills_up(cluster: Cluster, webhook: 
     assert first.guest.run(f"dd if=/dev/zero of=/dev/{GROUP}/thin bs=1M count=9 oflag=direct", check=False).code
     assert repair(cluster, "thin-pool-full", first)["severity"] == "error"
     first.guest.run(f"dd if=/dev/zero of=/dev/{GROUP}/thin bs=1M count=9 oflag=direct")
+    assert first.guest.run(f"dd if=/dev/zero of=/dev/{GROUP}/thin bs=1M count=20 oflag=direct", check=False).code
+    page_once(cluster, lambda page: problems(page, "thin-pool-full"))
+    # the kernel has no message for a pool that grows while it is inactive
+    first.guest.run(f"udevadm settle; vgchange -an {GROUP} && lvextend -L +8M {GROUP}/pool && vgchange -ay {GROUP}")
+    page_once(cluster, lambda page: states(page, f"{GROUP}/pool") == {first.name: "active"})
     assert f"thin pool {GROUP}/pool" in message["title"]
     assert message["seconds"] <= DEADLINE_SECONDS
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -182,7 +183,7 @@ def _steps_to_remove(items: Sequence[LunObject], *, is_certain: bool) -> Iterato
         yield step("A device is current if its UUID begins as in `lvs -o +lv_uuid`. Stop the user of one that is not.")
     names = [item.name for item in items if is_plain(item.name)][:_MOST_IN_COMMAND]
     yield step("On NODE, run")
-    yield verbatim(f"`dmsetup remove {' '.join(names) or 'VOLUME'}`.")
+    yield verbatim(f"`dmsetup remove {shlex.join(names or ['VOLUME'])}`.")
     yield step("That changes nothing on the LUN, and refuses a device that is open.")
 
 
