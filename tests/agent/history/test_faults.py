@@ -102,6 +102,17 @@ def test_the_entries_of_a_cause_follow_its_corrected_times(db):
     assert changes(db) == [(100, None, "down"), (900, "down", None)]
 
 
+def test_a_cause_that_lasts_through_a_leap_of_the_clock_and_back_keeps_its_start(db):
+    record(db, "a", "", 100, None)
+    faults.skip_time(db, DAY)
+    tables.jump(db, DAY + 200, DAY)
+    record(db, "b", "", DAY + 500, DAY + 600)
+    faults.correct_times(db, 700, lambda time: time % DAY)
+    tables.jump(db, 700, -DAY)
+    assert [time for time, _, _ in changes(db)] == [100, 200, 500, 600, 700]
+    assert [(outage.start, outage.harm[0].start) for outage in find(db).outages] == [(500, 500), (100, 100)]
+
+
 def test_a_damaged_cause_still_ends(db):
     record(db, "a", "", 100, None)
     db.execute("UPDATE episode_1 SET whole = NULL")
