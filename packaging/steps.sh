@@ -27,11 +27,16 @@ compile_the_rest() {
     "$python" -I -m compileall -q -j 0 /usr/lib/pathfleet
 }
 
-# An agent up to release 0.6 loads parts of core/ late, such as those for failed I/O and `impact`. They have moved, so
-# until its restart it finds them as bytecode in their old places. Later releases never look there.
+# All modules have moved since 0.7, whose services load some only when they need them, for example in an outage.
+has_modules_of_0_7() {
+    [ -e /usr/lib/pathfleet/pathfleet/core/_store/wire.py ]
+}
+
+# Until their restart, these services find them as bytecode in their old places. Later releases never look there.
+# The Debian package has these folders, so that dpkg does not warn of each, and the programs that deliver alerts.
 keep_modules_of_running_agent() {
-    [ -e /usr/lib/pathfleet/pathfleet/core/wire.py ] || return 0
-    (umask 022 && "$python" -I -m compileall -q -b -j 0 /usr/lib/pathfleet/pathfleet/core) || true
+    has_modules_of_0_7 || return 0
+    (umask 022 && "$python" -I -m compileall -q -b -j 0 -x /pathfleet/lab/ /usr/lib/pathfleet/pathfleet) || true
 }
 
 # No package manager knows these files.

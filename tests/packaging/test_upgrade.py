@@ -1,11 +1,13 @@
-"""dpkg replaces the package of release 0.6 under its running agent. `make test-real PART=deb` runs this.
+"""dpkg replaces the package of the previous release under its running agent. `make test-real PART=deb` runs this.
 
 All changes go to overlays in a mount namespace, in which no systemd runs. The SAN is simulated.
 """
 
 import asyncio
 import os
+import re
 import shutil
+import signal
 from contextlib import asynccontextmanager
 
 import httpx2
@@ -17,7 +19,7 @@ from pathfleet.store import open_store
 from tests.executor.apply_bench import FRAGILE
 from tests.packaging.building import released_package
 from tests.patience import until
-from tests.system.receivers import keys, webhook
+from tests.system import receivers
 from tests.upgrade import previous
 from tests.upgrade.previous import Member
 
@@ -27,6 +29,8 @@ pytestmark = [
 ]
 
 SECONDS = 300
+#: Failed I/O would be a second alert.
+QUEUEING = FRAGILE.replace("no_path_retry = 6", 'no_path_retry = "queue"')
 HBAS = "pve1-hba0", "pve1-hba1"
 OVERLAYS = """
 mount -t tmpfs tmpfs /run
@@ -84,42 +88,82 @@ async def isolated(settings):
         await holder.communicate(b"")
 
 
-async def test_an_outage_between_unpacking_and_restart_is_sent_and_ends(package, tmp_path):
-    san = San(san_file.load(FRAGILE), sockets=lambda host: str(tmp_path / f"{host}.socket"), files=tmp_path / "files")
-    released, log = released_package(previous.COMMIT), tmp_path / "agent.log"
-    async with san.running(), webhook() as (url, received):
+class Site:
+    """A node with the package of the previous release. `received`: what its webhook got."""
+
+    def __init__(self, san, member, host, received, log):
+        self._san, self._member, self.host, self.received, self.log = san, member, host, received, log
+
+    def change_ports(self, change):
+        for hba in HBAS:
+            change(self._san, "break", hba)
+        self._member.tree.write()
+
+    def pages(self):
+        return [sent for sent in self.received if (sent.get("event"), sent.get("severity")) == ("begin", "error")]
+
+    async def logs(self, pattern, times=1):
+        """Wait until the agent has logged something so often, and return the matches."""
+        matches = lambda: re.findall(pattern, self.log.read_text())  # noqa: E731
+        return await until(matches, lambda found: len(found) >= times, seconds=SECONDS)
+
+    async def request(self, method, route):
+        transport = httpx2.AsyncHTTPTransport(uds=self._member.environment["PATHFLEET_API_SOCKET"])
+        async with httpx2.AsyncClient(transport=transport, timeout=SECONDS) as client:
+            response = await client.request(method, f"http://localhost/api2/json/cluster/multipath/{route}")
+        assert response.status_code == 200, response.text
+        return response.json()["data"]
+
+    async def ends_after_repair(self, page):
+        assert not receivers.keys(self.received, "end")
+        self.change_ports(faults.relieve)
+        paged = receivers.keys([page], "begin")
+        await until(lambda: paged <= receivers.keys(self.received, "end"), seconds=SECONDS)
+        assert [sent for sent in self.pages() if paged & receivers.keys([sent], "begin")] == [page]
+
+
+@pytest.fixture
+async def site(tmp_path):
+    san = San(san_file.load(QUEUEING), sockets=lambda host: str(tmp_path / f"{host}.socket"), files=tmp_path / "files")
+    released = released_package(previous.COMMIT)
+    async with san.running(), receivers.webhook() as (url, received):
         member = Member(san.nodes["pve1"], tmp_path)
         async with isolated(member.environment) as host, open_store(member.environment["PATHFLEET_STORE"], node="x"):
             await host.dpkg("--install", released)
             assert (await host.run("pathfleet", "alerts", "routes", "add", "pager", url))[0] == 0
-
-            async with host.agent(log):
-                await until(lambda: "alert-standby-ready" in log.read_text(), seconds=SECONDS)
-                await host.dpkg("--unpack", package)
-                assert await status_of_impact(member) == 200  # the agent loads its code only now
-                for hba in HBAS:
-                    faults.inflict(san, "break", hba)
-                member.tree.write()
-                (page,) = await until(lambda: [each for each in received if is_page(each)], seconds=SECONDS)
-                await host.dpkg("--configure", "pathfleet")
-            assert "Traceback" not in log.read_text()
-
-            async with host.agent(log):
-                for hba in HBAS:
-                    faults.relieve(san, "break", hba)
-                member.tree.write()
-                await until(lambda: keys([page], "begin") <= keys(received, "end"), seconds=SECONDS)
-
+            yield Site(san, member, host, received, tmp_path / "agent.log")
+            assert "Traceback" not in (tmp_path / "agent.log").read_text()
             await host.dpkg("--purge", "pathfleet")
             assert await host.run("test", "-e", "/usr/lib/pathfleet") == (1, "")
 
 
-async def status_of_impact(member):
-    transport = httpx2.AsyncHTTPTransport(uds=member.environment["PATHFLEET_API_SOCKET"])
-    async with httpx2.AsyncClient(transport=transport, timeout=SECONDS) as client:
-        response = await client.get("http://localhost/api2/json/cluster/multipath/impact?component=fabric:A")
-    return response.status_code
+async def test_an_outage_between_unpacking_and_restart_is_sent_and_ends(package, site):
+    async with site.host.agent(site.log):
+        (standby,) = await site.logs(r"alert-standby-ready pid=(\d+)")
+        await site.host.dpkg("--unpack", package)
+        await site.request("GET", "impact?component=fabric:A")  # the agent loads its code only now
+
+        os.kill(int(standby), signal.SIGKILL)  # so that the agent starts both of its programs by their names
+        await site.logs("alert-standby-fails")
+        await site.request("POST", "alerts/routes/pager/test")
+        assert [sent["event"] for sent in site.received] == ["test"]
+        await site.logs("alert-standby-ready", times=2)
+
+        site.change_ports(faults.inflict)
+        (page,) = await until(site.pages, seconds=SECONDS)
+        await site.host.dpkg("--configure", "pathfleet")
+    async with site.host.agent(site.log):
+        await site.logs(r"loop maps 3 failed", times=2)
+        await site.ends_after_repair(page)
 
 
-def is_page(message):
-    return (message.get("event"), message.get("severity")) == ("begin", "error")
+async def test_an_outage_that_is_not_yet_sent_at_the_restart_is_sent_by_the_new_agent(package, site):
+    async with site.host.agent(site.log):
+        await site.logs("alert-standby-ready")
+        await site.host.dpkg("--install", package)
+        site.change_ports(faults.inflict)
+        await site.logs(r"loop maps 3 failed")
+    assert site.pages() == []
+    async with site.host.agent(site.log):
+        (page,) = await until(site.pages, seconds=SECONDS)
+        await site.ends_after_repair(page)
