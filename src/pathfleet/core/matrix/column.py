@@ -256,10 +256,6 @@ class Column(Struct, frozen=True, dict=True):
         source = self.sources[native]
         return source.doubt or source.gap
 
-    def map_of(self, wwid: str) -> MapReport | None:
-        """Return the report of a LUN, None without one."""
-        return self.maps.get(wwid)
-
     @cached_property
     def tables(self) -> tuple[Mapping[str, MapReport], Mapping[str, MapReport], Mapping[str, MapDetail], Arrays]:
         """`maps`, `had`, `details` and the published arrays at once, for a loop over all cells."""
