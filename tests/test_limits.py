@@ -32,7 +32,7 @@ SOURCES = {
     "iSCSI node records for that prediction": "system.boot.files._FILES_LIMIT",
     "file of hosts": "capture.sources.ssh._HOSTS_LIMIT",
     "custom configuration, or a file for `config lint`": "core.config.language.lint.SIZE_LIMIT",
-    "each file for `config import`": "cluster.config.importing.FILE_LIMIT",
+    "each file for `config import`": "system.facts.node_files.FILE_LIMIT",
     "line of multipath.conf": "core.config.language.tokens.LINE_LIMIT",
     "regular expression, with its repetitions written out": "core.config.language.ere.SIZE_LIMIT",
     "nested groups in a regular expression": "core.config.language.ere._DEPTH_LIMIT",

@@ -9,6 +9,7 @@ from pathfleet.cluster.config import importing
 from pathfleet.core.config import drift, render
 from pathfleet.core.report import node
 from pathfleet.core.wire import wire
+from pathfleet.system.facts.node_files import node_files
 from tests.fakes import Memory, MemoryStore
 from tests.meaning import cases, real
 
@@ -54,7 +55,7 @@ def with_default(files):
 async def judged(store, root, version, seed):
     files = cases.files(seed)
     before = real.values(real.printed(root, with_default(files)))
-    made = await importing.plan(store, importing.node_files(root))
+    made = await importing.plan(store, node_files(root))
     drop_ins = render.wanted(made.plan.after.content, made.plan.after.overrides_content, version=version).drop_ins
     texts = {render.BASELINE_FILE: drop_ins.baseline, render.OVERRIDES_FILE: drop_ins.overrides}
     ours = {f"multipath/conf.d/{name}": text for name, text in texts.items() if text}

@@ -65,7 +65,7 @@ def test_a_firewall_in_a_large_cluster_causes_no_wait(monkeypatch, *, is_rejecte
         async with asyncio.timeout(4):
             return await roll_call.roll_call(None, SimpleNamespace(columns=columns))
 
-    column = SimpleNamespace(published=SimpleNamespace(info=agent(1)), doubt=None, by_proxmox=False)
+    column = SimpleNamespace(published=SimpleNamespace(info=agent(1)), doubt=None, proxmox_reports=False)
     columns = {f"n{number}": column for number in range(1000)}
     monkeypatch.setattr(asyncio, "open_connection", blocked)
     assert timelapse.run(call()) == RollCall(unchecked=frozenset(columns))

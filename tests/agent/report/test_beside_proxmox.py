@@ -84,7 +84,7 @@ async def test_the_report_of_a_stopped_agent_counts_only_as_long_as_a_restart_ta
 ) -> None:
     async def judged(seconds: int) -> tuple[bool, bool, str | None]:
         found = column.judge("a", True, column.read(await node.values()), int(node.now) + seconds)
-        return found.has_stopped, found.by_proxmox, None if found.by_proxmox else found.doubt
+        return found.has_stopped, found.proxmox_reports, None if found.proxmox_reports else found.doubt
 
     if is_upgraded:
         node.installed.touch()
@@ -172,7 +172,7 @@ async def test_a_node_without_maps_publishes_an_empty_report_beside_proxmox_ve(n
     assert (column_.daemon, column_.doubt) == ("no-maps", None)
     await node.store.clear(OWN_KEY)
     column_ = column.judge("a", online=True, published=column.read(await node.values()), now=int(node.now))
-    assert column_.by_proxmox
+    assert column_.proxmox_reports
 
 
 async def test_without_proxmox_ve_the_report_moves_back() -> None:

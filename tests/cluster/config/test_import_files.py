@@ -2,8 +2,8 @@
 
 import pytest
 
-from pathfleet.cluster.config.importing import node_files
 from pathfleet.core.config.importing.proposal import propose
+from pathfleet.system.facts.node_files import node_files
 
 
 @pytest.mark.parametrize("end", [b"", b"\n"])

@@ -7,6 +7,7 @@ import pytest
 from pathfleet.cluster.config import config_files, importing
 from pathfleet.core.config.render import BASELINE_FILE, OVERRIDES_FILE
 from pathfleet.errors import NotFound, SettingsError
+from pathfleet.system.facts.node_files import node_files
 from tests.fakes import MemoryStore
 
 LUN = "3600a098038314c6c6e3f4b6f4c6c5a30"
@@ -32,7 +33,7 @@ def root(tmp_path: Path) -> Path:
 
 
 def test_files_are_read_in_multipathds_order_without_pathfleets(root: Path) -> None:
-    files = importing.node_files(root)
+    files = node_files(root)
     assert [source.name for source in files.sources] == [
         "/etc/multipath.conf",
         "/etc/multipath/conf.d/.hidden.conf",
@@ -45,28 +46,28 @@ def test_files_are_read_in_multipathds_order_without_pathfleets(root: Path) -> N
 
 def test_copy_of_etc_multipath_can_be_imported(root: Path) -> None:
     (root / "etc/multipath.conf").rename(root / "etc/multipath/multipath.conf")
-    files = importing.node_files(root / "etc/multipath")
+    files = node_files(root / "etc/multipath")
     assert [source.name for source in files.sources] == ["multipath.conf", ".hidden.conf", "B.conf", "b.conf"]
     assert files.bindings is not None
 
 
 def test_directory_without_files_is_an_error(tmp_path: Path) -> None:
     with pytest.raises(NotFound, match="nothing to import"):
-        importing.node_files(tmp_path)
+        node_files(tmp_path)
 
 
 def test_unreadable_file_is_an_error(root: Path) -> None:
     (root / "etc/multipath/wwids").unlink()
     (root / "etc/multipath/wwids").mkdir()
     with pytest.raises(SettingsError, match=r"cannot read .*/wwids: Is a directory"):
-        importing.node_files(root)
+        node_files(root)
 
 
 async def test_import_plans_both_files(root: Path) -> None:
     async with MemoryStore("a") as store:
-        found = await importing.plan(store, importing.node_files(root))
+        found = await importing.plan(store, node_files(root))
         assert found.plan.after.configuration.defaults == {"failback": "manual"}
         assert found.plan.after.configuration.wwids == {LUN: {"alias": "mpatha"}}
         await config_files.write(store, found.plan)
-        again = await importing.plan(store, importing.node_files(root))
+        again = await importing.plan(store, node_files(root))
         assert not again.plan.changes

@@ -92,7 +92,7 @@ async def test_an_invalid_record_does_not_prevent_a_change() -> None:
 async def test_files_in_the_form_of_proxmox_are_no_change_by_another_program() -> None:
     async with MemoryStore("a", Memory()) as store:
         planned = await config_files.plan(store, lambda text: configuration.add_wwid(text, A))
-        async with config_record.recorded(store, planned.before.files, planned.after.files, by_proxmox=True):
+        async with config_record.recorded(store, planned.before.files, planned.after.files):
             await store.swap(FILE, planned.after.content + b"\n", None)
         assert len(await revert.changes(store)) == 1
         assert (await revert.plan(store, 1)).after.content == b""

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from pathfleet.cluster.view.presence import Presence
+from pathfleet.cluster.view.live import Presence
 from pathfleet.store import ONLINE_SECONDS, Member, Members
 
 

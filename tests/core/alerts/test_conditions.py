@@ -81,7 +81,7 @@ def test_mutes_of_findings_mute_the_alert(cause: CauseEntry, mute: Mute) -> None
 
 def test_nothing_is_left_to_proxmox_without_its_report() -> None:
     causes = [SWITCH, replace(SWITCH, id="lun:x", kind="lun")]
-    assert [each.by_proxmox for each in of_causes(causes, by_proxmox=True)] == [False, False]
+    assert [each.proxmox_notifies for each in of_causes(causes, proxmox_configures=True)] == [False, False]
 
 
 def test_a_healthy_cluster_has_no_conditions() -> None:
@@ -281,7 +281,7 @@ def test_a_node_is_harmed_while_one_of_its_luns_has_no_path(found, is_harmed):
         pytest.param(node(w=None), "b", ((0, 0, 0),), id="a file expects it elsewhere"),
         pytest.param(node(w=None), None, ((0, 0, 0),), id="retired"),
         pytest.param(node(**OFFLINE), None, (), id="the node is silent"),
-        pytest.param(replace(node(), by_proxmox=True), None, (), id="only Proxmox VE reports"),
+        pytest.param(replace(node(), proxmox_reports=True), None, (), id="only Proxmox VE reports"),
     ],
 )
 def test_the_nodes_maps_and_paths_that_are_expected_of_a_lun(own, by_file, expected):
@@ -434,4 +434,4 @@ NOT_SERVED = replace(OUTAGE, id="lun:w", kind="lun")
 )
 def test_an_alert_is_left_to_proxmox_only_if_it_says_no_more(causes, is_left):
     theirs = proxmox.read(status.value(NOW, [{"wwid": "w", "state": "failed"}]))
-    assert worst(node(w=0, proxmox=theirs), *causes).by_proxmox is is_left
+    assert worst(node(w=0, proxmox=theirs), *causes).proxmox_notifies is is_left

@@ -146,7 +146,7 @@ def test_a_mute_stops_reminders_and_its_end_announces_the_problem_again():
 
 def test_routes_get_only_what_they_want() -> None:
     story = Story({"root": Route(LOCAL_ROOT), "pager": Route("x://y", only_errors=True), "mail": Route("mailto://z")})
-    told_by_proxmox = replace(SWITCH, by_proxmox=True, severity="error", delay=0)
+    told_by_proxmox = replace(SWITCH, proxmox_notifies=True, severity="error", delay=0)
     story.at(0, told_by_proxmox)
     assert story.messages[-1].to == ("pager", "mail")
     story.at(0, replace(PORT, delay=0), told_by_proxmox)
@@ -614,7 +614,7 @@ def test_the_end_answers_the_first_message_of_an_alert():
 )
 def test_an_alert_is_sent_once_when_proxmox_has_not_shown_it_for_25_s(settled, titles):
     story, unshown = Story({"root": Route(LOCAL_ROOT)}), replace(FAILED_LUN, settled=settled)
-    assert story.at(0, replace(FAILED_LUN, by_proxmox=True)) == []
+    assert story.at(0, replace(FAILED_LUN, proxmox_notifies=True)) == []
     assert [story.at(seconds, unshown) for seconds in (100, 24, 1, 100, 100)] == [[], [], titles, [], []]
 
 

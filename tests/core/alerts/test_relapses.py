@@ -9,7 +9,7 @@ from pathfleet.core.alerts.situation import Now
 from tests.core.alerts.made_up import made_up, replace
 
 NOW = Now(1000, (), {"proxmox": Route(PROXMOX)}, notifying=frozenset("ab"))
-FAILED = made_up("luns-failed:W", "luns-failed", "error", "", "", "", nodes=("a",), luns=("W",), by_proxmox=True)
+FAILED = made_up("luns-failed:W", "luns-failed", "error", "", "", "", nodes=("a",), luns=("W",), proxmox_notifies=True)
 DEGRADED = replace(FAILED, id="luns-degraded:W", kind="luns-degraded", severity="warning")
 
 
@@ -17,7 +17,7 @@ def is_left_to_proxmox(steps, **alerts):
     record = Record(alerts)
     for conditions in steps:
         record, now = with_relapses(record, replace(NOW, conditions=tuple(conditions)))
-    return now.conditions[-1].by_proxmox
+    return now.conditions[-1].proxmox_notifies
 
 
 @pytest.mark.parametrize(

@@ -80,13 +80,13 @@ def test_reports_are_enough_for_many_findings() -> None:
     assert codes(examined) == {"single-domain", "size-differs", "luns-failed", "friendly-names"}
 
 
-@pytest.mark.parametrize("by_proxmox", [False, True])
-def test_different_names_are_explained_by_the_nodes_of_a_lun(by_proxmox: bool) -> None:
+@pytest.mark.parametrize("proxmox_configures", [False, True])
+def test_different_names_are_explained_by_the_nodes_of_a_lun(proxmox_configures: bool) -> None:
     columns = {"a": column("a", details={WWID: MapDetail(name="vm1")}), "b": column("b")}
     configured = Configuration(wwids={WWID: {"alias": "vm1", "nodes": "a"}})
-    examined = healthy(facts={}, columns=columns, configuration=configured, by_proxmox=by_proxmox)
+    examined = healthy(facts={}, columns=columns, configuration=configured, proxmox_configures=proxmox_configures)
     (finding,) = (each for each in found(examined) if each.code == "alias-differs")
-    assert ("so add b to them" in repr(finding)) is by_proxmox
+    assert ("so add b to them" in repr(finding)) is proxmox_configures
 
 
 def test_nodes_that_report_no_names_do_not_differ_in_them() -> None:
@@ -259,14 +259,14 @@ def test_files_that_override_proxmox_ve_are_found() -> None:
     examined = healthy(
         columns={"a": column("a", values=upgraded), "b": column("b", values=upgraded), "old": column("old")},
         facts={"a": facts("a", files=(THEIRS, OURS)), "b": facts("b", files=(THEIRS,)), "old": facts(files=(OURS,))},
-        configuration=CONFIGURED, digest="", on_proxmox=True, by_proxmox=True,
+        configuration=CONFIGURED, digest="", on_proxmox=True, proxmox_configures=True,
     )  # fmt: skip
     assert codes(examined) == {"drop-ins-outrank-proxmox", "settings-ignored-by-proxmox"}
     assert found(examined, "settings-ignored-by-proxmox")[0].subject == "cluster"
     (finding,) = found(examined, "drop-ins-outrank-proxmox")
     assert (finding.subject, finding.seen) == ("a", OURS.name)
     before = {name: column(name) for name in examined.columns}
-    assert codes(replace(examined, by_proxmox=False, columns=before)) == {"local-config-conflict"}
+    assert codes(replace(examined, proxmox_configures=False, columns=before)) == {"local-config-conflict"}
 
 
 def test_a_lun_of_a_storage_of_proxmox_ve_needs_no_entry() -> None:

@@ -142,7 +142,7 @@ class TestTheReport:
     def test_of_proxmox_ve_counts_without_one_of_pathfleet(self) -> None:
         for values in ({}, {"pathfleet": info()}, {"pathfleet": info(age=500), "pathfleet-report": value(age=500)}):
             found = seen({"multipath": PROXMOX, **values})
-            assert (found.maps, found.doubt, found.by_proxmox) == ({}, None, True)
+            assert (found.maps, found.doubt, found.proxmox_reports) == ({}, None, True)
 
     def test_of_proxmox_ve_can_be_invalid(self) -> None:
         found = seen({"multipath": PROXMOX[:24]})
@@ -541,7 +541,7 @@ def test_a_nic_that_also_carries_iscsi_may_hide_namespaces():
 
 
 @pytest.mark.parametrize(
-    ("found", "by_proxmox", "daemon"),
+    ("found", "proxmox_reports", "daemon"),
     [
         pytest.param(host(STOPPED, report=MAP, proxmox=pve({"wwid": "w"})), True, "running", id="agent stopped"),
         pytest.param(
@@ -558,8 +558,8 @@ def test_a_nic_that_also_carries_iscsi_may_hide_namespaces():
         pytest.param(host(None, proxmox=pve(error="timeout")), True, "unknown", id="other error"),
     ],
 )
-def test_proxmox_ve_speaks_for_a_node_without_an_agent(found, by_proxmox, daemon):
-    assert (found.by_proxmox, found.daemon) == (by_proxmox, daemon)
+def test_proxmox_ve_speaks_for_a_node_without_an_agent(found, proxmox_reports, daemon):
+    assert (found.proxmox_reports, found.daemon) == (proxmox_reports, daemon)
 
 
 def test_nothing_of_a_dead_agent_counts_beside_the_report_of_proxmox_ve():

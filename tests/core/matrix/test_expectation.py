@@ -57,15 +57,17 @@ def test_only_a_shared_storage_expects_the_lun_with_its_volume_group(section, no
 
 
 @pytest.mark.parametrize(
-    ("entry", "by_proxmox", "found"),
+    ("entry", "proxmox_configures", "found"),
     [
         pytest.param({"nodes": "n1,n2"}, False, Expected(named=frozenset({"n1", "n2"})), id="nodes"),
         pytest.param({"nodes": "n1"}, True, Expected(named=frozenset({"n1"})), id="nodes on Proxmox VE"),
         pytest.param({"paths-expected": "4"}, False, Expected(paths=4), id="paths"),
     ],
 )
-def test_an_entry_expects_only_what_it_names(entry, by_proxmox, found):
-    assert expectations(storages(), Configuration(wwids={"w": entry}), by_proxmox=by_proxmox) == {"w": found}
+def test_an_entry_expects_only_what_it_names(entry, proxmox_configures, found):
+    assert expectations(storages(), Configuration(wwids={"w": entry}), proxmox_configures=proxmox_configures) == {
+        "w": found
+    }
 
 
 @pytest.mark.parametrize(

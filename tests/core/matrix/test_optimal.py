@@ -94,12 +94,12 @@ def test_a_stall_is_brief_for_30_seconds_after_a_known_start(listed):
     assert [now for now, each in readings if stalls.brief(maps.decode(reply(each)), now)] == [2, 31]
 
 
-@pytest.mark.parametrize("by_proxmox", [True, False])
-def test_only_on_proxmox_an_entry_without_nodes_expects_the_lun_everywhere(by_proxmox):
+@pytest.mark.parametrize("proxmox_configures", [True, False])
+def test_only_on_proxmox_an_entry_without_nodes_expects_the_lun_everywhere(proxmox_configures):
     configured = configuration.Configuration(wwids={"w": {}})
-    expected = expectations(Storages({}), configured, by_proxmox=by_proxmox)
+    expected = expectations(Storages({}), configured, proxmox_configures=proxmox_configures)
     lun = rows(node("n1", {"w": OPTIMAL}), node("n2", {}), expected=expected)["w"]
-    assert lun.cluster_state == ("missing" if by_proxmox else "optimal")
+    assert lun.cluster_state == ("missing" if proxmox_configures else "optimal")
 
 
 @pytest.mark.parametrize(("ages", "blamed"), [

@@ -29,8 +29,8 @@ async def apply(host, line):
     assert (await host.applier.apply(wanted(f"defaults {{\n{line}\n}}\n"))).error is None
 
 
-async def steps(host, *, by_proxmox=False):
-    await host.applier.leftovers.check(30, by_proxmox=by_proxmox)
+async def steps(host, *, proxmox_configures=False):
+    await host.applier.leftovers.check(30, proxmox_configures=proxmox_configures)
     return " ".join(map(advice, host.applier.leftovers.current))
 
 
@@ -73,17 +73,17 @@ async def test_a_stalled_map_is_reloaded_only_after_its_stall(host, map_, monkey
 
 
 async def test_queueing_that_proxmox_left_is_reported_until_its_step(host, map_):
-    assert await steps(host, by_proxmox=True) == ""
+    assert await steps(host, proxmox_configures=True) == ""
     (host.etc / "conf.d").mkdir(exist_ok=True)
     for text in "defaults {\nno_path_retry 30\n}\n", "":
         (host.etc / "conf.d/pve.conf").write_text(text)
         host.node.daemon.reconfigure()
         await host.node.daemon.idle.wait()
-    commands = (await steps(host, by_proxmox=True)).split("`")[1]
+    commands = (await steps(host, proxmox_configures=True)).split("`")[1]
     assert map_.queue
     for command in commands.split("; "):
         await host.multipathd.ask(command.removeprefix("multipathd "))
-    assert await steps(host, by_proxmox=True) == ""
+    assert await steps(host, proxmox_configures=True) == ""
 
 
 @pytest.mark.parametrize(

@@ -9,12 +9,12 @@ import pytest
 from pathfleet import settings
 from pathfleet.cli.client.peers import Peers
 from pathfleet.cluster.config import config_files
-from pathfleet.cluster.config.importing import node_files
 from pathfleet.core.config import blacklist, retired
 from pathfleet.core.config.language.syntax import parse
 from pathfleet.core.storage.tasks import Holders
 from pathfleet.errors import Refused
 from pathfleet.store import open_store
+from pathfleet.system.facts.node_files import node_files
 from tests.truth.admin import NVME, rehearse, site
 from tests.truth.storages import SAN
 

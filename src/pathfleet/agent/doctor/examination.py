@@ -168,7 +168,7 @@ class Examiner:
         node, stored = self._store.node or "", await self._stored()
         cluster = self._cluster()
         if self._store.has_proxmox_multipath:
-            cluster = replace(cluster, digest="", by_proxmox=True)
+            cluster = replace(cluster, digest="", proxmox_configures=True)
         # after a restart, the store has the last result
         earlier = self._last or _read(stored, examination.KEY, examination.decode)
         own = Published(applied=_read(stored, applied.KEY, applied.decode))

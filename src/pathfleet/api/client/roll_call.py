@@ -110,7 +110,7 @@ def _trusted_agents(columns: Mapping[str, Column]) -> dict[str, PublishedNodeInf
     """Return by node the agents whose reports count as current."""
     agents = {}
     for node, column in columns.items():
-        if column.published.info and not column.doubt and not column.by_proxmox:
+        if column.published.info and not column.doubt and not column.proxmox_reports:
             agents[node] = column.published.info
     return agents
 

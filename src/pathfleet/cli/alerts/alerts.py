@@ -19,8 +19,8 @@ from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cli.terminal.render import Line
 from pathfleet.cluster.alerts import routes
 from pathfleet.cluster.alerts.routes import Sent
-from pathfleet.core.alerts.by_proxmox import MATCHER
 from pathfleet.core.alerts.overview import AlertEntry, Overview, RouteEntry
+from pathfleet.core.alerts.proxmox_notifications import MATCHER
 from pathfleet.core.alerts.routes import LOCAL_ROOT, PROXMOX, REMIND_LIMIT, Route
 from pathfleet.core.doctor.diagnosis import Problem
 from pathfleet.core.doctor.silent_nodes import Remarked

@@ -29,6 +29,7 @@ from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.errors import BadRequest, PathfleetError
 from pathfleet.store import Store
+from pathfleet.system.facts.node_files import node_files as read_node_files
 
 
 class NodeChange(Struct, frozen=True, rename="kebab"):
@@ -71,7 +72,7 @@ def import_(ctx: click.Context, node_files: Path | None, without: tuple[str, ...
     current = this_node.settings(ctx)
     nodes = Peers(current)
     is_copy = node_files not in (None, local_root(ctx))
-    files = importing.node_files(node_files or local_root(ctx), is_copy=is_copy)
+    files = read_node_files(node_files or local_root(ctx), is_copy=is_copy)
 
     async def planned(store: Store) -> importing.Import:
         read = files

@@ -22,8 +22,6 @@ from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.core.text import typed_names
 from pathfleet.core.view.luns.entries import fit
 from pathfleet.store import Store
-from pathfleet.system.facts.node_files import FILE_LIMIT as FILE_LIMIT  # noqa: PLC0414 - exported
-from pathfleet.system.facts.node_files import node_files as node_files  # noqa: PLC0414 - exported
 
 
 class Import(Struct, frozen=True):

@@ -57,7 +57,6 @@ async def recorded(
     before: Files,
     after: Files,
     *,
-    by_proxmox: bool = False,  # noqa: ARG001 - a released parameter: the entry always gets the files as they are
     reverts: int | None = None,
 ) -> AsyncIterator[None]:
     """Record a change that the body writes, with the current author. Raises StoreError.

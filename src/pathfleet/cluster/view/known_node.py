@@ -79,7 +79,7 @@ def last_ports(live: Live, node: str) -> tuple[NodePort, ...]:
     if column is None or column.published.fabric is None:
         return ()
     ports = placed(reported_ports(column.published.fabric), node, live.fabric)
-    if column.doubt or column.by_proxmox:
+    if column.doubt or column.proxmox_reports:
         return tuple(replace(port, state="unknown") for port in ports)
     return ports
 

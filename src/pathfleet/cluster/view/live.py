@@ -13,7 +13,6 @@ from msgspec.structs import replace
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.store import losses, store_files
 from pathfleet.cluster.store.copies import Copies
-from pathfleet.cluster.view.presence import Presence
 from pathfleet.cluster.view.recent_changes import Journal
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.fabric.san import Fabric
@@ -29,7 +28,7 @@ from pathfleet.core.wire.losses import FILE as LOSSES_FILE
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.migrations import reports
 from pathfleet.migrations.store_files import migrated as migrated_file
-from pathfleet.store import Change, File, Members, Store
+from pathfleet.store import ONLINE_SECONDS, Change, File, Members, Store
 from pathfleet.store.common.extras import extras
 
 if TYPE_CHECKING:
@@ -49,6 +48,57 @@ _WRITTEN_SECONDS = 0.2
 
 class NoView(PathfleetError, code="no-view", status=503):
     """This node does not hold the view of the cluster."""
+
+
+class Presence:
+    """The online state of each node, None if unknown. `own` is this node, which always runs.
+
+    The store is `away` while it cannot be read or rejects heartbeats. After that, nodes have time to send one before
+    they count as offline, and they are unknown until their values are current.
+    """
+
+    def __init__(self, own: str | None, clock: Callable[[], float]) -> None:
+        self._own = own
+        self._clock = clock
+        self._online: dict[str, bool | None] = {}
+        self._behind: set[str] = set()
+        self._away_since: float | None = None
+        self._back_at = float("-inf")
+        self._is_refused = False
+
+    def take(self, members: Members) -> None:
+        """Update the nodes. A node that went offline while the store was away is unknown."""
+        before, shown, now = self._online, self.now(), self._clock()
+        is_settled = self._away_since is None and now - self._back_at > ONLINE_SECONDS
+        # an election that this view has not noticed was too short to hide anything
+        trusted = {node for node, is_online in shown.items() if is_online and is_settled}
+        self._behind = {node for node, member in members.nodes.items() if member.is_behind} - trusted
+        self._is_refused = bool(members.refusal)
+        self._online = {
+            node: None
+            if node in self._behind or (member.online is False and not is_settled and before.get(node) is not False)
+            else member.online
+            for node, member in members.nodes.items()
+        }
+
+    def away(self, *, is_away: bool) -> None:
+        """Record whether the store is away."""
+        if is_away and self._away_since is None:
+            self._away_since = self._clock()
+        elif not is_away and self._away_since is not None:
+            self._away_since, self._back_at = None, self._clock()
+
+    @property
+    def is_old(self) -> bool:
+        """Whether the last reading is out of date. It is at once if the store says that it takes no writes."""
+        is_long = self._away_since is not None and self._clock() - self._away_since > ONLINE_SECONDS
+        return is_long or self._is_refused
+
+    def now(self) -> Mapping[str, bool | None]:
+        """Return the current online state of each node."""
+        found = dict.fromkeys(self._online) if self.is_old else dict(self._online)
+        own = None if self._own in self._behind else self._own
+        return {node: True if node == own else is_online for node, is_online in found.items()}
 
 
 class Live:
@@ -87,7 +137,7 @@ class Live:
         self._failure = ""
         self.file_changes = 0
         self._quorate = True
-        self._by_proxmox = False
+        self._proxmox_configures = False
         self._store = store
         self._time_of_day = wall_clock
         self._last_time = 0.0
@@ -380,7 +430,7 @@ class Live:
 
     def _join(self, members: Members) -> None:
         self._quorate, self.name = members.quorate, self.fabric.own_names.get(CLUSTER, members.name)
-        self._by_proxmox = self._store.has_proxmox_multipath
+        self._proxmox_configures = self._store.has_proxmox_multipath
         self._presence.take(members)
         self._refusal = members.refusal and f"the cluster store accepts no reports: {members.refusal}"
         self._note_absence()
@@ -414,7 +464,7 @@ class Live:
             self._store.node if self._presence.is_old else None,
             self.ready,
             self._store.is_proxmox,
-            self._by_proxmox,
+            self._proxmox_configures,
             damaged=self._damaged,
             failing_routes=self._failing_routes,
             own_values=self.own_values,

@@ -9,7 +9,6 @@ from enum import Enum, auto
 from typing import Final
 
 from pathfleet.cluster.view.live import Live, migrated_values
-from pathfleet.cluster.view.live import NoView as NoView  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.report import log
 from pathfleet.core.view.cluster_files import FILES
 from pathfleet.core.view.view import Change as ViewChange

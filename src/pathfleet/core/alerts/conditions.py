@@ -8,9 +8,10 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import by_proxmox
 from pathfleet.core.alerts.failed_io_condition import details_of, led_by_first, worst_incidents
 from pathfleet.core.alerts.impact import Impact, awaits_use, impact_of
+from pathfleet.core.alerts.proxmox_notifications import KINDS as PROXMOX_KINDS
+from pathfleet.core.alerts.proxmox_notifications import is_notified
 from pathfleet.core.alerts.record import Expected, Item
 from pathfleet.core.doctor.diagnosis import Problem, joined_matches
 from pathfleet.core.doctor.findings import PATHS, Examined, Severity
@@ -70,7 +71,7 @@ class Condition(Struct, frozen=True, kw_only=True):
     #: One for each failure of I/O, or for each guest without a path.
     marks: tuple[str, ...] = ()
     #: The notifications of Proxmox VE report each of its cells too.
-    by_proxmox: bool = False
+    proxmox_notifies: bool = False
 
     # When it is due. Times are epoch seconds.
     #: None if it is older than the agent.
@@ -246,7 +247,7 @@ def makes_luns_unusable(condition: Condition | Item) -> bool:
 def expected_of(item: Item, examined: Examined) -> Expected:
     """Return what is expected of the LUNs of an alert about paths. It falls if they are accepted or retired."""
     columns = [examined.columns[node] for node in item.nodes if node in examined.columns]
-    if any(each.doubt or each.by_proxmox for each in columns):
+    if any(each.doubt or each.proxmox_reports for each in columns):
         return ()
     if item.kind == NVME_GONE:
         return _expected_connections(columns)
@@ -324,7 +325,7 @@ def _of_cause(problem: Problem, cause: CauseEntry, flapping_delay: int, examined
         kind=cause.kind,
         luns=cause.luns,
         sources=(problem,),
-        by_proxmox=is_plain_loss and cause.kind in by_proxmox.KINDS and by_proxmox.is_notified(failures, examined),
+        proxmox_notifies=is_plain_loss and cause.kind in PROXMOX_KINDS and is_notified(failures, examined),
         since=cause.since,
         delay=flapping_delay if cause.losses else _delay_in(examined, problem),
         settled=cause.settled,
@@ -365,7 +366,7 @@ def _of_share(share: Problem, whole: Problem, more: ForAlerts, examined: Examine
         kind=share.code,
         luns=luns,
         sources=(whole,),
-        by_proxmox=share.code in by_proxmox.KINDS and by_proxmox.is_notified(failures, examined),
+        proxmox_notifies=share.code in PROXMOX_KINDS and is_notified(failures, examined),
         delay=max(delay_of(share), more.delay),
         effect=f"{share.meaning} Reason: {share.detail}.",
         evidence=f"{share.meaning} Reason: {more.reason}.",

@@ -109,8 +109,10 @@ def with_relapses(record: Record, now: Now) -> tuple[Record, Now]:
 
     conditions = []
     for condition in now.conditions:
-        is_relapse = condition.by_proxmox and condition.severity == "error" and _cells([condition], now) & recovering
-        conditions.append(replace(condition, by_proxmox=False) if is_relapse else condition)
+        is_relapse = (
+            condition.proxmox_notifies and condition.severity == "error" and _cells([condition], now) & recovering
+        )
+        conditions.append(replace(condition, proxmox_notifies=False) if is_relapse else condition)
     record = replace(record, failed=_packed(failed - recovering), recovering=_packed(recovering))
     return record, replace(now, conditions=tuple(conditions))
 

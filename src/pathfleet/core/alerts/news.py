@@ -176,7 +176,7 @@ def _as_sent(row: Alert, condition: Condition, rows: Rows, now: Now) -> Alert:
         expected=now.expected(item),
         impact=deadline.announced_impact(row, condition),
         interruption=outcome.interruption_of(condition, row, now),
-        is_left=condition.by_proxmox and any(route.is_proxmox for route in now.routes.values()),
+        is_left=condition.proxmox_notifies and any(route.is_proxmox for route in now.routes.values()),
         spread=now.time if is_repeated or _has_spread(condition, row) else row.spread,
         other_lun=condition.other_lun or row.other_lun,
         marks=condition.marks,

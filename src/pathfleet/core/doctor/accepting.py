@@ -239,7 +239,7 @@ def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) 
         yield f"a maintenance window waits for paths of {listed(nodes)}"
     for node, wwids in luns.items():
         column = examined.columns.get(node)
-        if column is None or column.doubt or column.by_proxmox:
+        if column is None or column.doubt or column.proxmox_reports:
             yield f"no agent reports the paths of {node} now"
             return
         for wwid in sorted(wwids):

@@ -195,7 +195,7 @@ def unchecked(examined: Examined) -> tuple[Unchecked, ...]:
     nodes: dict[tuple[str, str], list[str]] = {}
     for node, column in examined.columns.items():
         info, found = column.published.info, column.published.examination
-        if not column.online or column.by_proxmox or info is None or info.outdated:
+        if not column.online or column.proxmox_reports or info is None or info.outdated:
             continue
         gaps = [*found.unexamined] if found else []
         if found is None:
@@ -214,7 +214,7 @@ def unchecked(examined: Examined) -> tuple[Unchecked, ...]:
 def unread_messages(column: Column) -> list[tuple[str, str]]:
     """Return a subject and a reason if a node does not read its journal, unless another notice has that reason."""
     info, log = column.published.info, column.published.log
-    if not column.online or column.by_proxmox or info is None:
+    if not column.online or column.proxmox_reports or info is None:
         return []
     if log is None or log.unread is None or (log.lacks_executor and _shows_lack_of_executor(column)):
         return []

@@ -87,7 +87,7 @@ def _may_be_unplugged(examined: Examined, node: str, luns: Collection[str]) -> b
 def _have_left_unused(examined: Examined, node: str, luns: Collection[str]) -> bool:
     """Return whether these LUNs have no users, and are missing only because the node had them."""
     column, expected = examined.columns.get(node), examined.expectations
-    if column is None or column.doubt or column.by_proxmox:
+    if column is None or column.doubt or column.proxmox_reports:
         return False
     if any(w in column.maps or w not in column.had or (w in expected and expected[w].on(node)) for w in luns):
         return False

@@ -35,7 +35,7 @@ def cells(column: Column, expectations: Expectations) -> dict[str, Cell]:
     mapped on the node, or unknown if the column is in doubt.
     """
     found: dict[str, Cell] = {}
-    if column.by_proxmox and column.published.proxmox and column.doubt is None:
+    if column.proxmox_reports and column.published.proxmox and column.doubt is None:
         found |= dict.fromkeys(column.published.proxmox.missing, Cell(State.MISSING, None, None, _UNMAPPED))
     for source in column.sources:
         found |= _reported(source, expectations, native=source is column.nvme)
@@ -133,7 +133,7 @@ def _reported(source: Source, expectations: Expectations, *, native: bool) -> di
         cell = made.get(key)
         if cell is None:
             cell = _with_map(map_, _compared(map_, detail, paths), doubt, native)
-            cell = made[key] = _told_by_proxmox(cell) if source.by_proxmox and not doubt else cell
+            cell = made[key] = _told_by_proxmox(cell) if source.proxmox_reports and not doubt else cell
         found[wwid] = cell
         if wwid not in special:
             plain, last = cell, map_

@@ -54,7 +54,7 @@ class Source(Struct, frozen=True):
     details: Mapping[str, MapDetail]
     doubt: str | None
     gap: str | None = None
-    by_proxmox: bool = False
+    proxmox_reports: bool = False
 
 
 class WrongClock(Struct, frozen=True):
@@ -75,8 +75,8 @@ class Column(Struct, frozen=True, dict=True):
     """A node at a point in time. `online` is None if the store cannot determine it.
 
     `daemon` is a word of Daemon, NO_MAPS or UNKNOWN. `doubt` says why some current LUNs of the node are unknown, None
-    if they are known. It contains no changing numbers, because each change is an event. `by_proxmox`: the maps are
-    those that Proxmox VE reports, because no agent does. `namespaces_doubt` is the doubt about NVMe namespaces.
+    if they are known. It contains no changing numbers, because each change is an event. `proxmox_reports`: the maps
+    come from Proxmox VE, because no agent does. `namespaces_doubt` is the doubt about NVMe namespaces.
     `clock` is that of the node that judges, if it is wrong. `maps_are_known`: `doubt` is only about namespaces.
     `proxmox_is_current`: Proxmox VE's report of the node, if any, is up to date. `has_stopped`: the agent announced
     its stop, and has not returned. The doubts are sentences, so code tests only their kinds.
@@ -88,7 +88,7 @@ class Column(Struct, frozen=True, dict=True):
     published: Published = Published()
     daemon: str = UNKNOWN
     doubt: str | None = None
-    by_proxmox: bool = False
+    proxmox_reports: bool = False
     namespaces_doubt: str | None = None
     clock: WrongClock | None = None
     maps_are_known: bool = False
@@ -127,29 +127,33 @@ class Column(Struct, frozen=True, dict=True):
 
     @cached_property
     def report(self) -> Report | None:
-        """The last report, which is Proxmox VE's if `by_proxmox`."""
-        return self.published.proxmox.report if self.by_proxmox and self.published.proxmox else self.published.report
+        """The last report, which is Proxmox VE's if `proxmox_reports`."""
+        return (
+            self.published.proxmox.report if self.proxmox_reports and self.published.proxmox else self.published.report
+        )
 
     @cached_property
     def dm(self) -> Source:
         """The maps of multipathd."""
         own = _source(self.published, None if self.maps_are_known else self.doubt)
         theirs = self.published.proxmox
-        if not (self.by_proxmox and theirs):
+        if not (self.proxmox_reports and theirs):
             return own
         had, gap = (_joined(own.maps, own.had), _PARTIAL) if theirs.leaves_out else (own.had, None)
-        return Source(theirs.report.maps, had, theirs.details, own.doubt, gap, by_proxmox=True)
+        return Source(theirs.report.maps, had, theirs.details, own.doubt, gap, proxmox_reports=True)
 
     @cached_property
     def nvme(self) -> Source:
         """The NVMe namespaces whose paths the kernel handles itself."""
         own = _source(self.published.nvme or _NOTHING, self.namespaces_doubt)
         theirs = self.published.proxmox
-        if theirs is None or (self.published.nvme and not self.by_proxmox):
+        if theirs is None or (self.published.nvme and not self.proxmox_reports):
             return own
         is_partial = bool(own.maps.keys() - theirs.namespaces.keys())
         gap = _NO_NAMESPACES if not theirs.knows_namespaces else _PARTIAL if is_partial else None
-        return Source(theirs.namespaces, _joined(own.maps, own.had), theirs.details, own.doubt, gap, by_proxmox=True)
+        return Source(
+            theirs.namespaces, _joined(own.maps, own.had), theirs.details, own.doubt, gap, proxmox_reports=True
+        )
 
     @property
     def sources(self) -> tuple[Source, Source]:
@@ -185,7 +189,7 @@ class Column(Struct, frozen=True, dict=True):
     @cached_property
     def stalled(self) -> frozenset[str]:
         """The WWIDs of the LUNs whose I/O stands still by the agent's last report."""
-        marks = {*split(self.published.fabric.waiting)} if self.published.fabric and not self.by_proxmox else ()
+        marks = {*split(self.published.fabric.waiting)} if self.published.fabric and not self.proxmox_reports else ()
         return frozenset(wwid for wwid in (*self.maps, *self.had) if mark(wwid) in marks) if marks else frozenset()
 
     @cached_property

@@ -64,15 +64,15 @@ def expectations(
     configuration: Configuration | None = None,
     reported: Iterable[Lun] = (),
     *,
-    by_proxmox: bool = False,
+    proxmox_configures: bool = False,
     learned: Learned | None = None,
 ) -> dict[str, Expected]:
     """Return where the cluster expects LUNs. `reported` are the LUNs in the current reports of Proxmox VE.
 
     An enabled `lvm` storage expects the LUN that its base names, on the nodes of both storages. A shared one expects
     the LUN on which a node found its volume group. A storage that provides a reported LUN expects it on its nodes. A
-    `multipath` storage alone expects none. `by_proxmox`: Proxmox VE configures multipath, and there an entry without
-    `nodes` means all nodes. `learned` has the LUNs that agents have found below shared storages.
+    `multipath` storage alone expects none. `proxmox_configures`: Proxmox VE configures multipath, and there an entry
+    without `nodes` means all nodes. `learned` has the LUNs that agents have found below shared storages.
     """
     found: dict[str, list[Expected]] = {}
     for wwid, one in (*_by_base(storages.storages), *_by_report(storages.storages, reported)):
@@ -81,7 +81,7 @@ def expectations(
     expected |= {wwid: _any(ones) for wwid, ones in found.items()}
     for wwid, properties in configuration.wwids.items() if configuration else ():
         named, paths = properties.get("nodes"), properties.get("paths-expected")
-        if named or paths or by_proxmox:
+        if named or paths or proxmox_configures:
             storage = expected.get(wwid, Expected())
             nodes = frozenset(named.split(",")) if named else frozenset[str]()
             expected[wwid] = Expected(
@@ -90,7 +90,7 @@ def expectations(
                 nodes,
                 int(paths) if paths else None,
                 storage.native,
-                by_proxmox and not named,
+                proxmox_configures and not named,
                 storage.is_learned,
             )
     return expected

@@ -18,7 +18,7 @@ _MOST_SECONDS: Final = 1 << 31
 def hold_of(cell: Cell, column: Column, wwid: str, now: int) -> Hold | None:
     """Return the hold of a failed cell, None if the node does not report whether it queues I/O."""
     is_native = wwid in column.nvme.maps
-    is_reported = wwid in column.maps and not (column.nvme if is_native else column.dm).by_proxmox
+    is_reported = wwid in column.maps and not (column.nvme if is_native else column.dm).proxmox_reports
     if cell.state is not State.FAILED or not is_reported or {Flag.SUSPENDED, Flag.UNMANAGED}.intersection(cell.flags):
         return None
     detail = column.details.get(wwid, MapDetail())
@@ -43,7 +43,7 @@ def holds_in_outage(
             yield hold_of(cell, column, wwid, now)
         elif cell and cell.state is State.MISSING:
             # the queue of a namespace ends with its device, but a map can outlast multipathd
-            yield Hold(0) if wwid in column.nvme.had and not column.nvme.by_proxmox else None
+            yield Hold(0) if wwid in column.nvme.had and not column.nvme.proxmox_reports else None
         else:
             yield by_settings.get(mark(wwid)) if by_settings else None
 
@@ -51,7 +51,7 @@ def holds_in_outage(
 def _holds_by_settings(column: Column) -> dict[str, Hold]:
     """Return by mark the holds of the LUNs that have lost all connections, but whose paths have not failed yet."""
     report = column.published.fabric
-    if report is None or column.doubt or column.by_proxmox:
+    if report is None or column.doubt or column.proxmox_reports:
         return {}
     countdowns = _countdowns(column) if report.will_expire else {}
     return {

@@ -197,12 +197,12 @@ def node_head(column: Column) -> NodeHead:
         column.node,
         column.online,
         column.daemon,
-        doubt or (_BY_PROXMOX if column.by_proxmox else why_not and reason.shortened(why_not)) or None,
+        doubt or (_BY_PROXMOX if column.proxmox_reports else why_not and reason.shortened(why_not)) or None,
         _applied(column),
         info.versions if info else Versions(),
         warned,
         doubt is None,
-        column.by_proxmox and column.doubt is None,
+        column.proxmox_reports and column.doubt is None,
         state=_state_of(column),
         unread=column.unread_state if warned else None,
     )
@@ -210,7 +210,7 @@ def node_head(column: Column) -> NodeHead:
 
 def _state_of(column: Column) -> State:
     if column.doubt is None and not (column.daemon == Daemon.NOT_RUNNING and column.dm.had):
-        return State.UNKNOWN if column.gap and not column.by_proxmox else State.OPTIMAL
+        return State.UNKNOWN if column.gap and not column.proxmox_reports else State.OPTIMAL
     return State.FAILED if column.online and column.daemon == Daemon.NOT_RUNNING else State.UNKNOWN
 
 
@@ -228,7 +228,7 @@ def _of_clock(column: Column) -> tuple[str, ...]:
 def proxmox_warnings(column: Column) -> Iterator[str]:
     """Yield warnings about a node on which Proxmox VE configures multipath."""
     theirs = column.published.proxmox
-    if column.by_proxmox and column.published.info:
+    if column.proxmox_reports and column.published.info:
         yield (
             "its agent of pathfleet has stopped reporting; see `systemctl status pathfleet-agent` there, or if it was"
             f" removed, run `pathfleet store forget {argument(column.node, 'NODE')}`"

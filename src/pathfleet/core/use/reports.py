@@ -31,7 +31,7 @@ UNNAMED: Final = "unnamed"
 
 def is_current(column: Column) -> bool:
     """Return whether the agent of a node reports its users now."""
-    if column.by_proxmox:
+    if column.proxmox_reports:
         return False
     # without multipathd, the agent follows the users of the kernel's maps
     return column.doubt is None or column.broken_daemon is not None

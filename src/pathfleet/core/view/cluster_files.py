@@ -60,7 +60,7 @@ class ClusterFiles:
         self.storage_luns: storage_luns.Learned = {}
         self._columns: list[Column] = []
         self._basis: list[object] = []
-        self._by_proxmox = False
+        self._proxmox_configures = False
         self._reported: tuple[tuple[proxmox.Lun, ...], ...] = ()
 
     def take(self, files: Mapping[str, bytes]) -> Expectations:
@@ -100,11 +100,14 @@ class ClusterFiles:
         basis_before, self._basis = self._basis, [*map(learning.basis, columns)] if self.storages.storages else []
         if self._basis != basis_before:
             self._learn()
-        was_by_proxmox, self._by_proxmox = self._by_proxmox, any(each.published.proxmox for each in columns)
+        configured_before, self._proxmox_configures = (
+            self._proxmox_configures,
+            any(each.published.proxmox for each in columns),
+        )
         before, self._reported = self._reported, reported_luns(columns)
         # a report with the same LUNs has the same object
         is_same = len(before) == len(self._reported) and all(map(operator.is_, before, self._reported))
-        if is_same and was_by_proxmox == self._by_proxmox and learned_before == self.storage_luns:
+        if is_same and configured_before == self._proxmox_configures and learned_before == self.storage_luns:
             return None
         return self._expected()
 
@@ -116,6 +119,6 @@ class ClusterFiles:
             self.storages,
             self.configuration,
             itertools.chain(*self._reported),
-            by_proxmox=self._by_proxmox,
+            proxmox_configures=self._proxmox_configures,
             learned=self.storage_luns,
         )

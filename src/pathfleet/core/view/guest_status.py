@@ -123,7 +123,7 @@ def guest_health(guest: Located, view: View) -> State | None:
             states.add(State.UNKNOWN)
     if guest.state == "stopped" and guest.lacks_storage_on(guest.node):
         states.add(State.MISSING)
-    may_hide_luns = column is None or column.doubt or column.by_proxmox
+    may_hide_luns = column is None or column.doubt or column.proxmox_reports
     if guest.is_partial or guest.untraced or (may_hide_luns and not guest.luns):
         states.add(State.UNKNOWN)
     return next((state for state in WORST_FIRST if state in states), None)

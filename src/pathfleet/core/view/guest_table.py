@@ -114,7 +114,7 @@ def guest_table(view: View, wanted: GuestFilter, now: float) -> GuestTable:
 def _omits_guests(view: View, node: str) -> bool:
     column = view.matrix.columns[node]
     users = current_users([column]).get(node, Users())
-    return bool(column.by_proxmox or column.misses_users or users.cut or users.unseen)
+    return bool(column.proxmox_reports or column.misses_users or users.cut or users.unseen)
 
 
 def _row(guest: Located, view: View, examined: Examined, failures: _Failures) -> GuestRow:

@@ -75,7 +75,7 @@ class Source(Struct, frozen=True):
     """The state of the store that has the values. `troubles`: why they may be out of date.
 
     `unaccepted`: a node whose values it is known to reject. `is_complete`: everything has been read once, so what
-    changes from now on has a start time. `by_proxmox`: Proxmox VE configures multipath, whatever nodes report.
+    changes from now on has a start time. `proxmox_configures`: Proxmox VE configures multipath, whatever nodes report.
     `damaged`: its files that cannot be decoded. `failing_routes`: those that alerts do not reach, with the reason.
     `own_values`: the current values of the view's own node, which count instead of the stored ones.
     """
@@ -85,7 +85,7 @@ class Source(Struct, frozen=True):
     unaccepted: str | None = None
     is_complete: bool = True
     on_proxmox: bool = False
-    by_proxmox: bool = False
+    proxmox_configures: bool = False
     damaged: tuple[str, ...] = ()
     failing_routes: tuple[tuple[str, str], ...] = ()
     own_values: Mapping[str, bytes] | None = None
@@ -290,11 +290,11 @@ class View:
             return self._pinned
         columns, files, source = dict(self.matrix.columns), self.files, self.source
         values = {node: each.published.values for node, each in columns.items()}
-        by_proxmox = source.by_proxmox or bool(proxmox.active_on(values))
+        proxmox_configures = source.proxmox_configures or bool(proxmox.active_on(values))
         told = {each.code: each.seen for each in self.followed.problems} if self.followed else {}
         mutes = (each for each in files.mutes if now < each.until)
         # an executor reports the applied configuration only through the store
-        is_digest_unknown = by_proxmox or (source.is_unread and files.digest is not None)
+        is_digest_unknown = proxmox_configures or (source.is_unread and files.digest is not None)
         return Examined(
             int(now),
             columns,
@@ -304,7 +304,7 @@ class View:
             digest="" if is_digest_unknown else files.digest,
             quorate=source.quorate,
             on_proxmox=source.on_proxmox,
-            by_proxmox=by_proxmox,
+            proxmox_configures=proxmox_configures,
             storages=files.storages,
             expectations=self.matrix.expectations,
             store_trouble="; ".join(source.troubles) or told.get("store-unavailable"),

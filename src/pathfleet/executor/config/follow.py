@@ -178,7 +178,7 @@ class Follower:
         self._is_large.set(cluster.is_large)
         self._values.check(cluster.values.get(self._node, {}))
         outcome = await self._outcome(cluster)
-        await self._applier.leftovers.check(_RELOAD_SECONDS, by_proxmox=self._yields)
+        await self._applier.leftovers.check(_RELOAD_SECONDS, proxmox_configures=self._yields)
         # also while waiting, because a node that publishes nothing counts as stopped
         await self._publish(outcome or await self._current())
         return outcome
@@ -329,7 +329,7 @@ class Follower:
         known_why = self._passed is not None and self._passed.digest == plan.digest
         await rollout_state.note_first(self._store, plan.digest, self._node)
         outcome = await finished(self._apply_first(plan, may_pass=known_why or not again))
-        await self._applier.leftovers.check(_MAPS_SECONDS, by_proxmox=False)
+        await self._applier.leftovers.check(_MAPS_SECONDS, proxmox_configures=False)
         await self._publish(outcome)
         return outcome
 

@@ -60,16 +60,16 @@ class Leftovers:
         async with self._trying(seconds):
             await self._read(begins_apply=True)
 
-    async def check(self, seconds: float, *, by_proxmox: bool) -> None:
+    async def check(self, seconds: float, *, proxmox_configures: bool) -> None:
         """Read the values after the drop-ins have changed, and while one is left."""
         async with self._trying(seconds):
-            changed_at = await asyncio.to_thread(self._last_change, by_proxmox=by_proxmox)
+            changed_at = await asyncio.to_thread(self._last_change, proxmox_configures=proxmox_configures)
             if changed_at != self._changed_at:
                 # twice, because multipathd may not have read the files yet
                 self._changed_at, self._readings_due = changed_at, 2
             if not (self._readings_due or self.current):
                 return
-            queueing = await self._read(by_proxmox=by_proxmox)
+            queueing = await self._read(proxmox_configures=proxmox_configures)
             for name in queueing:
                 await self._end_queueing(name)
             if queueing:
@@ -86,15 +86,15 @@ class Leftovers:
         finally:
             self._multipathd.forget()
 
-    def _last_change(self, *, by_proxmox: bool) -> int | None:
+    def _last_change(self, *, proxmox_configures: bool) -> int | None:
         """Return when a drop-in was last replaced, None on a node that the cluster does not configure."""
         with contextlib.suppress(OSError):
-            if not (by_proxmox or (self._directory / _FILE).exists() or self._files.state.exists()):
+            if not (proxmox_configures or (self._directory / _FILE).exists() or self._files.state.exists()):
                 return None
             return (self._files.root / "conf.d").stat().st_mtime_ns
         return 0
 
-    async def _read(self, *, begins_apply: bool = False, by_proxmox: bool = False) -> list[str]:
+    async def _read(self, *, begins_apply: bool = False, proxmox_configures: bool = False) -> list[str]:
         """Update the record and `current`. Return the maps that still queue I/O because of an apply of this node."""
         last, journal = await asyncio.to_thread(lambda: (self._load(), self._files.journal()))
         if journal.interrupted:
@@ -106,7 +106,10 @@ class Leftovers:
         pathless = await asyncio.to_thread(lambda: {map_.name for map_ in maps if self._depends_on_queueing(map_)})
         traces = {
             reading.key: kernel_values.traced(
-                last.traces.get(reading.key), reading, has_applied=last.is_applying, has_proxmox_applied=by_proxmox
+                last.traces.get(reading.key),
+                reading,
+                has_applied=last.is_applying,
+                has_proxmox_applied=proxmox_configures,
             )
             for reading in readings
         }
@@ -115,7 +118,7 @@ class Leftovers:
             *kernel_values.in_daemon(effective, merged(all_files), merged(cluster_files), waits=bool(pathless)),
         )
         record = replace(last, traces=traces, is_applying=begins_apply)
-        if not (begins_apply or by_proxmox or journal.digest or self.current):
+        if not (begins_apply or proxmox_configures or journal.digest or self.current):
             await asyncio.to_thread(self._save, None)
         elif record != last:
             await asyncio.to_thread(self._save, record)

@@ -29,7 +29,7 @@ def predicted(moment):
     [
         pytest.param(column(online=False, examination=EXAMINED), "no agent", id="offline"),
         pytest.param(replace(column(examination=EXAMINED), has_stopped=True), "no agent", id="agent stopped"),
-        pytest.param(replace(column(), by_proxmox=True), "no agent", id="only Proxmox VE reports"),
+        pytest.param(replace(column(), proxmox_reports=True), "no agent", id="only Proxmox VE reports"),
         pytest.param(column(), "first examination", id="just started"),
         pytest.param(column(info=replace(INFO, versions=Versions("0.3.0", None))), "its release", id="old release"),
         pytest.param(column(examination=Examination(1)), "cannot read", id="unreadable files"),

@@ -83,7 +83,7 @@ def test_the_findings_of_a_node_reach_the_model():
         pytest.param(column(users=running("VM 1")), running("VM 1"), id="a guest"),
         pytest.param(column(), Users(), id="never any"),
         pytest.param(column(info=NO_DAEMON), None, id="multipathd stopped"),
-        pytest.param(replace(column(), by_proxmox=True), None, id="only Proxmox VE reports"),
+        pytest.param(replace(column(), proxmox_reports=True), None, id="only Proxmox VE reports"),
         pytest.param(column(info=None), None, id="no agent"),
         pytest.param(column(trouble="damaged"), None, id="damaged report"),
     ],

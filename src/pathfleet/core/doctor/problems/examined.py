@@ -156,7 +156,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
 
     `columns`: what nodes published. `causes`: what broke in the SAN. `facts`: what nodes examined for the doctor,
     newer and with more detail. `digest`: of the configuration that nodes must apply, None without one, "" if unknown.
-    `on_proxmox`: the store is that of Proxmox VE. `by_proxmox`: Proxmox VE configures multipath instead of pathfleet.
+    `on_proxmox`: the store is that of Proxmox VE. `proxmox_configures`: it configures multipath instead of pathfleet.
     `store_trouble`: why the store does not work. `mutes`: active ones, acceptances and those that end last first.
     `is_rolling`: the configuration is new. `captured`: nodes that are judged at a time of their own. `defects`: checks
     that failed. `warnings`: about the cluster, without a rule of their own. `damaged`: files of the store.
@@ -171,7 +171,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     digest: str | None = None
     quorate: bool = True
     on_proxmox: bool = False
-    by_proxmox: bool = False
+    proxmox_configures: bool = False
     storages: Storages = Storages({})
     expectations: Expectations = {}
     store_trouble: str | None = None
@@ -236,7 +236,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     @property
     def is_managed(self) -> bool:
         """Whether the cluster's configuration decides about maps and settings, instead of the files of each node."""
-        return not self.is_audit and (self.by_proxmox or not self.configuration.empty)
+        return not self.is_audit and (self.proxmox_configures or not self.configuration.empty)
 
     @cached_property
     def lun_arrays(self) -> Mapping[str, tuple[str, str]]:

@@ -52,7 +52,7 @@ def _local(facts: NodeFacts) -> list[ConfFile]:
     needs=("files",),
 )
 def local_config_conflict(examined: Examined) -> Iterator[Match]:
-    if examined.by_proxmox or (examined.configuration.empty and not examined.overrides.strip()):
+    if examined.proxmox_configures or (examined.configuration.empty and not examined.overrides.strip()):
         return
     for node, facts in examined.facts.items():
         drop_ins = render(examined.configuration, examined.overrides, examined.digest or "", version=facts.version)
@@ -350,7 +350,7 @@ def drop_ins_outrank_proxmox(examined: Examined) -> Iterator[Match]:
     is_advice=True,
 )
 def settings_ignored_by_proxmox(examined: Examined) -> Iterator[Match]:
-    if not examined.by_proxmox:
+    if not examined.proxmox_configures:
         return
     kept = proxmox.defaults_in(examined.overrides)
     defaults = [name for name, value in examined.configuration.defaults.items() if kept.get(name) != value]

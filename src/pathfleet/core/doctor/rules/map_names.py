@@ -138,7 +138,7 @@ def alias_differs(examined: Examined) -> Iterator[Match]:
 def _outside_nodes(examined: Examined, wwid: str, maps: list[NodeMap]) -> str:
     """Return a clause about the nodes on which Proxmox VE does not apply the alias."""
     configured = examined.configuration
-    if not (examined.by_proxmox and wwid in configured.aliases):
+    if not (examined.proxmox_configures and wwid in configured.aliases):
         return ""
     left = [each.node for each in maps if wwid not in on_node(configured, each.node).wwids]
     if not left:

@@ -110,7 +110,7 @@ def _known_defects(version: str) -> list[str]:
 def release_too_old(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
         info = column.published.info
-        if info and info.outdated and column.online and not column.by_proxmox:
+        if info and info.outdated and column.online and not column.proxmox_reports:
             yield on_node(node, f"it has pathfleet {info.versions.pathfleet}")
 
 
@@ -189,7 +189,7 @@ def cluster_warning(examined: Examined) -> Iterator[Match]:
 )
 def node_without_agent(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
-        if column.gap and column.by_proxmox and column.doubt is None and node not in examined.forgotten:
+        if column.gap and column.proxmox_reports and column.doubt is None and node not in examined.forgotten:
             yield on_node(node, column.gap)
 
 
@@ -450,7 +450,7 @@ def _short(digest: str | None) -> str:
     is_advice=True,
 )
 def name_kept(examined: Examined) -> Iterator[Match]:
-    for node, column in examined.columns.items() if not examined.by_proxmox else ():
+    for node, column in examined.columns.items() if not examined.proxmox_configures else ():
         kept = column.published.applied.kept if _reports_config(column) and column.published.applied else ()
         if kept:
             seen = listed(f"{each.name} instead of {each.wanted} (LUN {each.wwid})" for each in kept)

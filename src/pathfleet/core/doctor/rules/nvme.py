@@ -30,7 +30,7 @@ _ON_PURPOSE = "If the controller is gone on purpose, run `pathfleet accept nvme-
 def _reported(examined: Examined) -> Iterator[tuple[str, NvmeInfo]]:
     for node in in_order(examined.columns):
         column = examined.columns[node]
-        if column.published.info and column.published.info.nvme and not (column.nvme.doubt or column.by_proxmox):
+        if column.published.info and column.published.info.nvme and not (column.nvme.doubt or column.proxmox_reports):
             yield node, column.published.info.nvme
 
 

@@ -41,7 +41,7 @@ def _doubt(column: Column) -> str:
     """Return why the prediction of a node is missing or may be outdated, empty if it is reliable."""
     examination = column.published.examination
     info = column.published.info
-    if not column.online or column.is_unheard or column.has_stopped or column.by_proxmox:
+    if not column.online or column.is_unheard or column.has_stopped or column.proxmox_reports:
         return "no agent reports"
     if examination is None and info and not info.outdated:
         return "the first examination has not finished"

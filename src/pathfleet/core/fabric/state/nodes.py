@@ -140,7 +140,7 @@ def _updated_node(before: _Node | None, column: Column, now: float) -> _Node:
 
     testimony = _testimony(column, last_testimony, is_current=is_current)
     has_paths = testimony is not None and testimony.wwids is not None
-    last_users = None if column.by_proxmox else reports.of_running_agent(column)
+    last_users = None if column.proxmox_reports else reports.of_running_agent(column)
     active = reports.without_leftovers(last_users) if last_users else None
     return _Node(
         column=column,
@@ -239,7 +239,7 @@ def _host(column: Column, last_users: Users | None) -> Host:
         bare=published.fabric.bare if published.fabric else (),
         ctrl_loss_tmo=published.examination.ctrl_loss_tmo if published.examination else None,
         broken_daemon=column.broken_daemon,
-        lacks_agent=column.by_proxmox and published.info is None,
+        lacks_agent=column.proxmox_reports and published.info is None,
         failed_io=published.failed_io,
     )
 
@@ -247,7 +247,7 @@ def _host(column: Column, last_users: Users | None) -> Host:
 def _trusted_users(column: Column, last_users: Users | None) -> Users | None:
     """Return the users that a node reported last, None if its agent could not determine them."""
     published = column.published
-    if column.by_proxmox:  # the report comes from Proxmox VE instead of our agent
+    if column.proxmox_reports:  # the report comes from Proxmox VE instead of our agent
         return None
     if published.info is None or published.trouble:  # the agent's report is missing or unreadable
         return None

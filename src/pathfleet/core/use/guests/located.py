@@ -184,7 +184,7 @@ class Whereabouts:
 
     @cached_property
     def _last(self) -> dict[str, last_known.LastKnown]:
-        silent = (column for column in self._columns.values() if column.doubt or column.by_proxmox)
+        silent = (column for column in self._columns.values() if column.doubt or column.proxmox_reports)
         last = {column.node: last_known.of_node(column, None) for column in silent}
         return last_known.remaining(last, self._columns.values(), self._guests)
 

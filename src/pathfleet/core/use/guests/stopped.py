@@ -100,7 +100,7 @@ def without_luns(storages: Mapping[str, Storage], reported: Reported) -> Iterato
 
 def running_on(column: Column | None, found: Users | None) -> set[tuple[str, ...]] | None:
     """Return kind and number of the guests that run on LUNs of a node, None if it does not tell them all."""
-    if column is None or column.doubt or column.by_proxmox or (found and (found.unseen or found.cut)):
+    if column is None or column.doubt or column.proxmox_reports or (found and (found.unseen or found.cut)):
         return None
     return {tuple(each.name.split()[:2]) for each in (found.users if found else ()) if each.kind == GUEST}
 

@@ -51,7 +51,7 @@ def learn(stored: Learned, storages: Mapping[str, Storage], columns: Iterable[Co
 
 
 def _is_current(column: Column) -> bool:
-    return not (column.doubt or column.by_proxmox)
+    return not (column.doubt or column.proxmox_reports)
 
 
 class _Reports:

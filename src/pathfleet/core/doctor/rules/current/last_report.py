@@ -197,7 +197,7 @@ def _disappeared(column: Column) -> set[str]:
     were_namespaces_read = nvme is not None and not nvme.error
     gone = set[str]()
     for source, was_read in ((column.dm, were_maps_read), (column.nvme, were_namespaces_read)):
-        if was_read and not column.by_proxmox:
+        if was_read and not column.proxmox_reports:
             gone.update(source.had)
         else:
             # without multipathd, `had` has all maps; release 0.2 tells the lost ones only by their age

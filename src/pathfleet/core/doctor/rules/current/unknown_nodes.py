@@ -181,7 +181,7 @@ def report_stale(examined: Examined) -> Iterator[Match]:
         now = examined.captured.get(node, examined.now)
         if column.spoke_at is not None and now - column.spoke_at > STALE:
             yield on_node(node, f"the last report is {now - column.spoke_at} s old")
-        elif column.has_stopped and not column.by_proxmox:
+        elif column.has_stopped and not column.proxmox_reports:
             yield on_node(node, "its agent was stopped")
 
 
@@ -207,7 +207,7 @@ def node_unknown(examined: Examined) -> Iterator[Match]:
             is_explained = node in explained_nodes or column.is_misjudged or (column.is_unheard and is_store_lost)
             if not is_explained:
                 yield on_node(node, column.doubt)
-        elif column.gap and not column.by_proxmox:
+        elif column.gap and not column.proxmox_reports:
             yield on_node(node, column.gap)
 
 

@@ -9,9 +9,9 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.alerts import record
-from pathfleet.core.alerts.by_proxmox import is_notified
 from pathfleet.core.alerts.conditions import heir, of_problems
 from pathfleet.core.alerts.decision import follow
+from pathfleet.core.alerts.proxmox_notifications import is_notified
 from pathfleet.core.alerts.routes import LOCAL_ROOT, PROXMOX, Route
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.doctor.diagnosis import Concerned
