@@ -17,12 +17,14 @@ from string import ascii_lowercase
 
 #: The modules that word problems, causes, reasons and alerts.
 _MARKED = (
-    *(f"core._{package}.*" for package in ("alerts", "doctor", "fabric", "matrix", "problems")),
+    *(f"core.{package}.*" for package in ("alerts", "doctor", "fabric", "matrix")),
+    *("core.text.remedy", "core.wire.reasons", "core.use.severity"),
+    *("core.report.fabric", "core.report.notes", "core.report.cause_users"),
     *("core.view.view", "core.view.summary", "core.view.lun_status", "core.text.words", "core.maps.glossary"),
     *("capture.audit.audit", "capture.audit.problems", "cluster.alerts.*", "cluster.doctor.diagnosis"),
 )
-#: The adapters read sentences of older releases, so no value of this one may need them. The others have only keys.
-_UNMARKED = ("*.older*", "core.fabric.model.grouping", "core.fabric.model.arrays")
+#: These have only keys.
+_UNMARKED = ("core.fabric.model.grouping", "core.fabric.model.arrays")
 #: A block of Unicode that has only letters, and the number of alphabets that fit into it.
 _FIRST_SIGN, _ALPHABETS = 0x20000, 1640
 _LETTERS = {_FIRST_SIGN + number: letter for number, letter in enumerate(ascii_lowercase * _ALPHABETS)}
