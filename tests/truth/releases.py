@@ -38,7 +38,7 @@ class Releases(Stepped):
         self._watch_unchecked(name, host.collector, snapshot)
         report = await self._read_users(name, host.collector, snapshot)
         async with host.store:
-            await publisher._publish(host.store, report)
+            await publisher.publish_last_users(host.store, report)
 
 
 class ReaderOfReleases(Reader):

@@ -121,7 +121,7 @@ class Stepped:
         self._watch_unchecked(name, collector, snapshot)
         if self.users:
             async with store:
-                await publisher._publish(store, await self._read_users(name, collector, snapshot))
+                await publisher.publish_last_users(store, await self._read_users(name, collector, snapshot))
         if examines:
             async with store:
                 await examiner.once()

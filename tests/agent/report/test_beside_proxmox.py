@@ -99,7 +99,7 @@ async def test_the_report_of_a_stopped_agent_counts_only_as_long_as_a_restart_ta
 
 async def test_a_node_without_users_says_so_because_others_may_have_its_cleared_value(node: Node) -> None:
     await node.live(10)
-    await users._publish(node.store, Users())
+    await users.publish_last_users(node.store, Users())
     assert column.read(await node.values()).users == Users(INFO.start)
 
 

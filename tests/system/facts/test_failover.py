@@ -57,8 +57,8 @@ def test_the_arp_rule_predicts_what_a_real_kernel_does_and_its_remedy_ends_that(
     for path, text in controllers(*ends).items():
         (tmp_path / "sys" / path).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / "sys" / path).write_text(text)
-    command = ["unshare", "--net", "--mount", sys.executable, Path(__file__).parents[1] / "arp.py", tmp_path]
-    results = json.loads(subprocess.check_output(command))
+    command = ["unshare", "--net", "--mount", sys.executable, "-m", "tests.system.arp", tmp_path]
+    results = json.loads(subprocess.check_output(command, cwd=Path(__file__).parents[3]))
     assert [each for each in results if each["predicted"] != each["harmed"] or each.get("remains")] == []
     assert {each["harmed"] for each in results} == {False, True}
     assert results[0]["seen"].startswith("san.1, san.2 are in 10.0.1.0/24, and ")
