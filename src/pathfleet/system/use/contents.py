@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import re
+import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Final
@@ -22,6 +23,8 @@ from pathfleet.system.use.mount_changes import superblock
 
 log = logging.getLogger(__name__)
 
+#: The pause after the executor has failed to read the tables, which it logs each time.
+_RETRY_SECONDS: Final = 600.0
 #: LVM joins the UUIDs of group and volume, and adds a suffix for an inner device (its `build_dm_uuid`).
 _OF_LVM: Final = re.compile(r"LVM-.{32}(?P<volume>.{32})(?:-(?P<suffix>\w+))?")
 _OF_PARTITION: Final = re.compile(r"part([0-9]+)-")
@@ -185,6 +188,7 @@ class ContentsReader:
         self._ask = ask
         self._tables = ""
         self._tables_read_at: str | None = None
+        self._paused_until = 0.0
         self._read_from: object = None
         self._objects: tuple[LunObject, ...] = ()
 
@@ -207,9 +211,13 @@ class ContentsReader:
         if self._ask is None or (last_uevent and last_uevent == self._tables_read_at):
             return
         self._tables = ""
+        self._tables_read_at = None
+        if time.monotonic() < self._paused_until:
+            return
         try:
             if any(device.layer.mapped and not device.is_lun for device in devices):
                 self._tables = self._ask(ReadLinearTables()).text
                 self._tables_read_at = last_uevent
         except PathfleetError as error:
             log.debug("ranges-unknown error=%s", error)
+            self._paused_until = time.monotonic() + _RETRY_SECONDS
