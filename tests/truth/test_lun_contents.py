@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from tests.truth.admin import rehearse, site
+from tests.truth.receivers import add_pager
 
 
 async def ends(admin, code):
@@ -13,10 +14,13 @@ async def ends(admin, code):
 
 @pytest.mark.parametrize("fault", ["mount", "thin"])
 @pytest.mark.parametrize("head_start", [0, 47, 200])
-def test_two_writers_are_an_error_within_45_seconds(fault, head_start):
+def test_two_writers_page_within_45_seconds(fault, head_start, receivers):
     async def work(admin):
+        await add_pager(admin)
         await admin.breaks("vm1", fault, "pve2", wait=head_start)
         await admin.breaks("vm1", fault, "pve3", wait=45)
+        (message,) = receivers.pages()
+        print(message)
         (problem,) = await admin.problems("two-writers")
         assert (problem["severity"], problem["nodes"]) == ("error", ["pve2", "pve3"])
         assert not head_start or problem["remedy"].startswith("On pve3, ")
@@ -30,8 +34,9 @@ def test_two_writers_are_an_error_within_45_seconds(fault, head_start):
 
 
 @pytest.mark.parametrize("is_killed", [False, True])
-def test_a_failover_is_never_two_writers(is_killed):
+def test_a_failover_is_never_two_writers(is_killed, receivers):
     async def work(admin):
+        await add_pager(admin)
         await admin.breaks("vm1", "mount", "pve2", wait=70)
         await admin.breaks("pve3", "agent", wait=1)
         if is_killed:
@@ -43,6 +48,7 @@ def test_a_failover_is_never_two_writers(is_killed):
         for _ in range(25):
             await asyncio.sleep(2)
             assert not await admin.problems("two-writers")
+        assert "two-writers" not in receivers.open_incidents()
         assert "mounted at /mnt/shared on pve3" in (await admin.types("status vm1", code=None)).out
 
     rehearse(site(), work)
@@ -69,6 +75,7 @@ def test_a_full_pool_is_named_until_it_has_space():
         await admin.breaks("vm1", "exhausted", "pve2", wait=100)
         await admin.restarts("pve2")
         assert (await admin.problem("thin-pool-full"))["title"] == "The thin pool thin/data is full on pve2"
+        assert "thin pool thin/data is full" in (await admin.types("status 102", code=None)).out
         await admin.repairs("vm1", "exhausted", "pve2", wait=0)
         await ends(admin, "thin-pool-full")
 

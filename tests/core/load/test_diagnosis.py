@@ -200,3 +200,8 @@ def test_a_second_slow_lun_of_a_guest_is_named():
 def test_a_lun_is_judged_on_its_worst_node():
     diagnosis = of_lun("data", measured([lun("data", 100, 1)], [lun("data", 100, 1, queue_ms=9)]))
     assert (diagnosis.verdict, diagnosis.node) == ("host-queue", "b")
+
+
+def test_a_guest_beside_a_full_thin_pool_is_not_idle():
+    with_full_pool = replace(measured([vm(1, 0, 0), lun("data", 0, 0)]), full={("a", "data")})
+    assert of_guest("VM 1", "a", with_full_pool).doubt == "full-pool"

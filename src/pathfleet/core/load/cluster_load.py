@@ -30,6 +30,7 @@ from pathfleet.core.load.texts import Names, text_of
 from pathfleet.core.load.window import WINDOW_SECONDS
 from pathfleet.core.report.fabric import portal_of
 from pathfleet.core.text.typed_names import in_order, natural
+from pathfleet.core.use.contents import full_pools
 from pathfleet.core.use.guests.located import Located
 from pathfleet.core.view.view import View
 
@@ -50,6 +51,7 @@ class SanFacts(Struct, frozen=True):
     titles: Mapping[str, str]
     controllers: Mapping[str, str]
     failing: frozenset[tuple[str, str]]
+    full: frozenset[tuple[str, str]] = frozenset()
 
 
 def san_facts(view: View, labels: Mapping[str, str], now: float) -> SanFacts:
@@ -67,7 +69,10 @@ def san_facts(view: View, labels: Mapping[str, str], now: float) -> SanFacts:
             for connection in fabric.connections([part]):
                 slow_parts[connection.node, connection.initiator, portal_of(connection.target)] = part.id
     failing = failed_cells(view.examined(now))
-    return SanFacts(dict(labels), fabric.lun_arrays(), slow_parts, titles, controllers, failing)
+    full = set[tuple[str, str]]()
+    for node, column in view.matrix.columns.items():
+        full.update((node, wwid) for pool in full_pools(column.published) for wwid in pool.luns)
+    return SanFacts(dict(labels), fabric.lun_arrays(), slow_parts, titles, controllers, failing, frozenset(full))
 
 
 def cluster_load(
@@ -88,7 +93,9 @@ def diagnoses_of(
     """Yield a diagnosis for each selected guest, or one for the worst LUN of a storage."""
     array_ids = {wwid: array_id for wwid, (array_id, _) in san.arrays.items()}
     array_names = {wwid: name for wwid, (_, name) in san.arrays.items()}
-    measured = Measurements(loads, tuple(in_order(silent)), array_ids, san.slow_parts, san.controllers, san.failing)
+    measured = Measurements(
+        loads, tuple(in_order(silent)), array_ids, san.slow_parts, san.controllers, san.failing, san.full
+    )
     names = Names(lambda wwid: san.labels.get(wwid, wwid), array_names, san.titles.__getitem__, silent)
     for guest in selection.guests[:_DIAGNOSED_GUESTS]:
         yield _of_guest(guest, measured, names)

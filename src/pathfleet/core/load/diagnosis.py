@@ -41,6 +41,8 @@ class Measurements(Struct, frozen=True):
     slow_parts: Mapping[Way, str] = {}
     controllers: Mapping[str, str] = {}
     failing: Collection[tuple[str, str]] = ()
+    #: The nodes and LUNs with a full thin pool.
+    full: Collection[tuple[str, str]] = ()
 
 
 class _Case(NamedTuple):
@@ -146,6 +148,8 @@ def _of_disk(disk: DiskLoad, own_usual: Usual | None, node: str, measured: Measu
         if disk.is_stalled:
             yield LoadDiagnosis("stalled", node, wwid=wwid, disk=disk.name)
             continue
+        if (node, wwid) in measured.full:
+            yield LoadDiagnosis("unknown", node, doubt="full-pool", wwid=wwid)
         if (node, wwid) in measured.failing:
             yield LoadDiagnosis("unknown", node, doubt="failed-io", wwid=wwid)
         io = lun.io if lun and disk.is_shared else disk.io

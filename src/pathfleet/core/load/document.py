@@ -10,7 +10,9 @@ from msgspec import Struct
 from pathfleet.core.load.flows import Direction, Io
 
 Verdict = Literal["stalled", "path", "node", "lun", "array", "host-queue", "unknown", "usual", "idle"]
-Doubt = Literal["no-samples", "failed-io", "no-past", "few-requests", "large-requests", "uneven-paths", "unexplained"]
+Doubt = Literal[
+    "no-samples", "failed-io", "full-pool", "no-past", "few-requests", "large-requests", "uneven-paths", "unexplained"
+]
 #: What the figures of its own node show about a guest or LUN.
 Trouble = Literal["stalled", "slow"]
 SLOW_VERDICTS: Final[tuple[Verdict, ...]] = ("stalled", "path", "node", "lun", "array", "host-queue")

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from pathfleet.core.report.examination import mark
 from pathfleet.core.report.lun_contents import LUN, THIN_POOL, UUID_LENGTH, VOLUME, LunObject
 from pathfleet.errors import SettingsError
 from pathfleet.lab.fabric.san import San
@@ -75,4 +75,4 @@ def _stale_device(group: Group | None, host: str) -> Iterator[LunObject]:
 
 
 def _uuid(seed: str) -> str:
-    return mark(seed)[:UUID_LENGTH]
+    return f"{zlib.crc32(seed.encode()):08x}"[:UUID_LENGTH]

@@ -19,8 +19,8 @@
       <td class="wide dim">{item.uuid ?? ""}</td>
       <td class="wide end number">{item.size === null ? "" : bytes(item.size)}</td>
       <td>
-        {#if item["has-problem"]}<b>{t.problem}</b>
-        {/if}{item.text}
+        {#if item["has-problem"]}<b>{t.problem}</b>{/if}
+        {item.text}
       </td>
     {/snippet}
   </Table>

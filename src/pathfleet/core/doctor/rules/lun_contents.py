@@ -10,7 +10,6 @@ from typing import Final
 from pathfleet.core.doctor.findings import Examined, Match, rule
 from pathfleet.core.doctor.rules.captures import apart
 from pathfleet.core.logs.kinds import THIN_POOL_FULL, as_evidence
-from pathfleet.core.report.examination import mark
 from pathfleet.core.report.lun_contents import THIN_POOL, ZFS_POOL, LunObject
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.core.text.pasted_commands import argument
@@ -92,9 +91,14 @@ def _conflict(claims: Sequence[Claim], examined: Examined, verb: str) -> Match:
         severity="warning" if time_gap else None,
         title=f"The {what} {verb} {listed(nodes)}",
         luns=item.luns,
-        key=mark(repr(item.identity)),
+        key=_key(item),
         steps=tuple(_steps_to_leave(item)),
     )
+
+
+def _key(item: LunObject) -> str:
+    luns, name = item.identity
+    return f"{luns[0]}:{name}"
 
 
 def _is_dispensable(claim: Claim, claims: Sequence[Claim]) -> bool:
@@ -240,6 +244,6 @@ def thin_pool_full(examined: Examined) -> Iterator[Match]:
                 _pool_names(pool),
                 title=f"The {described(pool)} is full on {node}",
                 luns=pool.luns,
-                key=f"{node}:{mark(repr(pool.identity))}",
+                key=f"{node}:{_key(pool)}",
                 events=(as_evidence(node, event),),
             )

@@ -1,0 +1,23 @@
+"""The page of a LUN shows what lies on it."""
+
+from playwright.async_api import expect
+
+from pathfleet.lab.fabric.faults import inflict
+from tests.lab.demos import furnished
+from tests.ui.pages import accessible_in_both_themes, picture
+
+
+async def test_two_writers_and_a_stale_device_are_marked(page, tmp_path):
+    demo = furnished(tmp_path)
+    for fault, host in (("mount", "pve1"), ("mount", "pve2"), ("stale", "pve3")):
+        inflict(demo.san, fault, "vm1", host)
+    async with demo.running():
+        wwid = demo.san.fabric.lun("vm1").wwid
+        await page.goto(f"{demo.address('pve1')}/#/luns/{wwid}?once={demo.link.secret}")
+        table = page.get_by_role("table", name="On this LUN")
+        await expect(table).to_contain_text("Problem: mounted at /mnt/shared on pve1 and pve2", timeout=60_000)
+        await expect(table).to_contain_text("Problem: stale on pve3")
+        await expect(table).to_contain_text("open by VM 101 (web) on pve1")
+        await accessible_in_both_themes(page)
+        await table.scroll_into_view_if_needed()
+        await picture(page, "lun-contents")
