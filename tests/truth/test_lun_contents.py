@@ -20,7 +20,8 @@ def test_two_writers_page_within_45_seconds(fault, head_start, receivers):
         await admin.breaks("vm1", fault, "pve2", wait=head_start)
         await admin.breaks("vm1", fault, "pve3", wait=45)
         (message,) = receivers.pages()
-        print(message)
+        assert message.title.endswith("on LUN vm1 is in use on pve2 and pve3")
+        assert not head_start or "First step: stop using it on pve3." in message.text
         (problem,) = await admin.problems("two-writers")
         assert (problem["severity"], problem["nodes"]) == ("error", ["pve2", "pve3"])
         assert not head_start or problem["remedy"].startswith("On pve3, ")
@@ -69,13 +70,17 @@ def test_a_stale_device_rules_out_a_migration_target():
     rehearse(site(), work)
 
 
-def test_a_full_pool_is_named_until_it_has_space():
+def test_a_full_pool_is_named_until_it_has_space(receivers):
     async def work(admin):
+        await add_pager(admin)
         await admin.breaks("vm1", "thin", "pve2", wait=0)
         await admin.breaks("vm1", "exhausted", "pve2", wait=100)
         await admin.restarts("pve2")
         assert (await admin.problem("thin-pool-full"))["title"] == "The thin pool thin/data is full on pve2"
         assert "thin pool thin/data is full" in (await admin.types("status 102", code=None)).out
+        assert [message.title.partition("error: ")[2] for message in receivers.pages()] == [
+            "The thin pool thin/data is full on pve2"
+        ]
         await admin.repairs("vm1", "exhausted", "pve2", wait=0)
         await ends(admin, "thin-pool-full")
 

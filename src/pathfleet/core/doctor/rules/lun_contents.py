@@ -84,19 +84,19 @@ def _conflict(claims: Sequence[Claim], examined: Examined, verb: str) -> Match:
     names = _pool_names(item) | {"NODE": leaving.node}
     return Match(
         "cluster",
-        "cluster",
+        _subject(item),
         seen,
         nodes,
         names,
         severity="warning" if time_gap else None,
         title=f"The {what} {verb} {listed(nodes)}",
         luns=item.luns,
-        key=_key(item),
         steps=tuple(_steps_to_leave(item)),
     )
 
 
-def _key(item: LunObject) -> str:
+def _subject(item: LunObject) -> str:
+    """Return the subject of the problem of an object. Each has an alert of its own, also beside others on its LUN."""
     luns, name = item.identity
     return f"{luns[0]}:{name}"
 
@@ -237,13 +237,12 @@ def thin_pool_full(examined: Examined) -> Iterator[Match]:
     for node in current_contents(examined.columns.values()):
         for pool, event in full_pools(examined.columns[node].published).items():
             yield Match(
-                "node",
-                node,
+                "cluster",
+                _subject(pool),
                 f"the kernel has found no free block in it, on LUN {listed(map(examined.label, pool.luns))}",
                 (node,),
                 _pool_names(pool),
                 title=f"The {described(pool)} is full on {node}",
                 luns=pool.luns,
-                key=f"{node}:{_key(pool)}",
                 events=(as_evidence(node, event),),
             )
