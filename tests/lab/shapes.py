@@ -1,8 +1,8 @@
 """SANs of the shapes that real sites have."""
 
 from pathfleet.lab.fabric import san_file
+from pathfleet.lab.fabric.fabric import interface_name
 from pathfleet.lab.fabric.topology import Topology
-from pathfleet.lab.host.connections import interface_name
 from pathfleet.lab.host.kernel import Kernel
 from pathfleet.system.process.addresses import Interface
 

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import json
 import re
 
-from playwright.async_api import Page, Route, expect
+from playwright.async_api import Page, expect
 
 from pathfleet.cluster.store.tokens import Role
 from tests.api.site import Site, answer, site
@@ -46,22 +45,6 @@ async def test_the_first_screen_names_guests_and_the_health_of_each_node(page: P
         await accessible_in_both_themes(page)
         await guests.get_by_role("link", name="VM 103 (wiki)").press("Enter")
         await expect(page.get_by_text("VM 103 (wiki) is started on pve1: degraded")).to_be_visible()
-
-
-async def test_the_first_screen_works_with_the_status_of_a_holder_with_release_0_4(page: Page) -> None:
-    def as_released(fields: dict[str, object]) -> dict[str, object]:
-        is_harm = "guests" in fields and "severity" in fields
-        new = ("kind", "guests", "more", "problems") if is_harm else ("label", "number", "offers", "as-of", "impacts")
-        return {name: value for name, value in fields.items() if name not in new}
-
-    async def relay(route: Route) -> None:
-        await route.fulfill(json=json.loads(await (await route.fetch()).body(), object_hook=as_released))
-
-    await page.route(re.compile("multipath/status"), relay)
-    async with site(name="pve1", memory=await with_guest(Fault("break", "switch-a"))) as here:
-        await signed_in(page, here)
-        await expect(causes(page).get_by_role("group", name="Impact")).to_be_visible()
-        await expect(page.get_by_role("grid").get_by_role("rowheader").first.locator("bdi")).not_to_be_empty()
 
 
 async def test_green_needs_evidence(page: Page) -> None:

@@ -81,10 +81,9 @@ async def test_an_error_of_the_other_node_is_forwarded(identities: list[Identity
         assert refused.json()["errors"] == {"multipathd": "it hangs"}
 
 
-@pytest.mark.parametrize(("of_b", "why"), [({"operations": ()}, "too old"), ({}, "io-sampling is off on b")])
-async def test_a_node_without_an_io_history_gives_the_reason(identities, of_b, why) -> None:
-    async with asked_of_a_for_b(identities[0], **of_b) as here:
-        assert why in (await here.get("/nodes/b/multipath/io/history/day")).json()["message"]
+async def test_a_node_without_an_io_history_gives_the_reason(identities) -> None:
+    async with asked_of_a_for_b(identities[0]) as here:
+        assert "io-sampling is off on b" in (await here.get("/nodes/b/multipath/io/history/day")).json()["message"]
         assert (await here.get("/nodes/c/multipath/io/history/day")).status_code == 404
         assert (await here.get("/nodes/b/multipath/io/history/week")).status_code == 400
 

@@ -17,6 +17,7 @@ from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.author import written_by
 from pathfleet.core.config import configuration, record
 from pathfleet.core.history.faults import of_episode
+from pathfleet.core.history.incidents.summary import incidents_of
 from pathfleet.core.text import quantities
 from tests.agent import outages
 from tests.api.site import LUN1, LUN2, Site, Speech, site
@@ -74,7 +75,7 @@ async def test_an_unreadable_record_of_the_configuration_is_reported(cluster: Si
     assert "changes of the configuration are missing" in (await ask(cluster)).err
 
 
-async def test_an_agent_of_release_0_4_still_gives_its_changes(tmp_path) -> None:
+async def test_the_changes_are_listed_even_if_the_faults_cannot_be_read(tmp_path) -> None:
     entry = {"kind": "gap", "text": "recording starts", "time": 1, "first": 1}
     body = json.dumps({"data": {"entries": [entry], "since": 1}}).encode()
     async with answering(tmp_path / "api", body, lacks="/outages"):
@@ -180,19 +181,11 @@ async def test_a_filter_or_a_range_does_not_hide_the_failed_io_of_an_incident(tm
             assert "; failed I/O on pve3: VM 103 (wiki); no path for 540 s on pve3: VM 103" in rows[-1]
 
 
-async def test_the_faults_of_an_agent_of_release_0_6_are_grouped_too(tmp_path):
-    faults = [of_episode(outages.episode(name, f"Port {name} is down", 100, 161, harm="no-path")) for name in "ab"]
-    body = msgspec.json.encode({"data": {"since": 1, "until": 900, "outages": faults}})
-    async with answering(tmp_path / "api", body):
-        ran = await run_beside("history", "--outages", api_socket=str(tmp_path / "api"))
-    (row,) = ran.out.splitlines()
-    assert "Port a is down, for 61 s; also: Port b is down; no path for 61 s on 4 nodes" in row
-
-
 async def test_a_main_fault_that_began_later_than_its_incident_has_its_own_time(tmp_path):
     episodes = ("a", "Port a is down", 100), ("b", "Port b is down", 3700)
     faults = [of_episode(outages.episode(*each, 3761, harm="no-path")) for each in episodes]
-    body = msgspec.json.encode({"data": {"since": 1, "until": 9000, "outages": faults}})
+    incidents = incidents_of(faults, (), 10, 9000)
+    body = msgspec.json.encode({"data": {"since": 1, "until": 9000, "outages": faults, "incidents": incidents}})
     async with answering(tmp_path / "api", body):
         ran = await run_beside("history", "--outages", api_socket=str(tmp_path / "api"))
     assert f"Port b is down at {time.strftime('%T', time.localtime(3700))}, in an incident of 61 min" in ran.out

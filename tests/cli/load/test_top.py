@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from pathfleet.api.load import operations
 from pathfleet.core.report import users
-from pathfleet.errors import NotFound
+from pathfleet.errors import CannotTell
 from pathfleet.lab.fabric.faults import inflict
 from tests.cli.commands import run_beside
 from tests.lab.demos import furnished
@@ -60,16 +60,16 @@ async def test_a_neighbor_on_another_node_is_named_until_that_node_is_silent(tmp
         assert (of_storage.code, json.loads(of_storage.out)["diagnoses"][0]["verdict"]) == (1, "host-queue")
         assert "no running guest, LUN or storage has this name" in (await command("top", "nosuch")).err
 
-        async def of_older_node(call, node, *arguments, forwarded=operations.forwarded, **options):
+        async def of_failing_node(call, node, *arguments, forwarded=operations.forwarded, **options):
             if node == "pve1":
-                raise NotFound("no such route")
+                raise CannotTell("it measures nothing")
             return await forwarded(call, node, *arguments, **options)
 
-        monkeypatch.setattr(operations, "forwarded", of_older_node)
+        monkeypatch.setattr(operations, "forwarded", of_failing_node)
         assert "The load on pve1 is unknown." in (await command("top", "102")).out
         of_its_guest = await command("top", "101")
         assert of_its_guest.code == 3
-        assert "Cannot tell whether storage is slow: pathfleet on node pve1 is too old" in of_its_guest.out
+        assert "Cannot tell whether storage is slow: it measures nothing" in of_its_guest.out
 
 
 async def test_a_guest_without_room_in_the_report_is_still_measured(tmp_path, monkeypatch):

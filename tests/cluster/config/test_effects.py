@@ -145,7 +145,7 @@ async def test_nodes_with_unknown_effects_are_listed() -> None:
     async with store_of("a", "b", "c") as store:
         _, seen = await reviewed(nodes, ALIAS, store)
     assert seen.unknown["b"] == "it is offline"
-    assert "renames maps without a confirmation" in seen.unknown["c"]
+    assert seen.unknown["c"] == "unknown task"
 
 
 async def test_name_of_another_lun_on_a_node_is_rejected() -> None:

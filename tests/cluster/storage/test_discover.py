@@ -44,7 +44,7 @@ async def test_a_node_that_fails_does_not_stop_the_others() -> None:
     san.fails["a", "Discover"] = Unreachable("no response")
     san.fails["b", "Discover"] = Malformed("invalid task")
     async with opened(san) as store:
-        with pytest.raises(Stopped, match=r"no response.*upgrade it"):
+        with pytest.raises(Stopped, match=r"no response.*invalid task"):
             await rescan(store, san, Consent(), told)
         planned = []
         assert await rescan(store, san, Consent(dry_run=True), told, foresee=planned.extend) is None

@@ -14,7 +14,7 @@ from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.proxmox_notifications import is_notified
 from pathfleet.core.alerts.routes import LOCAL_ROOT, PROXMOX, Route
 from pathfleet.core.alerts.situation import Now
-from pathfleet.core.doctor.diagnosis import Concerned
+from pathfleet.core.doctor.problems.outputs import Concerned
 from pathfleet.core.report import report
 from pathfleet.core.view.view import View
 from pathfleet.lab.fabric import san_file

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.fabric.model.graph import Graph, Testimony
-from pathfleet.core.fabric.observation import Known, Observation, Pair, observe
+from pathfleet.core.fabric.observation import Known, Observation, observe
 from pathfleet.core.maps.health import health_of
 from pathfleet.core.report import node, report
-from pathfleet.core.report.fabric import KEY, USABLE, decode
+from pathfleet.core.report.fabric import KEY, USABLE, Pair, decode
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.wire.wire import stamp
 from pathfleet.lab.fabric import san_file

@@ -1,8 +1,8 @@
 """What a node publishes of connections that fail, vanish and come back."""
 
 from pathfleet.core.fabric import observation
-from pathfleet.core.fabric.observation import Known, Observation, Pair, Session, observe
-from pathfleet.core.report.fabric import DOWN, GONE, NO_ROOM, UNTOLD, UP, Initiator, Omission, Target, decode
+from pathfleet.core.fabric.observation import Known, Observation, Session, observe
+from pathfleet.core.report.fabric import DOWN, GONE, NO_ROOM, UNTOLD, UP, Initiator, Omission, Pair, Target, decode
 from pathfleet.core.wire.wire import stamp
 
 A, B = Initiator("a", "fc", UP, switch=1), Initiator("b", "fc", UP)
@@ -54,7 +54,7 @@ def test_a_path_of_a_transport_without_sessions_is_a_connection_all_the_same() -
 
 def test_what_is_kept_over_a_restart_is_what_was_known() -> None:
     known = seen(BOTH, HEALTHY).known
-    assert observation.remembered(observation.memory(known, {})) == known
+    assert observation.remembered(observation.memory(known)) == known
 
 
 def test_an_unsteady_connection_is_marked() -> None:
@@ -72,4 +72,4 @@ def test_connections_without_room_are_counted_in_a_value_that_fits() -> None:
 def test_targets_that_an_earlier_release_kept_for_one_portal_are_one_port() -> None:
     pairs = {name: ("a", f"iqn.{name}@192.0.2.1:3260") for name in ("one", "two")}
     before = seen([], {name: {pair: "u"} for name, pair in pairs.items()}).known
-    assert observation.remembered(observation.memory(before, {})).luns == {name: {pairs["one"]} for name in pairs}
+    assert observation.remembered(observation.memory(before)).luns == {name: {pairs["one"]} for name in pairs}

@@ -18,7 +18,7 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.errors import Busy, Conflict, LockBusy, NotFound, Refused, StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.store import FILE_LIMIT, VALUE_LIMIT, Change, Store
-from pathfleet.store.common.extras import LargeStore, extras, values_with
+from pathfleet.store.common.extras import extras, values_with
 from tests.patience import BUSY_SECONDS, until
 from tests.store.engines import Cluster, Opener
 from tests.store.needs import ETCD
@@ -141,10 +141,6 @@ class TestExtras:
         await found.verify()
         assert (await found.seats(), await found.refusal()) == ((), None)
         assert (await found.is_online("a"), await found.is_online("nobody")) == (True, False)
-
-    def test_a_large_store_needs_only_methods_of_its_first_release(self) -> None:
-        released = {"changed_values", "file_changes", "is_online", "remove_seats", "seats", "sit", "values_of"}
-        assert LargeStore.__abstractmethods__ <= released
 
 
 class TestMembers:

@@ -23,10 +23,7 @@ export function isLoggedFailure(outage: Outage): boolean {
 }
 
 export async function readRange(query: Query): Promise<Outages> {
-  const history = await get("/cluster/multipath/history/outages", { query });
-  // in a large cluster, a node with an older release can answer
-  if (!history.incidents) throw new Error(t.tooOld);
-  return history;
+  return get("/cluster/multipath/history/outages", { query });
 }
 
 export async function readIncident({ id, at }: Selection): Promise<Outages> {

@@ -139,8 +139,7 @@ export class Row {
   }
 
   get name(): string {
-    // A holder with release 0.4 sends no label.
-    return this.head.label || this.head.name || this.head.alias || this.wwid;
+    return this.head.label;
   }
 
   /** The name that an admin gave to its array, else vendor and product. */
@@ -326,7 +325,7 @@ class Status {
   #problems({ problems, advice, unexamined, harm, impacts }: ProblemsChange): void {
     const before = this.#byId();
     [this.problems, this.advice, this.unexamined, this.harm] = [problems, advice, unexamined, harm];
-    this.impacts = impacts ?? []; // a holder with release 0.5 sends none
+    this.impacts = impacts;
     if (!this.examination) return;
     const after = this.#byId();
     const kept = this.examination.problems.filter(({ id }) => JSON.stringify(before.get(id)) === JSON.stringify(after.get(id)));

@@ -247,7 +247,6 @@ export const texts = {
     notFound: "History does not have this incident",
     whyNotFound: (id: string) =>
       `This node has no record of ${id} at that time. A new incident can take a minute to appear, and old ones expire after 90 days.`,
-    tooOld: "The node that answered has an older release. Upgrade it, or run pathfleet history --outages.",
     outside: (all: number, errors: number) =>
       `${counted(all, "more incident")} in 7 days${errors ? `, including ${counted(errors, "error")}` : ""}`,
     report: {

@@ -22,7 +22,7 @@ export const followLoadHistory = (query: () => { name: string; node: string | un
 type Port = Schema["PortIo"] | Schema["PortIoHistory"];
 export const sideOf = (id: string) => (id.startsWith("host-port:") ? "host" : "array");
 
-/** Return the short name of a port, such as `host2`. An agent with release 0.5 sends no label. */
+/** Return the short name of a port, such as `host2`. */
 function portLabel({ id, name, label }: Port, withNode: boolean): string {
   const node = withNode && /^host-port:([^/]*)/.exec(id)?.[1];
   return [node, label ?? name ?? id].filter(Boolean).join(" ");

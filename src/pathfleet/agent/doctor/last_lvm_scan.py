@@ -42,6 +42,6 @@ class LastScan:
 
 
 def _published(earlier: Examination | None, now: int) -> Scan:
-    """Return the scan in a published result. Release 0.4 names no time, because it ran LVM until it was upgraded."""
+    """Return the scan in a published result. One without a time counts as new."""
     matches = tuple(match for match in (earlier.matches if earlier else ()) if "lvm" in match.used)
     return Scan(earlier.lvm_read or now, matches) if earlier and matches else Scan()

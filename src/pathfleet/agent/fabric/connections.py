@@ -511,7 +511,7 @@ class Connections:
         state = self._known, self._log.entries, self._devices.unmapped, self._stages.recent
         if state == self._kept:
             return
-        memory = observation.memory(self._known, {}, self._log.entries, self._devices.unmapped)
+        memory = observation.memory(self._known, self._log.entries, self._devices.unmapped)
         await self._file.write(replace(memory, stages=self._stages.recent))
         self._kept = state
 

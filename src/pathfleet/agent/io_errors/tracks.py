@@ -1,6 +1,6 @@
 """Follow the failed I/O of each reason and array apart, so that each has its own time, users and acknowledgment.
 
-The `whole` has all failures as one. Readers of release 0.6 know only that, and its serial tells alerts of news.
+The `whole` has all failures as one. Its serial tells alerts of news.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class Track:
 
     @property
     def published(self) -> FailedIo | None:
-        """Its value. With only unchecked users, it is one that older releases take for expired."""
+        """Its value. With only unchecked users, it is one that has expired."""
         unchecked = self.unchecked.value
         if self.recent.value:
             return replace(self.recent.value, unchecked=unchecked, began=self.began)
@@ -101,7 +101,7 @@ class Tracks:
         self._users = users
         self._has_saved_tracks = bool(apart)
         self.whole = Track(whole, users)
-        # the state of release 0.6 has no tracks, so it becomes one
+        # as in the published value, a whole without tracks is its own track
         self.apart = [Track(saved, users) for saved in apart or [whole]]
         self._drop_ended()
 

@@ -121,7 +121,7 @@ class KnownMaps:
         self._file.damage = None
 
     def for_namespaces(self) -> KnownMaps:
-        """Return the same for NVMe namespaces. They have their own file, because release 0.2 would miss them."""
+        """Return the same for NVMe namespaces. They have their own file."""
         return KnownMaps(
             self._directory, clock=self._clock, boot_id=lambda: self._boot, of_namespaces=True, uptime=self._uptime
         )

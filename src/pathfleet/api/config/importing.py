@@ -17,7 +17,7 @@ from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.config.drift import Difference
 from pathfleet.core.config.importing.proposal import Left, NodeFiles
 from pathfleet.core.storage.tasks import ReadFiles
-from pathfleet.errors import Conflict, Malformed, PathfleetError, Refused
+from pathfleet.errors import Conflict, PathfleetError
 
 
 class NewImport(Change, frozen=True, rename="kebab", kw_only=True, forbid_unknown_fields=True):
@@ -58,10 +58,7 @@ async def import_files(call: Call, body: NewImport) -> ImportedFiles:
 
 
 async def _files(nodes: Executors, node: str) -> NodeFiles:
-    try:
-        files = await nodes.do(node, ReadFiles())
-    except Malformed as error:  # up to release 0.4, there is no such task
-        raise Refused(f"{node} cannot send its files; upgrade it, or run `pathfleet config import` there") from error
+    files = await nodes.do(node, ReadFiles())
     with suppress(PathfleetError):  # the preview tells that the effective values are unknown
         files = importing.with_policy(files, (await nodes.effective(node)).text)
     return files

@@ -24,7 +24,6 @@ from pathfleet.errors import CannotTell, NotFound, PathfleetError
 _MOST_NODES: Final = 64
 _NODE_SECONDS: Final = 15.0
 _FILES_SECONDS: Final = 5.0
-_TOO_OLD: Final = "its release of pathfleet cannot report them; upgrade it"
 
 
 class SettingsQuery(Struct, frozen=True):
@@ -49,9 +48,7 @@ async def lun_settings(call: Call, query: SettingsQuery) -> LunSettings:
     if query.node is not None and not nodes:
         raise NotFound(f"LUN {lun.wwid} is not on a node {query.node!r}; leave out the node to see all")
     answers, errors = await asked(nodes[:_MOST_NODES], lambda node: _on_node(call, node, lun.wwid))
-    unknown = {
-        node: _TOO_OLD if isinstance(errors[node], NotFound) else str(errors[node]) for node in in_order(errors)
-    }
+    unknown = {node: str(errors[node]) for node in in_order(errors)}
     return LunSettings(lun.wwid, lun.label or lun.wwid, grouped(answers), unknown, len(nodes[_MOST_NODES:]))
 
 

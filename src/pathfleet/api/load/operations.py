@@ -195,7 +195,7 @@ async def _loads(call: Call, nodes: Collection[str], seconds: float) -> tuple[di
 
 async def _load_of_node(call: Call, node: str, seconds: float) -> NodeLoad:
     if node != call.service.node:
-        return await _of_peer(call, node, ("multipath", "load"), NodeLoad, seconds)
+        return await forwarded(call, node, ("multipath", "load"), NodeLoad, deadline_seconds=seconds)
     load = await asyncio.to_thread(_own_loads(call).load)
     if not load.luns:
         own_maps(call)  # unknown maps are not idle ones
@@ -206,22 +206,13 @@ async def _history_of_node(call: Call, node: str, kind: Kind, key: str, span: Sp
     if node == call.service.node:
         return await asyncio.to_thread(_own_loads(call).history, (kind, key), span)
     path = "multipath", "load", "history", span, kind, key
-    return await _of_peer(call, node, path, NodeLoadHistory, NODE_SECONDS)
+    return await forwarded(call, node, path, NodeLoadHistory, deadline_seconds=NODE_SECONDS)
 
 
 def _own_loads(call: Call) -> Loads:
     if call.service.loads is None:
         raise CannotTell(f"the setting io-sampling is off on {call.service.node}")
     return call.service.loads
-
-
-async def _of_peer(call: Call, node: str, path: tuple[str, ...], kind: type[T], seconds: float) -> T:
-    try:
-        return await forwarded(call, node, path, kind, deadline_seconds=seconds)
-    except NotFound as error:
-        if node not in call.service.live.columns:
-            raise
-        raise CannotTell(f"pathfleet on node {node} is too old to measure guests and LUNs: upgrade it") from error
 
 
 OPERATIONS = (load_of_cluster, diagnosis, history_of_cluster, load_of_node, history_of_node)

@@ -14,7 +14,7 @@ from pathfleet.api.view.nodes import forwarded
 from pathfleet.cluster.lookup.search import look_up
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.lookup.answer import NameMatches, NodeDevice
-from pathfleet.errors import CannotTell, NotFound
+from pathfleet.errors import CannotTell
 
 
 class LookupQuery(Struct, frozen=True):
@@ -59,12 +59,7 @@ async def _devices(call: Call, node: str, name: str) -> list[NodeDevice]:
         if service.devices is None:
             raise CannotTell(f"the agent of node {node} does not look up devices")
         return await service.devices(name)
-    try:
-        return await forwarded(call, node, ("multipath", "devices", name), list[NodeDevice])
-    except NotFound as error:
-        if node not in service.live.columns:
-            raise
-        raise CannotTell(f"pathfleet on node {node} is too old to look up devices: upgrade it") from error
+    return await forwarded(call, node, ("multipath", "devices", name), list[NodeDevice])
 
 
 OPERATIONS = (lookup, devices)

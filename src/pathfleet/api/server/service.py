@@ -33,7 +33,6 @@ from pathfleet.core.load.traffic.rates import Stat
 from pathfleet.core.lookup.answer import NodeDevice
 from pathfleet.core.maps.listing import Answer
 from pathfleet.core.report.fabric import Pair
-from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.view.status import Status
 from pathfleet.settings import Settings
@@ -144,10 +143,3 @@ class Service:
     def own_status(self) -> Status | None:
         """Return the status of only this node, if it has lost LUNs that it cannot report through the store."""
         return self.own_alerts.status() if self.own_alerts else None
-
-    def info_of(self, node: str) -> PublishedNodeInfo | None:
-        """Return what the node that sent a request published about itself."""
-        if self.relay:
-            return self.relay.holders.known(node)
-        column = self.live.columns.get(node)
-        return column.published.info if column else None

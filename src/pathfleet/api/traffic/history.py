@@ -15,7 +15,7 @@ from pathfleet.api.view.matrix import ready
 from pathfleet.api.view.nodes import forwarded
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.load.traffic.history import SCALES, IoHistory, NodeIoHistory, Span, merged, port_ids
-from pathfleet.errors import BadRequest, CannotTell, NotFound
+from pathfleet.errors import BadRequest, CannotTell
 
 #: A node returns about 25 kB for each of its ports.
 _NODES_LIMIT: Final = 32
@@ -70,12 +70,7 @@ async def _of_node(call: Call, node: str, span: Span) -> NodeIoHistory:
         if service.io_history is None:
             raise CannotTell(f"the setting io-sampling is off on {node}")
         return await asyncio.to_thread(service.io_history, span)
-    try:
-        return await forwarded(call, node, ("multipath", "io", "history", span), NodeIoHistory)
-    except NotFound as error:
-        if node not in service.live.columns:
-            raise
-        raise CannotTell(f"pathfleet on node {node} is too old to keep an I/O history: upgrade it") from error
+    return await forwarded(call, node, ("multipath", "io", "history", span), NodeIoHistory)
 
 
 OPERATIONS = (history_of_cluster, history_of_node)

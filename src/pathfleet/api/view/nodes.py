@@ -4,25 +4,22 @@ from __future__ import annotations
 
 from typing import TypeVar
 
-from msgspec.structs import asdict, replace
+from msgspec.structs import asdict
 
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.view.matrix import ready
 from pathfleet.cluster.storage import lun_list
 from pathfleet.cluster.storage.lun_list import LunsSeen
-from pathfleet.cluster.store.tokens import NODE, Role
+from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.fabric.answers.lookup import by_label
 from pathfleet.core.facts.node_facts import Disk
 from pathfleet.core.load.path_names import named_map
-from pathfleet.core.maps.health import Flag
 from pathfleet.core.maps.listing import MapRow, with_known_commands
 from pathfleet.core.matrix.matrix import NodeRow
 from pathfleet.core.text import typed_names
 from pathfleet.errors import NotFound, PathfleetError, Unreachable
 
 T = TypeVar("T")
-
-_LATER_FLAGS = (Flag.STANDBY_ONLY, Flag.MIXED_PRIORITIES, Flag.READ_ONLY)
 
 
 class NodeEntry(NodeRow, frozen=True, kw_only=True, rename="kebab"):
@@ -75,7 +72,7 @@ async def one_map(call: Call, node: str, wwid: str) -> MapRow:
     if node != call.service.node:
         row = await forwarded(call, node, ("disks", "multipath", wwid), MapRow)
         return named_map(with_known_commands(row), node, notes, labels)
-    found = _readable(call, call.service.maps().maps)
+    found = call.service.maps().maps
     names = [(row.wwid, name) for row in found for name in (row.alias, row.device, notes.lun_name(row.wwid))]
     meant = typed_names.lun(wwid, names)
     if labels and meant not in dict(names):  # a node without the view has no labels, and must not fetch it
@@ -96,15 +93,7 @@ def own_maps(call: Call) -> list[MapRow]:
             f"the maps of node {call.service.node} are unknown: multipathd is {answer.answer}",
             answer.reason or "no reason reported",
         )
-    return _readable(call, answer.maps)
-
-
-def _readable(call: Call, rows: list[MapRow]) -> list[MapRow]:
-    """Return the rows, for a node of release 0.2 without the flags for which it rejects the whole response."""
-    info = call.service.info_of(call.principal.name.removeprefix(NODE)) if call.principal.is_node else None
-    if info is None or info.nvme:
-        return rows
-    return [replace(row, flags=tuple(flag for flag in row.flags if flag not in _LATER_FLAGS)) for row in rows]
+    return answer.maps
 
 
 async def forwarded(

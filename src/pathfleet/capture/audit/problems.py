@@ -14,7 +14,7 @@ from pathfleet.core.doctor.findings import AGENT, listed
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.view.view import Status
 
-#: Programs that read release 0.3 find this advice under `problems`, and these codes once for each set of nodes.
+#: The JSON of an audit has this advice under `problems`, and these codes once for each set of nodes.
 _AS_PROBLEMS: Final = ("single-path", "settings-differ")
 _BY_NODES: Final = ("single-path", "no-optimized-path")
 

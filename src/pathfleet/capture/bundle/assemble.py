@@ -20,7 +20,6 @@ from pathfleet.capture.maps import messages, repeated_listings, subsystems, topo
 from pathfleet.capture.maps.fail_counts import with_fail_counts
 from pathfleet.capture.maps.topology import Topology
 from pathfleet.capture.sources.inputs import TIMEOUTS
-from pathfleet.capture.sources.inputs import subject_of as subject_of  # noqa: PLC0414 - a public name of this module
 from pathfleet.capture.sysfs import listings, volumes
 from pathfleet.capture.sysfs.kernel import with_kernel
 from pathfleet.capture.sysfs.tree import Tree

@@ -26,9 +26,9 @@ from pathfleet.core.maps.siblings import unscanned
 from pathfleet.core.wire.reasons import Unread
 from pathfleet.system.boot.boot_facts import with_boot
 from pathfleet.system.fabric.logins import with_pathless
-from pathfleet.system.facts.examine_disks import Mounts
 from pathfleet.system.facts.facts import Outputs, facts_of
 from pathfleet.system.facts.failover_files import FailoverFiles
+from pathfleet.system.storage.stack import Mounts
 from pathfleet.system.storage.zfs import POOLS, unclaimed
 
 _WWIDS: Final = f"{FILE}/etc/multipath/wwids"
@@ -179,7 +179,7 @@ def lacks_of(capture: Capture) -> set[str]:
 
 
 def of_capture(capture: Capture) -> NodeFacts:
-    """Return the facts of a capture. A bundle of release 0.3 has only those that its maps show."""
+    """Return the facts of a capture. One without `facts` has only those that its maps show."""
     if capture.facts:
         return replace(capture.facts, node=capture.node)
     tree = Tree()

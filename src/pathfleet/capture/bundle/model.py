@@ -124,9 +124,9 @@ class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
     `sizes`, `ports` and `access` (ALUA states) are by device. `rounded` sizes such as `1.5T` and `kernel` are by WWID.
     `groups` is by target port, and `attachments` by initiator port. `settings` has values with their WWIDs.
     `idle` has the ports of the node that have no session. `messages`: faults that multipath printed, with their kind.
-    Release 0.3 wrote no `facts`. With `maps`, the `daemon` is not running only if multipath printed that.
+    A bundle can lack the `facts`. With `maps`, the `daemon` is not running only if multipath printed that.
     `storages`: name, type and targets of those of Proxmox VE that may open sessions.
-    The LUNs of the `doubts` are not in `luns`. A doubt is also the `trouble`, so release 0.3 calls the node unknown.
+    The LUNs of the `doubts` are not in `luns`. A doubt is also the `trouble`.
     `lost`: the Fibre Channel connections that the kernel has given up since the boot.
     """
 

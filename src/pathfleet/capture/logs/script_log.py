@@ -55,5 +55,5 @@ def _events(rows: Iterable[re.Match[str]], booted: int | None) -> tuple[Event, .
         if booted and abs(booted + uptime - last) > _CLOCK_STEP:
             last = booted + uptime
         event = replace(event, count=int(row["count"]), first=max(last - duration, 0), last=last)
-        events.append(evenly_spread(event))  # the script of release 0.6 has no line for each minute
+        events.append(evenly_spread(event))  # a saved output can lack the line for each minute
     return tuple(events)

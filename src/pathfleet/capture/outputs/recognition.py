@@ -15,7 +15,6 @@ from pathfleet.capture.bundle.model import CAPTURES_LIMIT, LINES_LIMIT, OBJECTS_
 from pathfleet.capture.logs.pasted import blocks, joining, sieve
 from pathfleet.capture.logs.report_logs import SUPPORTCONFIG_TITLE, Excerpter
 from pathfleet.capture.outputs import ansible, terminal
-from pathfleet.capture.outputs.pieces import COMMANDS_LIMIT as COMMANDS_LIMIT  # noqa: PLC0414 - a public name of this module
 from pathfleet.capture.outputs.pieces import lines_like, pieces
 from pathfleet.capture.sources.inputs import BOOT, FILE, shows_luns, subject_of, subject_of_file
 from pathfleet.errors import CannotTell

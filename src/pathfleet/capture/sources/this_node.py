@@ -25,12 +25,12 @@ from pathfleet.core.wire.reasons import Unread
 from pathfleet.errors import CannotTell
 from pathfleet.settings import Settings
 from pathfleet.system.facts.examine import examine, of_daemon
-from pathfleet.system.facts.examine_disks import mounts_below
 from pathfleet.system.facts.facts import Outputs
 from pathfleet.system.maps import devicemapper
 from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.process import addresses, program
+from pathfleet.system.storage.stack import mounts_below
 
 _ASK_SECONDS = 30.0
 

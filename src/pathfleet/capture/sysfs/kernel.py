@@ -22,8 +22,8 @@ from pathfleet.system.disks.unmapped import UnmappedDisks
 from pathfleet.system.fabric.connections import Connections, fc_host_of
 from pathfleet.system.fabric.nvme import Namespaces
 from pathfleet.system.fabric.ports import completed, pci_function
-from pathfleet.system.facts.examine_disks import Mounts
 from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.storage.stack import Mounts
 
 _CHANGED: Final = "the maps changed during the capture"
 

@@ -227,8 +227,6 @@ def _print_diff(found: ClusterDrift) -> None:
             render.say(f"{node.node}: the effective values are unknown")
         elif node.outranked == []:
             render.say(f"{node.node}: no effective value differs")
-        if node.differences is not None and node.outranked is None:
-            render.say(f"{node.node}: device entries may outrank the defaults; upgrade it to see on which LUNs")
     nodes: dict[str, list[str]] = {}
     for node in found.nodes:
         for setting in node.outranked or ():

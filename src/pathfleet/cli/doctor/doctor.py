@@ -37,7 +37,7 @@ from pathfleet.store import open_store
 from pathfleet.system.facts.examine import LIMIT_SECONDS
 
 _DAY_SECONDS = 86400
-#: A holder of an earlier release asks every node.
+#: A holder can have to ask every node.
 _HOLDER_SECONDS = 120.0
 _EXIT = {"warning": 1, "error": 2}
 _EXIT_UNEXAMINED = 3
@@ -241,5 +241,5 @@ def exit_code(found: Diagnosis) -> int:
 
 
 def _kind(mute: Mute) -> str:
-    """Return the kind of a mute. Scripts read it as it was released."""
+    """Return the kind of a mute. Scripts read it."""
     return "accepted" if mute.accepted and not render.terminal_width() else mute_word(mute)

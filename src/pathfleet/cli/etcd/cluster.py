@@ -22,8 +22,6 @@ from pathfleet.settings import DEFAULT_FILE
 #: The paths and users of this node.
 MACHINE = Machine()
 
-#: Release 0.1 needed it.
-_write_settings = click.option("--write-settings", is_flag=True, hidden=True, expose_value=False)
 _prints = click.option(
     "--print", "prints", is_flag=True, help="Print the settings, and leave file and services alone."
 )
@@ -37,7 +35,6 @@ def cluster() -> None:
 @cluster.command("init")
 @click.argument("address")
 @_prints
-@_write_settings
 @confirm.changes()
 @click.pass_context
 def init_(ctx: click.Context, address: str, *, prints: bool, consent: Asking) -> None:
@@ -75,7 +72,6 @@ def token_(ctx: click.Context, node: str, address: str, *, client: bool | None, 
 @cluster.command("join")
 @click.argument("token")
 @_prints
-@_write_settings
 @confirm.changes()
 @click.pass_context
 def join_(ctx: click.Context, token: str, *, prints: bool, consent: Asking) -> None:
@@ -128,7 +124,6 @@ def leave_(ctx: click.Context, member: str | None, *, consent: Asking) -> None:
 
 @cluster.command("settings")
 @_prints
-@_write_settings
 @confirm.changes()
 @click.pass_context
 def settings_(ctx: click.Context, *, prints: bool, consent: Asking) -> None:

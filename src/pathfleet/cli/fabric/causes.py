@@ -10,8 +10,7 @@ import click
 
 from pathfleet.api.client.ask import Asker
 from pathfleet.cli.client import this_node
-from pathfleet.cli.doctor.problem_lines import STYLES as STYLES  # noqa: PLC0414 - also a name of this module
-from pathfleet.cli.doctor.problem_lines import problem_lines
+from pathfleet.cli.doctor.problem_lines import STYLES, problem_lines
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
 from pathfleet.cluster.view import live

@@ -45,7 +45,7 @@ def _print_with_ports(found: FabricDocument, san: Fabric) -> None:
     _print(san)
     parts = (san.parts[each.id] for each in (*found.switches, *found.controllers))
     rows = [(labeled(part.id, found.names.get(part.id)), listed(san.ports(part), PORTS_NAMED)) for part in parts]
-    if rows and render.terminal_width():  # scripts get one table, as from release 0.3
+    if rows and render.terminal_width():  # scripts get one table
         render.put("")
         render.print_table(None, (render.component_head(), "PORTS"), rows)
 

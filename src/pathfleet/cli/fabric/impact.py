@@ -169,7 +169,7 @@ def _worked_out(san: Fabric, found: Impact, current: Settings, *, waits: bool) -
 
 
 def print_parts(found: Fabric, output: str) -> None:
-    """Print all parts. Scripts get only kind and id, as from release 0.2."""
+    """Print all parts. Scripts get only kind and id."""
     heads = ["COMPONENT", "STATE", "FABRIC", "KNOWN AS"]
     rows = [row[1:] for row in found.listing(for_people=True, with_labels=True)]
     if not render.terminal_width():
@@ -192,7 +192,7 @@ def lines(found: Impact, san: Fabric, *, has_warnings: bool = False, details: bo
 
 
 def _lines(found: Advised, *, details: bool) -> Iterator[Line]:
-    """Yield an answer. Scripts read its first word, so a pipe gets the long form of release 0.4."""
+    """Yield an answer. Scripts read its first word, so a pipe gets the long form."""
     word, style = _ANSWERS[found.answer]
     if found.conditional:
         style = "yellow"

@@ -27,7 +27,6 @@ from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
 from pathfleet.core.history.changes import Entry, History
 from pathfleet.core.history.faults import Outage, Outages
-from pathfleet.core.history.incidents.summary import incidents_of
 from pathfleet.core.text import quantities
 from pathfleet.core.text.words import count, listed
 from pathfleet.errors import BadValue, NotFound, PathfleetError
@@ -201,7 +200,7 @@ def _with_faults(client: Client, query: dict[str, str], found: History) -> tuple
     """Return the changes with the faults of their range, or with the reason why these are missing."""
     try:
         return found, client.get((*_PATH, "outages"), Outages, query)
-    except PathfleetError as error:  # for example, from an agent or a holder before release 0.5
+    except PathfleetError as error:
         missing = f"problems, their impact and alerts are not in this list: {error}"
         return replace(found, unseen=(*found.unseen, missing)), Outages(found.since, found.since)
 
@@ -221,16 +220,14 @@ def _incident_lines(past: Outages, *, details: bool) -> Iterator[Line]:
     """Yield incidents, windows, reboots and what was not recorded, the latest last."""
     if past.cut:
         yield _cut(past.cut)
-    # an agent before release 0.7 returns only the faults
-    incidents = past.incidents or incidents_of(past.outages, (), _NAMED, past.until)
     shown = incident_rows.details if details else incident_rows.row
-    rows = [(incident.start, [*shown(incident, past)]) for incident in reversed(incidents)]
+    rows = [(incident.start, [*shown(incident, past)]) for incident in reversed(past.incidents)]
     others = [(event.time, _line(event, {})) for event in reversed(past.events)]
     others += [(moment, [(text, "")]) for moment, text in faults.others(past, with_gaps=True)]
     rows += [(moment, [[(f"{timestamp(moment)}  ", ""), *text]]) for moment, text in others]
     for _, row in sorted(rows, key=lambda row: row[0]):
         yield from row
-    if not incidents:
+    if not past.incidents:
         yield [(f"no incident was recorded since {timestamp(past.since)}", "")]
     elif render.terminal_width() and not details:
         yield [("Add -v for the faults and all guests of each incident.", "dim")]

@@ -20,7 +20,7 @@ from pathfleet.core.text.typed_names import natural
 #: On a terminal, a LUN's name is cut to this width, which a WWID fits.
 _NAME_COLUMNS = 34
 _TAIL = 10
-#: Without a terminal, a page has a column for each node up to this number, which release 0.2 could have.
+#: Without a terminal, a page has a column for each node up to this number.
 _NODE_COLUMNS = 420
 
 #: A sign for each state, so that the color is not the only difference.

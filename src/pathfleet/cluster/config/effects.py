@@ -30,7 +30,7 @@ from pathfleet.core.matrix import column
 from pathfleet.core.storage import tasks
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
-from pathfleet.errors import BadRequest, Malformed, PathfleetError
+from pathfleet.errors import BadRequest
 from pathfleet.store import Store
 
 #: Returns those renames of a review that are confirmed.
@@ -39,7 +39,6 @@ Choose = Callable[[Review], Collection[Rename]]
 #: The end of the error for an alias that is taken.
 CHOOSE_ANOTHER: Final = "; choose another one"
 _IMPORT: Final = "to start from the settings and the names of a node, first run `pathfleet config import` there"
-_OLDER: Final = "its release of pathfleet does not report effects, and renames maps without a confirmation"
 
 #: Reports lack the names of paths. These stand for them, so that a blacklist of other devices is known to be harmless.
 _SCSI_DISKS: Final = (*(f"sd{letter}" for letter in ascii_lowercase), "sdaa", "sdzz", "sdaaa")
@@ -109,7 +108,7 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
     estimated = await _by_last_reports(store, plan, errors) if errors else {}
     renaming = found if writer.can_keep_names else found | estimated
     new = await map_users.of_renamed(store, nodes, {node: there.renames for node, there in renaming.items()})
-    unknown = {node: _why(error) for node, error in errors.items()} | unable
+    unknown = {node: str(error) for node, error in errors.items()} | unable
     unknown |= {node: _NO_DAEMON for node, setup in answers.items() if setup.effective is None and plan.is_import}
     added = plan.after.configuration.wwids.keys() - plan.before.configuration.wwids.keys() if len(answers) > 1 else ()
     hidden = _hidden(answers, found)
@@ -276,8 +275,3 @@ def _values(answers: Mapping[str, Setup], found: Mapping[str, Effects]) -> tuple
             )
             nodes_by_values.setdefault(tuple(dict.fromkeys(differences)), []).append(node)
     return tuple(ValuesOn(nodes, differences) for differences, nodes in nodes_by_values.items())
-
-
-def _why(error: PathfleetError) -> str:
-    # an older executor does not support this task
-    return _OLDER if isinstance(error, Malformed) else str(error)

@@ -4,7 +4,7 @@ It moves guests back to a preferred node, or to an idle one, without a look at t
 requested, keeps them away even over a reboot.
 
 HA records no owner of that mode. So pathfleet stores a claim before its request, and removes it when the mode is off.
-The claim is not a part of the window, which the agent can change and older releases rewrite.
+The claim is not a part of the window, which the agent can change.
 """
 
 from __future__ import annotations

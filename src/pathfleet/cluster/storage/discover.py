@@ -16,7 +16,7 @@ from pathfleet.cluster.view import live
 from pathfleet.core.storage.tasks import Discover, Discovered, SeenLun
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.words import count, plural
-from pathfleet.errors import Malformed, PathfleetError, Refused
+from pathfleet.errors import Refused
 from pathfleet.store import Store
 
 _NOT_SCANNED: Final = "is not scanned, because it is offline or its agent does not run; scan again when it is back"
@@ -71,7 +71,7 @@ async def rescan(
     answers, errors = await ask(nodes, where, Discover(dry_run=True))
     steps = [Step(node, f"scan {', '.join(each.adapters) or 'nothing: no adapter'}") for node, each in answers.items()]
     steps += (Step(node, _NOT_SCANNED) for node in offline)
-    steps += (Step(node, str(_told(error)), failed=True) for node, error in errors.items())
+    steps += (Step(node, str(error), failed=True) for node, error in errors.items())
     foresee(steps)
     if not consent.allows(ChangePlan(changes=sentences(steps))):
         return None
@@ -98,7 +98,7 @@ async def _scan(store: Store, nodes: Nodes, tell: Tell) -> Scanned:
     view = await live.look(store)
     await _renew_stale(view, nodes, answers)
     if errors:
-        raise stop("scanning", {node: _told(error) for node, error in errors.items()}, tell)
+        raise stop("scanning", errors, tell)
     allowed = (await config_files.read(store)).configuration.wwids
     warnings = {node: found.warnings for node, found in answers.items() if found.warnings}
     return Scanned(tuple(_together(answers, allowed, view)), tuple(answers), tuple(offline), warnings)
@@ -120,11 +120,6 @@ async def _members(store: Store) -> tuple[list[str], list[str]]:
     if offline == members.keys():
         raise Refused("nothing was scanned, because no node is online; start the service pathfleet-agent on each node")
     return sorted(members.keys() - offline), sorted(offline)
-
-
-def _told(error: PathfleetError) -> PathfleetError:
-    # an older executor does not support this task
-    return Refused("its release of pathfleet cannot scan; upgrade it") if isinstance(error, Malformed) else error
 
 
 def _together(answers: Mapping[str, Discovered], allowed: Mapping[str, object], view: live.Live) -> Iterator[Found]:

@@ -105,7 +105,7 @@ def drop(directory: Path) -> None:
 
 
 async def _may_be_deleted_by_earlier_release(store: Store, name: str) -> bool:
-    """Return whether a member may have deleted a file with its last entry, as releases up to 0.7 do."""
+    """Return whether a member may have deleted a file with its last entry, as an earlier release does."""
     if name in losses.CONFIGURATION:
         return False
     # they record all other removals, so a store without that record has lost everything

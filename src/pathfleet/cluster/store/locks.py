@@ -61,7 +61,7 @@ async def of_group(store: Store, vgname: str) -> AsyncIterator[Held]:
 async def of_lun(store: Store, wwid: str) -> AsyncIterator[Held]:
     """Lock a LUN, to create a volume group on it. Raises StoreError.
 
-    It takes the lock of the platform too. Releases up to 0.4 take only `lun-WWID`.
+    It takes the lock of the platform too.
     """
     name = platform_of(store).lun_lock(wwid)
     theirs = store.lock(name, wait_seconds=_TURN_SECONDS) if name else None

@@ -117,7 +117,7 @@ async def forget(store: Store, name: str, now: int, *, keeps_users: bool = True)
 
     await keep_users(store, name, await last_users(store, name) if keeps_users else LastKnown())
     await change_file(store, forgotten.FILE, change, form=forgotten.FORM)
-    if name == store.node:  # then older releases lose them too
+    if name == store.node:  # only a node can clear its own values
         for key in values.keys() - _of_proxmox(values).keys():
             await store.clear(key)
 
@@ -158,7 +158,7 @@ async def end_with_returns(store: Store, live: Live) -> None:
 
 
 async def end_returned(store: Store, live: Live) -> None:
-    """Take this node out of the file, and others with newer reports, whose agent may be of an older release."""
+    """Take this node out of the file, and others with newer reports."""
     back = {
         name: time
         for name, time in live.files.forgotten.items()

@@ -162,10 +162,8 @@ class Holders:
     def partners(self) -> list[str]:
         """Return the nodes for which this one publishes the hash of a secret, the most important ones first.
 
-        Other nodes get it from this node's API, which release 0.2 cannot do.
+        Other nodes get it from this node's API.
         """
-        columns = self.live.view.matrix.columns if self.live.pace is not Pace.NEVER else {}
-        if not self.is_large or not self._is_reachable:
-            return [*self.names, *columns]
-        older = (name for name, each in columns.items() if each.published.info and not each.published.info.nvme)
-        return [*self.names, *older]
+        if self.live.pace is Pace.NEVER or (self.is_large and self._is_reachable):
+            return list(self.names)
+        return [*self.names, *self.live.view.matrix.columns]

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from pathfleet.core.doctor.diagnosis import Concerned
 from pathfleet.core.doctor.findings import PROXMOX, Examined
+from pathfleet.core.doctor.problems.outputs import Concerned
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric.evidence import Grounds
 from pathfleet.core.matrix.column import Column

@@ -223,8 +223,7 @@ def _dangers(
     setup: Setup, before: Configured, after: Configured, hidden: Mapping[str, Hiding], if_fatal: str
 ) -> Iterator[str]:
     if stopping := fatal.lines(setup.names, after.drop_ins, setup.version):
-        # an older executor sends no paths, and reconfigures nevertheless
-        yield f"{some(stopping)}; {if_fatal if setup.names.paths else 'correct this first'}"
+        yield f"{some(stopping)}; {if_fatal}"
     if why := why_wait(setup.stranded) or why_not_reload(setup.stalled) or why_keep_queueing(setup, before, after):
         yield f"{why}; {if_fatal}"
     for cause in dict.fromkeys(hidden.values()):

@@ -37,7 +37,7 @@ class Seen(Struct, frozen=True, rename="kebab"):
 
     `maps` and `bindings` have the names by WWID, from the kernel and from /etc/multipath/bindings. `others` are names
     of other device-mapper devices. `earlier` and `later` are the local files that multipathd reads before and after
-    `ours`. `paths` has the names of these files; older releases do not send them.
+    `ours`. `paths` has the names of these files.
     """
 
     maps: dict[str, str]

@@ -23,7 +23,7 @@ from pathfleet.stored import Form
 FILE: Final = "multipath-changes.json"
 #: The number of kept changes. As many actions are kept besides them.
 CHANGES: Final = 200
-#: Begins the summary of an entry until its writer ends it. Earlier releases show and keep a text, but no new field.
+#: Begins the summary of an entry until its writer ends it.
 UNFINISHED: Final = "not finished: "
 
 #: Proxmox VE's file system sends a whole file to all nodes at each change.
@@ -267,7 +267,7 @@ def _latest(changes: tuple[Change, ...], plans: Mapping[int, _Begun]) -> tuple[C
 
 
 def summarized(record: Record, change: Change) -> Change:
-    """Return a change with a summary. Earlier releases store none."""
+    """Return a change with a summary. A stored one can lack it."""
     if change.is_action:
         return replace(change, summary=change.comment)
     old, new = (record.versions.get(digest) for digest in (change.before, change.after))

@@ -1,6 +1,6 @@
 """An acknowledged outage gets worse if it affects a further guest.
 
-The `evidence` of its mute has the marks of the guests. Release 0.6 keeps that field, and ignores it for outages.
+The `evidence` of its mute has the marks of the guests.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from pathfleet.core.report.examination import mark
 from pathfleet.core.report.users import CRASHED, GUEST, User, number_of
 from pathfleet.core.use.reports import last_reported
 
-#: Begins the evidence. An acknowledgment of an earlier release lacks it, and covers any guest.
+#: Begins the evidence. An acknowledgment without it covers any guest.
 _FORMAT: Final = "guests-1"
 
 #: WWIDs by node.

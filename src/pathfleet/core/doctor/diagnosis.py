@@ -14,9 +14,8 @@ from pathfleet.core.doctor.findings import ITEMS, PARTS, SEVERITIES, Examined, M
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO, IO_FAILED
 from pathfleet.core.doctor.mutes import Affected, Mute, grouped
 from pathfleet.core.doctor.problems.assembly import joined, problem_of
-from pathfleet.core.doctor.problems.outputs import Concerned as Concerned  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.doctor.problems.outputs import Problem as Problem  # noqa: PLC0414 - also a name of this module
-from pathfleet.core.doctor.problems.outputs import Unchecked as Unchecked  # noqa: PLC0414 - also a name of this module
+from pathfleet.core.doctor.problems.outputs import Unchecked
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.doctor.rules.current.cluster import check_failed
 from pathfleet.core.matrix.column import Column
@@ -171,7 +170,7 @@ def acceptance(problem: Problem, examined: Examined, until: int, reason: str) ->
     published = [match for node, match in examined.published.get(problem.code, ()) if node in problem.nodes]
     is_of_luns = problem.id.removesuffix(":advice") == problem.code or problem.id.startswith(f"{problem.code}:muted:")
     if is_of_luns or any(match.kind == "lun" and match.key for match in published):
-        # all LUNs of a rule; release 0.3 would take a mute without a subject for one of any LUN
+        # all LUNs of a rule; the subject tells this acknowledgment from those of other LUNs
         cells = sorted((node, wwid) for each in affected for node in each.nodes for wwid in each.luns)
         subject = f"luns-{_digest(repr(cells))[:5]}"
     evidence = tuple(sorted({mark(match.seen) for match in published if match.kind == "node" and not rule.is_advice}))
@@ -179,7 +178,7 @@ def acceptance(problem: Problem, examined: Examined, until: int, reason: str) ->
         evidence = tuple(sorted({sign for match in rule.matches(examined) for sign in rule.marks(match.seen)}))
     if ITEMS in rule.groups:
         texts = [match.seen for match in rule.matches(examined) if set(match.nodes) <= set(problem.nodes)]
-        # release 0.7 looks for the mark of the whole text
+        # a node that is not yet upgraded looks for the mark of the whole text
         evidence = tuple(sorted(set(map(mark, texts)).union(*map(rule.marks, texts))))
     if problem.code == IO_FAILED:
         from pathfleet.core.doctor.io_errors import acknowledging  # noqa: PLC0415 - `status` only prints

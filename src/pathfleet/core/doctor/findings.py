@@ -20,7 +20,6 @@ from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT, Need, NodeMap
 from pathfleet.core.doctor.problems.examined import Examined as Examined  # noqa: PLC0414 - rules import it from here
 from pathfleet.core.doctor.problems.outputs import Concerned, Finding, Kind, Plugin
-from pathfleet.core.doctor.problems.outputs import Severity as Severity  # noqa: PLC0414 - rules import it from here
 from pathfleet.core.fabric.maintenance.window_status import Planned
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.matrix.reason import shortened
@@ -31,6 +30,7 @@ from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import first_few
 from pathfleet.core.wire.reasons import ErrorIf
 from pathfleet.core.wire.wire import SEVERITIES as SEVERITIES  # noqa: PLC0414 - also a name of this module
+from pathfleet.core.wire.wire import Severity as Severity  # noqa: PLC0414 - rules import it from here
 
 if TYPE_CHECKING:
     from pathfleet.core.doctor.problems.preconditions import Scope

@@ -81,7 +81,7 @@ def _lack(column: Column, now: int) -> str | None:
     if not column.online or column.spoke_at is None or now - column.spoke_at > STALE:
         return "the node has no current report"
     if found is None or age is None:
-        return "the agent has not published an examination with its time; it has just started, or is too old"
+        return "the agent has not published an examination yet; it has just started"
     if not -REFRESH <= age <= CURRENT_SECONDS:
         return "the last examination is overdue"
     return "its problems do not fit into its report" if found.cut else None

@@ -33,16 +33,14 @@ from pathfleet.core.report.fabric import (
     BareDisk,
     Initiator,
     Omission,
+    Pair,
     Target,
     portal_of,
 )
-from pathfleet.core.report.fabric import Pair as Pair  # noqa: PLC0414 - importable from here too
 from pathfleet.core.wire.wire import Content
 
 AnyPort = TypeVar("AnyPort", Initiator, Target)
 
-#: The times at which connections were lost.
-Losses = Mapping[Pair, tuple[float, ...]]
 
 #: The connections of a LUN's optimized paths, and those of its other usable ones.
 AluaStates = tuple[frozenset[Pair], frozenset[Pair]]
@@ -533,25 +531,18 @@ class Memory(Struct, frozen=True, omit_defaults=True):
     initiators: tuple[Initiator, ...] = ()
     targets: tuple[Target, ...] = ()
     luns: tuple[tuple[tuple[Pair, ...], tuple[str, ...]], ...] = ()
-    #: Only releases up to 0.6 use it.
+    #: A stored file can have it. `outages` has replaced it.
     losses: tuple[tuple[Pair, tuple[float, ...]], ...] = ()
     outages: tuple[Entry, ...] = ()
     unmapped: tuple[Unmapped, ...] = ()
     stages: tuple[Stage, ...] = ()
 
 
-def memory(
-    known: Known, losses: Losses, outages: tuple[Entry, ...] = (), unmapped: tuple[Unmapped, ...] = ()
-) -> Memory:
+def memory(known: Known, outages: tuple[Entry, ...] = (), unmapped: tuple[Unmapped, ...] = ()) -> Memory:
     """Return the content of the state file."""
     groups = tuple((tuple(pairs), tuple(wwids)) for pairs, wwids in sorted(_groups(known.luns)))
     return Memory(
-        tuple(known.initiators.values()),
-        tuple(known.targets.values()),
-        groups,
-        tuple(sorted(losses.items())),
-        outages,
-        unmapped,
+        tuple(known.initiators.values()), tuple(known.targets.values()), groups, outages=outages, unmapped=unmapped
     )
 
 

@@ -42,11 +42,11 @@ class Window(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     `connections`: all at its start, of which it has `taken` some. `worked`: LUNs by the connections of their usable
     paths. `links`: its network interfaces, each with its node. `abandoned`: it ended with paths missing.
 
-    Release 0.3 neither writes nor keeps the further fields. `past`: the end times of the outages before it. `boots`:
+    `past`: the end times of the outages before it, null if they were not recorded. `boots`:
     the boot ids of its nodes. `unnamed`: nodes that had paths without a named connection. `down`: the parts that were
     seen down, null if nobody looked. `up`: its connections that were up, with LUNs or without.
-    Releases up to 0.5 do not keep `rejecting`: LUNs by the connections of paths that rejected requests at its start.
-    Releases up to 0.7 do not keep `outages`: the harm during the window, which stays after its end.
+    `rejecting`: LUNs by the connections of paths that rejected requests at its start.
+    `outages`: the harm during the window, which stays after its end. A node that is not yet upgraded drops it.
     `cleared`: when an admin declared that its cause is gone.
     """
 

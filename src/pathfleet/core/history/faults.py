@@ -1,4 +1,4 @@
-"""The faults of the history with their harm and alerts. Their released name is `Outage`, whatever their harm."""
+"""The faults of the history with their harm and alerts. In the API, their name is `Outage`, whatever their harm."""
 
 from __future__ import annotations
 

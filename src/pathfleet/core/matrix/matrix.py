@@ -85,7 +85,7 @@ class LunHead(_Named, frozen=True, rename="kebab"):
     array: str | None = None
 
     def __post_init__(self) -> None:
-        """Fill in the label that earlier releases do not send."""
+        """Give a LUN without a label its name."""
         if not self.label:
             force_setattr(self, "label", self.known_as)
 

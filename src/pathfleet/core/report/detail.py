@@ -1,6 +1,6 @@
 """The node key `multipath-detail`: flags and names of maps (docs/development/wire.md).
 
-A map without any of these is left out. Older releases also write the paths that are down, which readers ignore.
+A map without any of these is left out.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pathfleet.core.wire import wire
 from pathfleet.core.wire.wire import Content, Count, Time
 
 KEY = "multipath-detail"
-#: The store keeps the word of the first release for this flag, because older nodes read it.
+#: The word of the store for this flag.
 _STORED_FLAGS = {Flag.NON_PREFERRED_GROUP: "non-optimal"}
 _WORDS = {flag: flag.value for flag in Flag} | _STORED_FLAGS
 _READ_FLAGS = {stored: flag.value for flag, stored in _STORED_FLAGS.items()}
@@ -43,7 +43,7 @@ class MapDetail(Struct, frozen=True, gc=False, omit_defaults=True):
 class Detail(Struct, frozen=True, omit_defaults=True):
     """The value. `cut` is the number of maps that did not fit.
 
-    `report` is the fingerprint of the report to which it belongs. Older releases do not write it.
+    `report` is the fingerprint of the report to which it belongs, None if unknown.
     If maps did not fit, `letters` has one for each map of that report, which selects its flags in `kinds`.
     `lossless`: these letters say all about the maps that did not fit, because none of them has a name.
     """

@@ -158,7 +158,7 @@ class Outage(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """Connections that failed and returned together, by the node's clock. `end` is None while they are down.
 
     `unlinked`: their initiator port lost its link. `found`: they were down when the agent started.
-    `by_host`: the host itself closed them. At its end such an outage is also `found`, so that release 0.6 skips it.
+    `by_host`: the host itself closed them. At its end such an outage is also `found`.
     """
 
     over: tuple[_Place, ...]

@@ -42,7 +42,8 @@ _STAMP_BYTES: Final = 40
 class Unchecked(Struct, frozen=True):
     """The `failures` with the users that are neither acknowledged nor restarted, the oldest first.
 
-    `serial`: as `FailedIo.serial` was after the last one. `is_alert_closed`: an older release has ended their alert.
+    `serial`: as `FailedIo.serial` was after the last one.
+    `is_alert_closed`: their alert has ended, and must not begin again.
     """
 
     serial: str
@@ -54,13 +55,13 @@ class FailedIo(Struct, frozen=True):
     """I/O failed `times` times from `start` to `end`, which counts `until` a time. All are epoch seconds of the node.
 
     `users` have only the LUNs that failed. `cut`: the number of those without room in the value.
-    `last`: the last of several failures alone. Releases before 0.5 do not report it.
-    `unchecked` outlasts `until`. Releases before 0.6 neither report nor read it.
+    `last`: the last of several failures alone.
+    `unchecked` outlasts `until`.
     `events`: the messages that show it. While errors go on, only they and `until` change. `stopped`: the file systems
     that are still stopped. `lost_paths`: one of the LUNs had no path.
     `has_cluster_stop`: one of the `stopped` is GFS2 or OCFS2.
     `tracks`: the same failures apart, one for each reason and array. Without any, the value is its own track.
-    `began`: the start of a track, which tells it from the others of its node. Releases before 0.7 have neither.
+    `began`: the start of a track, which tells it from the others of its node.
     """
 
     start: int

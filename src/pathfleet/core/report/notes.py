@@ -18,7 +18,7 @@ FILE: Final = "fabric.json"
 VERSION: Final = 1
 #: The key of the cluster among the `names`.
 CLUSTER: Final = "cluster"
-#: The key of a LUN among the `names` is its WWID after this. Release 0.3 keeps such keys as those of absent parts.
+#: The key of a LUN among the `names` is its WWID after this.
 LUN: Final = "lun:"
 NAME_LIMIT: Final = 64
 _WWN: Final = re.compile(r"0x[0-9a-f]{16}")

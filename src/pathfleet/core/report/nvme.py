@@ -1,6 +1,6 @@
 """The values of a node about NVMe namespaces (docs/development/wire.md).
 
-They have the forms of those about maps, under keys that older releases do not read.
+They have the forms of those about maps, under keys of their own.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from pathfleet.core.wire.wire import Count
 KEY: Final = "pathfleet-nvme"
 EXPECTED_KEY: Final = "pathfleet-nvme-expected"
 DETAIL_KEY: Final = "pathfleet-nvme-detail"
-#: All connections of a node with namespaces. An older release would take those of namespaces for unused.
+#: All connections of a node with namespaces. It replaces `pathfleet-fabric`.
 FABRIC_KEY: Final = "pathfleet-nvme-fabric"
 VERSION: Final = 1
 #: A node publishes at most this many host NQNs and controllers.
@@ -27,7 +27,7 @@ class NvmeInfo(Struct, frozen=True, rename="kebab", omit_defaults=True):
     """Part of the key `pathfleet` from an agent that reads namespaces. `error` says why they are unknown.
 
     `given_up` has the controllers that are gone while namespaces lack their paths. `more` did not fit.
-    `lacking` has the marks of those namespaces. It is empty if they are too many, and before release 0.7.
+    `lacking` has the marks of those namespaces. It is empty if they are too many.
     """
 
     version: Count

@@ -1,6 +1,6 @@
 """Work of several steps that has begun and is not finished. The store has it in `pathfleet-work.json`.
 
-The record of changes cannot hold it: earlier releases drop its new fields, and a backup would bring them back.
+The record of changes cannot hold it, because a backup would bring it back.
 The file has only names. The commands are built here, so that a writer of the store cannot insert one.
 """
 

@@ -23,7 +23,7 @@ from msgspec.structs import replace
 from pathfleet.core.maps.health import Health
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report import users
-from pathfleet.core.report.users import OLD, STARTING, User, Users
+from pathfleet.core.report.users import STARTING, User, Users
 
 #: The kind of a user that stands for all those that a report lacks. It has every LUN that they may use.
 UNNAMED: Final = "unnamed"
@@ -73,8 +73,6 @@ def of_running_agent(column: Column) -> Users | None:
     published = column.published
     if published.users:
         return published.users
-    if published.info and (published.info.versions.pathfleet or "").startswith(("0.1.", "0.2.")):
-        return Users(unseen=OLD)
     return Users(unseen=STARTING) if users.KEY in published.values else None
 
 

@@ -1,7 +1,7 @@
 """Members of a Proxmox VE cluster from which pathfleet was removed. The store has them in `pathfleet-forgotten.json`.
 
 Such a node stays a member, and other nodes keep its last values, which only the node itself could clear. So readers
-ignore these values until an agent writes newer ones. Release 0.3 does not read the file.
+ignore these values until an agent writes newer ones.
 """
 
 from __future__ import annotations

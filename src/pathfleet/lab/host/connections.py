@@ -10,8 +10,7 @@ from pathfleet.core.facts.failover import Links
 from pathfleet.core.maps.ports import Port
 from pathfleet.core.report.fabric import DOWN, UP, Initiator, Pair, PhysicalPort, Target
 from pathfleet.lab.fabric import identity
-from pathfleet.lab.fabric.fabric import Access, Fabric, Nexus
-from pathfleet.lab.fabric.fabric import interface_name as interface_name  # noqa: PLC0414 - importable from here too
+from pathfleet.lab.fabric.fabric import Access, Fabric, Nexus, interface_name
 from pathfleet.lab.host.devices import Path
 from pathfleet.lab.host.kernel import Kernel
 from pathfleet.system.fabric.ports import host_of

@@ -9,9 +9,9 @@ from __future__ import annotations
 from pathfleet.core.fabric.observation import Session
 from pathfleet.core.load.traffic.link_errors import OF_INITIATOR
 from pathfleet.core.report.fabric import UP, Initiator, PhysicalPort, Target
-from pathfleet.lab.fabric.fabric import Nexus
+from pathfleet.lab.fabric.fabric import Nexus, interface_name
 from pathfleet.lab.fabric.identity import iqn
-from pathfleet.lab.host.connections import adapter_of, in_full, interface_name
+from pathfleet.lab.host.connections import adapter_of, in_full
 from pathfleet.lab.host.kernel import Kernel
 from pathfleet.lab.host.startup import iface_of, portal_of
 

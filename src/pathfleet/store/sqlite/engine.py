@@ -37,7 +37,7 @@ T = TypeVar("T")
 
 #: `changes` waits for further writes, so that it reports a burst once.
 SETTLE_SECONDS: Final = 0.05
-#: `changes` also looks after this time, because an older release does not wake others after it writes.
+#: `changes` also looks after this time, in case a writer has not woken the others.
 LOOK_SECONDS: Final = 5.0
 #: The same while the kernel permits no watch, or the store fails.
 POLL_SECONDS: Final = 0.5

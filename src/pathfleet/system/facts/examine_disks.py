@@ -17,9 +17,7 @@ from pathfleet.core.storage.identity import designators, type_of
 from pathfleet.errors import CannotTell
 from pathfleet.system.maps import udev
 from pathfleet.system.maps.sysfs import MapDevice, Sysfs, cleaned
-from pathfleet.system.storage.stack import Layer, Stacks
-from pathfleet.system.storage.stack import Mounts as Mounts  # noqa: PLC0414 - exported
-from pathfleet.system.storage.stack import mounts_below as mounts_below  # noqa: PLC0414 - exported
+from pathfleet.system.storage.stack import Layer, Mounts, Stacks, mounts_below
 from pathfleet.system.storage.zfs import Pools
 
 #: SCSI's unit serial number page starts with a header of four bytes (SPC-4, 7.8.15).

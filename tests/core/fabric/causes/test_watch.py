@@ -62,7 +62,3 @@ def test_a_lun_is_not_called_unmapped_where_it_last_worked(profiles, expected):
 def test_failed_parts_come_before_unsteady_ones_and_large_before_small():
     seen = after(san("XXuu", "xumm", "uumm", "uuuu"))
     assert [cause.id for cause in seen.causes][:2] == [PORT, "connection:n2/a>array-a1"]
-
-
-def test_a_new_unsteady_part_is_a_change():
-    assert after(HEALTHY, san("mmuu", "uuuu"), san("mmuu", "uuuu")).changed_at == 200

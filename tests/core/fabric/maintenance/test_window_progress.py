@@ -95,11 +95,6 @@ def test_a_loss_between_two_readings_restarts_the_wait():
     assert stopwatch.quiet(WINDOW, NOW + 23, frozenset([NOW, NOW + 23]), NOW + 25, ticks=5) == 2
 
 
-@pytest.mark.parametrize(("since", "is_steady"), [(None, False), (NOW - 29, False), (NOW - 30, True)])
-def test_paths_are_steady_after_30_seconds(since, is_steady):
-    assert replace(records.entry(WINDOW), steady_since=since).is_steady(NOW) == is_steady
-
-
 def test_a_part_that_is_gone_keeps_its_stored_name():
     assert progress(started([n1()], "node:n1"), [n1()]).subject == "n1"
     assert progress(started([n1()], "node:n1"), [n2()]).no_outage == "the part has not been down yet"

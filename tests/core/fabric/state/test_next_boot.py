@@ -8,7 +8,6 @@ from pathfleet.core.fabric.state.nodes import Nodes
 from pathfleet.core.facts.boot.left_out import Lacking, NotLoggedIn, NotMapped
 from pathfleet.core.facts.boot.outlook import NextBoot
 from pathfleet.core.report.examination import Examination, mark
-from pathfleet.core.report.node import Versions
 from tests.core.fabric.reports import NOW
 from tests.core.fabric.small_cluster import INFO, by_name, column
 
@@ -31,7 +30,7 @@ def predicted(moment):
         pytest.param(replace(column(examination=EXAMINED), has_stopped=True), "no agent", id="agent stopped"),
         pytest.param(replace(column(), proxmox_reports=True), "no agent", id="only Proxmox VE reports"),
         pytest.param(column(), "first examination", id="just started"),
-        pytest.param(column(info=replace(INFO, versions=Versions("0.3.0", None))), "its release", id="old release"),
+        pytest.param(column(info=replace(INFO, outdated=True)), "its release", id="old release"),
         pytest.param(column(examination=Examination(1)), "cannot read", id="unreadable files"),
         pytest.param(column(examination=REPAIRED), "only a login", id="repair not tried"),
     ],

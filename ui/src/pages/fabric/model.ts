@@ -25,7 +25,7 @@ export interface Part {
   place?: string;
   /** The WWPN or address of a port, whatever its name. */
   address?: string;
-  /** What texts call an initiator port. An agent with release 0.5 sends none. */
+  /** What texts call an initiator port. */
   title?: string | null;
   joined?: string[];
   "known-as"?: string[];
@@ -85,7 +85,7 @@ export class Model {
   ) {
     this.planned = new Set(causes.filter((each) => each.maintenance !== null).map(partOf));
     this.#causes = new Set(causes.map(partOf));
-    this.#refusing = new Set(withIoErrors(status.problems).flatMap(({ arrays }) => arrays ?? [])); // a holder with release 0.6 sends none
+    this.#refusing = new Set(withIoErrors(status.problems).flatMap(({ arrays }) => arrays));
     this.#health = health(rows, columns);
     this.nodes = [...columns.keys()].sort(natural);
     this.parts = parts(fabric, this.nodes, this.#health);
@@ -128,7 +128,7 @@ export class Model {
 
   /** Return what had failed at a part when its silent node last reported, or nothing. */
   lastFault(part: Part): string {
-    const state = this.fabric["last-faults"]?.[part.id]; // an older agent that holds the view has none
+    const state = this.fabric["last-faults"][part.id];
     if (!state || part.state !== "unknown") return "";
     return state === "down" ? texts.fabric.hadNoConnection : texts.fabric.hadFailedConnections;
   }

@@ -16,7 +16,7 @@ from pathfleet.errors import NotFound
 def evidence(problem: Problem, examined: Examined) -> tuple[str, ...]:
     """Return the marks that acknowledge a problem. Raises NotFound if its incident has ended.
 
-    Only the acknowledgment of all has the marks of nodes, because an older release hides all failures of such a node.
+    Only the acknowledgment of all has the marks of nodes, because these cover all failures of a node.
     """
     tracks = [track for incident in examined.incidents_of(problem) for track in incident.tracks]
     if not tracks:

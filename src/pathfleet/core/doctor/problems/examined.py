@@ -251,7 +251,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         return incidents(self.columns, lambda: self.lun_arrays, self.now)
 
     def incidents_of(self, problem: Problem) -> list[Incident]:
-        """Return the incidents of a problem about failed I/O. That of an older release has all."""
+        """Return the incidents of a problem about failed I/O. One without any, as that of an alert, has all."""
         is_all = problem.id == ALL_FAILED_IO and not problem.incidents
         return [incident for incident in self.io_incidents if is_all or incident.id in problem.incidents]
 

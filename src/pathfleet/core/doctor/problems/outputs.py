@@ -10,7 +10,7 @@ from msgspec import Struct
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.report.notes import OnDemandOffer
-from pathfleet.core.wire.wire import Severity as Severity  # noqa: PLC0414 - also a name of this module
+from pathfleet.core.wire.wire import Severity
 
 Kind = Literal["cluster", "node", "lun", "storage", "cause"]
 Plugin = Literal["CRITICAL", "WARNING", "UNKNOWN", "OK"]

@@ -78,7 +78,7 @@ def _by_kind(match: Match, kind: str) -> Match:
 
 
 class _Unknown(Concerned, frozen=True):
-    """LUNs that a capture does not show. Programs for release 0.4 find their reason under `effect`."""
+    """LUNs that a capture does not show. Their JSON also has the reason under `effect`."""
 
     effect: str = "unknown"
 

@@ -308,7 +308,7 @@ def _of_incident(incident: Incident, examined: Examined) -> Match:
 
 
 def _without_words(incident: Incident, failed: Collection[NodeFailure], examined: Examined) -> Match:
-    """Return the match of an incident. The only one has the id that programs for earlier releases look for."""
+    """Return the match of an incident. The only one has the id `io-failed:cluster`."""
     nodes = tuple(in_order({failure.node for failure in failed}))
     cells = _cells(failed)
     is_refused = any(is_answer(event) for failure in failed for event in failure.io.events)
@@ -330,7 +330,7 @@ def _without_words(incident: Incident, failed: Collection[NodeFailure], examined
 
 
 def _acknowledgment(incident: Incident, mutes: Iterable[Mute]) -> Mute | None:
-    # older releases acknowledge only the recent failures, and must agree on whether the error is muted
+    # while there are recent failures, only these decide whether the error is muted
     needed = [track for track in incident.tracks if track.recent] or incident.tracks
     for mute in mutes:
         signs = acknowledged_marks([mute])

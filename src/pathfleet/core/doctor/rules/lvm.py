@@ -158,7 +158,7 @@ def _without_map(facts: NodeFacts, wwid: str) -> str:
     """Return the end of a sentence with the line that keeps a LUN from having a map. Empty if it has one."""
     if facts.maps is None or any(map_.wwid == wwid for map_ in facts.maps):
         return ""
-    # an acceptance ends with other words, so this names only what it did in release 0.4
+    # an acceptance ends with other words, so this must not name further lines
     places = path_choice.places_in((file.name, file.text) for file in facts.files)
     by_wwid = Choice({entry: place for entry, place in places.items() if entry.keyword == "wwid"})
     lines = [one.entry for one in by_wwid.obstacles([Candidate(wwid=wwid)])[0] if one.is_sure and one.entry]

@@ -135,7 +135,7 @@ class FabricDocument(Struct, frozen=True, rename="kebab"):
 
     `answers`: by id, whether a component can be taken out alone, if the query wants them. `names`: by id, those that
     admins gave to components, to LUNs (`lun:WWID`) and to the `cluster`.
-    `on-demand`: the ids of arrays whose LUNs come on demand, or `cluster`. `offers`: empty since release 0.7.
+    `on-demand`: the ids of arrays whose LUNs come on demand, or `cluster`. `offers`: always empty.
     `healthy`: the ids of components that are `partly` only because other components have failed.
     `node-use`: by id, what must leave each node before it is taken out. It comes with `answers`.
     `verdicts`: the `answers`, but with the first step for each node that is in use.

@@ -188,7 +188,7 @@ def _titles(part: Part, graph: Graph, names: Names) -> set[str]:
 
 
 def _former_titles(part: Part, names: Names) -> set[str]:
-    """Return the title of a part in releases up to 0.5 if it differs, because the history still shows it."""
+    """Return the former title of a part if it differs, because the history can still show it."""
     match part.kind:
         case "host-port":
             return {f"port {names.host_port(part.of or '', part.name)} on {part.of}"}

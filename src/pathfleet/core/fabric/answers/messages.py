@@ -57,7 +57,7 @@ class _Short(Struct, frozen=True, kw_only=True):
 class Advised(_Short, frozen=True, rename="kebab"):
     """Whether parts can be taken out, and the `sentences` about what that is based on.
 
-    `summary` and `brief` are the short form. An agent of release 0.4 has none.
+    `summary` and `brief` are the short form.
     """
 
     answer: Literal["yes", "without-spare", "no", "cannot-tell"]

@@ -243,7 +243,7 @@ def _marginal_causes(graph: Graph, flapping_parts: Sequence[Flapping]) -> Iterat
 def _unsteady_connections(graph: Graph, with_normal_path: ConnectionSet) -> ConnectionSet:
     """Return the connections of reporting nodes on which every path that passes its check is marginal.
 
-    Nodes of earlier releases list unsteady connections themselves, in `graph.unsteady`. These count too.
+    Nodes can also list unsteady connections themselves, in `graph.unsteady`. These count too.
     """
     with_marginal_path = union(group.marginal for group in graph.luns)
     only_marginal = with_marginal_path & ~with_normal_path & ~graph.down

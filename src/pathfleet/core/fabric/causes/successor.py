@@ -172,8 +172,7 @@ def _wider_cause(former: CauseId, connections: ConnectionSet, causes: Iterable[C
 def _failure_including(connections: ConnectionSet, causes: Iterable[Cause]) -> str | None:
     """Return the cause that has all these failed connections, unless it is unsteady or hangs.
 
-    A hang is excluded for upgrades: release 0.4 has reported it as "LUN not served", and naming the hang as the
-    successor of that cause would send a second alert.
+    A hang is another fault than the failure of its connections, so it continues no earlier cause.
     """
     for cause in causes:
         if not connections & ~cause.through and cause.state != "unsteady" and not cause.hangs:

@@ -27,7 +27,6 @@ def title(cause: Cause, graph: Graph, names: Names, *, is_mapped: bool = False) 
     text = _special_title(cause, graph, names, is_mapped=is_mapped)
     if text is None:
         subject = _subject(cause, graph, names)
-        # releases up to 0.4 look for the last two words
         text = f"{subject}: link is down" if _has_no_link(cause, graph) else f"{subject} is down"
     if cause.access:
         text += f" ({_access_states(cause)})"

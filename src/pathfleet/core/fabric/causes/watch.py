@@ -44,8 +44,6 @@ class Seen(Struct, frozen=True):
     since: Mapping[str, float | None] = {}
     #: The start time of each failure by the id of its connection. Where only a LUN fails, a tab and its WWID follow.
     failing: Mapping[str, float] = {}
-    #: When the failures or the causes changed last, or the watch began.
-    changed_at: float = 0.0
     #: For each LUN that fails alone, the ids of the connections over which it worked meanwhile.
     worked: Mapping[str, frozenset[str]] = {}
     #: Those of these connections that are down now.
@@ -95,7 +93,6 @@ def follow(before: Seen | None, graph: Graph, now: float, others: Iterable[str] 
         causes=tuple(causes),
         since=since,
         failing=failing,
-        changed_at=before.changed_at if _is_unchanged(before, causes, failing) else now,
         worked=serving.worked,
         served=serving.served,
         settling=follow_settling(before.settling, causes, since, graph, now),
@@ -106,12 +103,6 @@ def follow(before: Seen | None, graph: Graph, now: float, others: Iterable[str] 
 def _known_time(start: float | None) -> float | None:
     """Return a start time, or None if it lies before the watch."""
     return None if start == _BEFORE_WATCH else start
-
-
-def _is_unchanged(before: Seen, causes: Iterable[Cause], failing: Mapping[str, float]) -> bool:
-    """Return whether the previous update had the same causes and the same failures."""
-    has_same_causes = {cause.id for cause in causes} == {cause.id for cause in before.causes}
-    return has_same_causes and failing.keys() == before.failing.keys()
 
 
 def _worst_first(cause: Cause) -> tuple[bool, int, str]:

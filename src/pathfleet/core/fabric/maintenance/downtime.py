@@ -298,7 +298,7 @@ def outages_since_start(window: Window, graph: Graph, connections: ConnectionSet
     Earlier outages are recognized by their end times in `window.past`. If that is full, all older ones are past too.
     """
     outages = [outage for outage in graph.outages if outage.over & connections]
-    if window.past is None:  # release 0.3 stores no earlier outages
+    if window.past is None:  # the earlier outages were not recorded
         return [outage for outage in outages if outage.end >= window.start]
     past_ends = frozenset(window.past)
     is_truncated = len(past_ends) >= _PAST_KEPT

@@ -131,10 +131,6 @@ class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
         texts = [missing.text for missing in self.missing[:MISSING_NAMED]]
         return "; ".join([self.summary, *texts]) + and_more(len(self.missing) - MISSING_NAMED, "; ")
 
-    def is_steady(self, now: float, seconds: int = STEADY_SECONDS) -> bool:
-        """Return whether all paths have been back for this time."""
-        return self.steady_since is not None and max(now - self.steady_since, 0) >= seconds
-
 
 class Planned(Struct, frozen=True):
     """The open `windows`. The active ones explain the state of `cells`, and the silence of `nodes`.

@@ -149,7 +149,7 @@ class Graph(Struct, frozen=True, dict=True):
     #: Each disk with its connection.
     disks: tuple[tuple[UsedDisk, ConnectionSet], ...] = ()
     gaps: tuple[Gap, ...] = ()
-    #: The oldest first. By node, the time in which it missed none; nodes of earlier releases report none.
+    #: The oldest first. By node, the time in which it missed none.
     outages: tuple[Outage, ...] = ()
     watched: Mapping[str, tuple[float, float]] = {}
     #: Other names of arrays, and the notes that keep all ids as they are.

@@ -1,4 +1,4 @@
-"""The ids of parts and of causes as values. Stored and released fields hold their text, which `str` returns."""
+"""The ids of parts and of causes as values. Fields of the store and of JSON hold their text, which `str` returns."""
 
 from __future__ import annotations
 

@@ -52,7 +52,7 @@ def watched_spans(testimonies: Iterable[Testimony]) -> dict[str, tuple[float, fl
     for testimony in testimonies:
         report = testimony.report
         watched_since = report.watched
-        if watched_since is not None:  # earlier releases report no outages
+        if watched_since is not None:  # otherwise it reports no outages
             end = math.inf if testimony.current else report.time
             spans[testimony.node] = watched_since, end
     return spans

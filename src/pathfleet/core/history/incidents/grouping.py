@@ -1,4 +1,4 @@
-"""Decide which faults of the history are one incident. For its released name, the type of a fault is `Outage`."""
+"""Decide which faults of the history are one incident. As in the API, the type of a fault is `Outage`."""
 
 from __future__ import annotations
 

@@ -1,7 +1,6 @@
 """The last known users of LUNs on nodes that do not respond.
 
-The store keeps the values of a silent node. Those of a forgotten node go, so its users are copied to `FILE`. That is a
-file of its own, because release 0.4 drops unknown fields when it writes the list of forgotten nodes.
+The store keeps the values of a silent node. Those of a forgotten node go, so its users are copied to `FILE`.
 """
 
 from __future__ import annotations

@@ -200,7 +200,7 @@ def _disappeared(column: Column) -> set[str]:
         if was_read and not column.proxmox_reports:
             gone.update(source.had)
         else:
-            # without multipathd, `had` has all maps; release 0.2 tells the lost ones only by their age
+            # without multipathd, `had` has all maps; the lost ones are those that were last read earlier
             last_read = max((map_.since or 0 for map_ in source.had.values()), default=0)
             gone.update(wwid for wwid, map_ in source.had.items() if map_.since and map_.since < last_read)
     return {wwid for wwid in gone if wwid not in column.maps}
