@@ -104,7 +104,6 @@ class _Captured(View):
         self._times = times
         self._partial = {node for node, capture in captures.items() if capture.doubts is not None}
         self.fabric = Fabric(has_agents=False, further_causes=further)
-        self.fabric.parts_command = "pathfleet audit --parts"
         self._reasons = {node: each.trouble for node, each in captures.items()}
         self.captures, self.online, self.source = captures, dict.fromkeys(values, True), Source(is_complete=False)
         self.take_files({}, _NOW)

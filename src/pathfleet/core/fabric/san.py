@@ -1,6 +1,6 @@
 """The SAN from the reports of all nodes: its parts, causes of failures, and the impact of maintenance.
 
-`Fabric` takes input, follows time and keeps results. Its state is a frozen `Snapshot`, and `_answers` has the logic.
+`Fabric` takes input, follows time and keeps results. Its state is a frozen `Snapshot`, and `answers` has the logic.
 """
 
 from __future__ import annotations
@@ -16,19 +16,17 @@ from pathfleet.core.fabric import windows
 from pathfleet.core.fabric.answers import cause_list, components, guest_moves, lookup, part_list, verdict, window_list
 from pathfleet.core.fabric.answers.components import FabricDocument
 from pathfleet.core.fabric.answers.lun_paths import LunPath, paths_of
-from pathfleet.core.fabric.causes.successor import successor
 from pathfleet.core.fabric.causes.watch import Seen
 from pathfleet.core.fabric.impact.answer import Answer, Impact
-from pathfleet.core.fabric.impact.residents import runs_guests
 from pathfleet.core.fabric.maintenance.maintenance import Maintenance
 from pathfleet.core.fabric.maintenance.stopwatch import Stopwatch
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow, Planned
 from pathfleet.core.fabric.model.building import build
-from pathfleet.core.fabric.model.graph import Connection, Graph, Part, Weakness
-from pathfleet.core.fabric.model.host import Host, silence, without_agent
+from pathfleet.core.fabric.model.graph import Connection, Graph, Part, Weakness, members, union
+from pathfleet.core.fabric.model.host import Host
 from pathfleet.core.fabric.model.ids import CauseId
 from pathfleet.core.fabric.model.last_faults import last_faults
-from pathfleet.core.fabric.model.naming import Names, part_name, ports_of, short_port_name
+from pathfleet.core.fabric.model.naming import Names, device_of, part_name, ports_of, short_port_name
 from pathfleet.core.fabric.model.redundancy import WeaknessFinder
 from pathfleet.core.fabric.state import following
 from pathfleet.core.fabric.state.nodes import Nodes
@@ -39,7 +37,8 @@ from pathfleet.core.report import notes
 from pathfleet.core.report.cause_users import Blocking, Destinations
 from pathfleet.core.report.notes import NO_NOTES, Notes
 from pathfleet.core.storage.storagecfg import Storages
-from pathfleet.errors import Malformed
+from pathfleet.core.text.words import listed
+from pathfleet.errors import Malformed, NotFound
 
 if TYPE_CHECKING:
     from pathfleet.core.matrix.column import Column
@@ -67,9 +66,6 @@ class Fabric:
     Without `has_agents`, remedies name no command that needs an agent. `further_causes` are listed with those that
     the reports show. A `copy` can follow in another thread while the original is read.
     """
-
-    #: The command that lists all parts.
-    parts_command = "pathfleet impact"
 
     def __init__(self, *, has_agents: bool = True, further_causes: Iterable[CauseEntry] = ()) -> None:
         #: The time of the causes until the next `follow`, if newer reports may be waiting for it.
@@ -102,6 +98,7 @@ class Fabric:
             graph=empty,
             maintenance=Maintenance((), empty, 0),
             has_agents=has_agents,
+            parts_command="pathfleet impact" if has_agents else "pathfleet audit --parts",
             further_causes=tuple(further_causes),
         )
         #: What the graph was built from, None before the first `follow`.
@@ -243,18 +240,6 @@ class Fabric:
         """The nodes of whose connections nothing is known now."""
         return self._followed.nodes.unknown
 
-    def why_unknown(self, nodes: Iterable[str]) -> list[str]:
-        """Return the reasons why nothing is known now of the LUNs of these nodes."""
-        known = self._followed.nodes
-        agentless, silent = [], {}
-        for node in nodes:
-            if node in known.hosts and known.hosts[node].lacks_agent:
-                agentless.append(node)
-            else:
-                silent[node] = known.broken_daemon(node)
-        reasons = silence(silent)
-        return [*reasons, f"{without_agent(agentless)}; install it"] if agentless else reasons
-
     def host(self, node: str) -> Host:
         """Return a node as it last reported."""
         return self._followed.nodes.hosts[node]
@@ -274,7 +259,7 @@ class Fabric:
     @property
     def names(self) -> Names:
         """The names of LUNs and arrays."""
-        return self._snapshot.names(self.own_names, self.blocking)
+        return self._snapshot.names
 
     @property
     def own_names(self) -> Mapping[str, str]:
@@ -286,7 +271,7 @@ class Fabric:
 
         A title from outputs, such as `switch 1 of fabric A`, works too, but not `for_change`.
         """
-        return part_list.named(self._snapshot, self, name, for_change=for_change)
+        return part_list.named(self._snapshot, name, for_change=for_change)
 
     def listing(self, *, for_people: bool = False, with_labels: bool = False) -> list[tuple[str, ...]]:
         """Return the rows of the table of all parts. States `for_people` can differ from the words of the API."""
@@ -302,11 +287,24 @@ class Fabric:
 
     def array_name(self, wwid: str) -> str | None:
         """Return the name of the array or arrays of a LUN, None if its paths are unknown."""
-        return part_list.array_name(self._snapshot, self, wwid)
+        arrays = set[str]()
+        for paths in self.paths(wwid).values():
+            arrays.update(self._graph.array_of[path.target] for path in paths)
+        return listed(map(self.names.array, sorted(arrays))) or None
 
     def lun_arrays(self) -> dict[str, tuple[str, str]]:
-        """Return the id and the name of the array of each LUN whose paths are known."""
-        return part_list.lun_arrays(self._snapshot, self)
+        """Return by WWID the id and the name of the array to which any node has or had a path."""
+        graph = self._graph
+        luns_by_array = dict[str, set[tuple[str, ...]]]()
+        for group in (*graph.luns, *graph.last_luns):
+            if group.paths:
+                array = graph.array_of[graph.first_of(group.paths).target]
+                luns_by_array.setdefault(array, set()).add(group.luns)
+        names = self.names
+        arrays: dict[str, tuple[str, str]] = {}
+        for array, groups in luns_by_array.items():
+            arrays |= dict.fromkeys(set[str]().union(*groups), (f"array:{array}", names.array(array)))
+        return arrays
 
     def is_replaced(self, part: Part) -> bool:
         """Return whether newer paths have replaced all those that a part has lost."""
@@ -314,7 +312,8 @@ class Fabric:
 
     def connections(self, parts: Iterable[Part]) -> list[Connection]:
         """Return the connections through any of these parts."""
-        return part_list.connections(self._snapshot, parts)
+        through_any = union(part.through for part in parts)
+        return [self._graph.connections[number] for number in members(through_any)]
 
     def with_device(self, device: str) -> list[Part]:
         """Return the HBA ports or NICs of all nodes that the kernel calls so, such as `host2` or `ens1`."""
@@ -326,15 +325,22 @@ class Fabric:
 
     def luns_through(self, part: Part) -> dict[str, set[str]]:
         """Return by node the LUNs that have or had a path through a part."""
-        return part_list.luns_through(self._snapshot, part)
+        luns = dict[str, set[str]]()
+        for group in (*self._graph.luns, *self._graph.last_luns):
+            if group.paths & part.through:
+                luns.setdefault(group.node, set()).update(group.luns)
+        return luns
 
     def short_port_name(self, port_id: str) -> str:
         """Return the name of a port within its node or array, such as `host2`."""
         return short_port_name(port_id, self._graph, self.names)
 
     def port_device(self, part_id: str) -> str | None:
-        """Return the SCSI host or the network interfaces of an initiator port, None for other parts."""
-        return part_list.port_device(self._snapshot, part_id)
+        """Return the SCSI host or the network interfaces of an initiator port, such as `host2` or `ens1+ens2`."""
+        part = self._graph.parts.get(part_id)
+        if part is None or part.kind != "host-port":
+            return None
+        return device_of(self._graph.initiators[part.of or "", part.name])
 
     def ports(self, part: Part) -> list[str]:
         """Return the ports of a controller or at a switch, with their names."""
@@ -372,7 +378,11 @@ class Fabric:
         san = self._snapshot
         # time stands still while newer reports cannot arrive, so that no cause is called final without them
         now = san.store_lost_at or self.pinned_at or now
-        self._causes = self._causes.renewed(cause_list.cache_key(san, now), lambda: cause_list.causes(san, self, now))
+        # the progress of windows is costly, and matters only for failures in the SAN
+        self._causes = self._causes.renewed(
+            cause_list.cache_key(san, now),
+            lambda: cause_list.causes(san, self.planned.windows if san.seen.causes else (), now),
+        )
         return self._causes.result
 
     def appeared(self, cause: str) -> int | None:
@@ -387,11 +397,11 @@ class Fabric:
 
     def successor(self, former: str) -> str | None:
         """Return the id of the cause in which a former one goes on, None if it has ended."""
-        return successor(former, self._seen.causes, self._graph, self._snapshot.failed_connections.get(former, ()))
+        return cause_list.successor_of(self._followed, former)
 
     def unresolved(self, former: str) -> str | None:
         """Return `closed` or `no-longer-expected` for the id of a former cause, None if it is known to be repaired."""
-        return cause_list.ending_without_repair(self._snapshot, self, former)
+        return cause_list.ending_without_repair(self._snapshot, former)
 
     def is_unmeasured(self, former: str) -> bool:
         """Return whether a former cause is a slow part that has not been measured to be as fast as its siblings."""
@@ -408,15 +418,16 @@ class Fabric:
 
     def effect(self, components: Iterable[str], *, partner_online: bool = False) -> Impact:
         """Return the `impact` without its summary, for a caller that adds to it. Raises NotFound."""
-        return verdict.effect(self._snapshot, self, components, partner_online=partner_online)
+        return verdict.effect(self._snapshot, components, partner_online=partner_online)
 
     def summed_up(self, found: Impact) -> Impact:
         """Return an `effect` with its summary."""
-        return verdict.summed_up(self._snapshot, self, found)
+        causes = self.causes(self._followed.followed_at).causes if found.repair_first else ()
+        return verdict.summed_up(self._snapshot, found, causes, self.planned.windows)
 
     def document(self, *, with_answers: bool = False) -> FabricDocument:
         """Return all parts with their states, and on request whether each can be taken out alone."""
-        return verdict.document(self._snapshot, self, with_answers=with_answers)
+        return verdict.document(self._snapshot, with_answers=with_answers)
 
     # Maintenance windows
 
@@ -425,7 +436,7 @@ class Fabric:
         """The open maintenance windows with their progress."""
         san = self._snapshot
         inputs = (san.maintenance, self.unknown, san.nodes.hosts, san.labels)
-        self._planned = self._planned.renewed(inputs, lambda: window_list.planned(san, self))
+        self._planned = self._planned.renewed(inputs, lambda: window_list.planned(san))
         return self._planned.result
 
     @property
@@ -440,15 +451,21 @@ class Fabric:
 
     def window_warnings(self, *wanted: Answer) -> Iterator[tuple[int, str]]:
         """Yield the number and a warning for each open window whose `impact` now has one of the `wanted` answers."""
-        return window_list.window_warnings(self, wanted)
+        for window in self.planned.windows:
+            try:
+                effect = self.effect(window.components, partner_online=True)  # its start has settled that
+            except NotFound:  # a replaced part has another id
+                continue
+            if effect.answer in wanted:
+                yield window.id, f"Is the work on {window.subject} safe now? {self.summed_up(effect).summary}"
 
     def all_windows(self) -> list[MaintenanceWindow]:
         """Return the open maintenance windows, then the ended ones from the latest on. Raises Malformed."""
-        return window_list.all_windows(self._snapshot, self)
+        return window_list.all_windows(self._snapshot, self.planned.windows)
 
     def completed(self, window: Window) -> Window:
         """Fill in a window before it starts: its parts in words, and the paths that must return."""
-        return window_list.completed(self._snapshot, self, window)
+        return window_list.completed(self._snapshot, window)
 
     def as_if_open(self, components: Iterable[str], seconds: int, now: int) -> MaintenanceWindow:
         """Return the progress that a new window for these parts would have. Raises NotFound."""
@@ -458,7 +475,7 @@ class Fabric:
 
     def outlook(self, components: Iterable[str], seconds: int, now: int) -> tuple[tuple[str, ...], tuple[str, ...]]:
         """Return the ports that a window for these parts covers, and the warnings before its start."""
-        return window_list.ports_and_warnings(self._snapshot, self, self.as_if_open(components, seconds, now))
+        return window_list.ports_and_warnings(self._snapshot, self.as_if_open(components, seconds, now))
 
     def quiet_seconds(self, found: MaintenanceWindow, now: float, ticks: float) -> float:
         """Return for how many seconds all paths of the open window `found` have been back, -1 while any is missing.
@@ -473,15 +490,11 @@ class Fabric:
 
     def guests(self, components: Iterable[str]) -> tuple[str, ...]:
         """Return warnings about the guests that run or may run on the nodes among these parts, which are ids."""
-        return tuple(guest_moves.guest_warnings(self._snapshot, components))
-
-    def has_guests(self, components: Iterable[str]) -> bool:
-        """Return whether guests are known to run on a node among these parts, which are ids."""
-        return any(runs_guests(host) for host in self._followed.nodes.among(components))
+        return guest_moves.guest_warnings(self._snapshot, components)
 
     def use_without_maps(self, components: Iterable[str]) -> tuple[str, ...]:
         """Return warnings about what may use LUNs without a map on the nodes among these parts, which are ids."""
-        return tuple(guest_moves.use_without_maps(self._snapshot, self, components))
+        return tuple(guest_moves.use_without_maps(self._snapshot, components))
 
     def destinations(
         self, nodes: Iterable[str], without: Sequence[Part] = (), *, only: Collection[str] = ()
@@ -490,7 +503,7 @@ class Fabric:
 
         `only` has the names of the guests, unless all are wanted.
         """
-        return guest_moves.destinations(self._snapshot, self, nodes, without, only)
+        return guest_moves.destinations(self._snapshot, nodes, without, only)
 
     @property
     def is_partial(self) -> bool:

@@ -34,8 +34,6 @@ def test_only_work_on_their_node_moves_guests():
     assert "Migration targets for VM 1 and VM 2: n2." in fabric.impact(["node:n1"]).cautions
     assert not fabric.impact([PORT_A]).destinations
     assert fabric.guests(["node:n1", "node:n2", "node:n9"]) == ("VM 1 and VM 2 still run on n1",)
-    assert fabric.has_guests(["node:n1", "node:n2"])
-    assert not fabric.has_guests(["node:n2", PORT_A])
 
 
 @pytest.mark.parametrize(

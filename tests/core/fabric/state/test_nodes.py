@@ -37,8 +37,7 @@ def after(*moments):
 )
 def test_a_node_is_known_only_with_current_connections_and_maps(moment, is_current, is_known):
     nodes = after(moment)
-    assert (nodes.testimonies["n1"].current, nodes.tells("n1")) == (is_current, is_known)
-    assert not nodes.tells("n9")
+    assert (nodes.testimonies["n1"].current, "n1" not in nodes.unknown) == (is_current, is_known)
 
 
 @pytest.mark.parametrize(

@@ -1,18 +1,14 @@
-"""The state of a `Fabric`: what an update keeps, what a copy shares, and what callers can set or override."""
+"""The state of a `Fabric`: what an update keeps, what a copy shares, and what callers can set."""
 
 import weakref
 from copy import copy
 
 import pytest
-from msgspec.structs import replace
 
-from pathfleet.core.fabric.causes.successor import CLOSED
-from pathfleet.core.fabric.maintenance.window_status import Planned
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.state.nodes import Nodes
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.wire.wire import STALE
-from pathfleet.errors import NotFound
 from tests.core.fabric.published import HOSTS, NOW, PORT, SWITCH, columns, values
 
 
@@ -87,63 +83,3 @@ def test_a_set_attribute_counts_without_an_update(attribute, value):
     assert "EXAMPLE" not in repr(fabric.impact(["switch:A/1"]))
     setattr(fabric, attribute, value)
     assert "EXAMPLE" in repr(fabric.impact(["switch:A/1"]))
-
-
-def test_overridden_names_reach_causes_and_titles():
-    class Renamed(Fabric):
-        @property
-        def names(self):
-            return replace(super().names, own={"fabric:A": "Left"})
-
-    fabric = during_work(Renamed)
-    assert "Left" in fabric.causes(NOW).causes[0].title
-    assert "Left" in fabric.as_if_open(["fabric:A"], 60, NOW).subject
-
-
-def test_overridden_causes_reach_the_changes():
-    class Filtered(Fabric):
-        def causes(self, now):
-            return replace(super().causes(now), causes=())
-
-    assert Filtered().follow(columns(values([SWITCH])), NOW) == ((), ())
-    assert during_work(Filtered).impact(["fabric:B"]) != during_work().impact(["fabric:B"])
-
-
-def test_an_overridden_lookup_reaches_impact_and_windows():
-    class WithRacks(Fabric):
-        parts_command = "racks list"
-
-        def named(self, name):  # as release 0.4 had it
-            return super().named("node:pve2" if name == "rack" else name)
-
-    fabric = during_work(WithRacks)
-    assert fabric.impact(["rack"]).components == ("node:pve2",)
-    assert "pve2" in fabric.as_if_open(["rack"], 60, NOW).subject
-    with pytest.raises(NotFound, match="racks list"):
-        fabric.impact(["nothing"])
-
-
-def test_an_overridden_effect_reaches_impact_and_open_windows():
-    class Frozen(Fabric):
-        def effect(self, components, **options):
-            return replace(super().effect(components, **options), answer="no", reason="changes are frozen")
-
-    fabric = during_work(Frozen)
-    assert fabric.impact(["node:pve2"]).answer == "no"
-    assert [number for number, _ in fabric.rechecked.unsafe] == [1]
-
-
-@pytest.mark.parametrize(
-    ("member", "override", "question", "answer"),
-    [
-        ("unknown", ("pve2",), lambda fabric: fabric.causes(NOW).unknown, ("pve2",)),
-        ("unknown", ("pve2",), lambda fabric: fabric.impact(["fabric:A"]).answer, "cannot-tell"),
-        ("is_store_lost", True, lambda fabric: fabric.impact(["fabric:A"]).answer, "cannot-tell"),
-        ("planned", Planned(), lambda fabric: fabric.all_windows(), []),
-        ("own_names", {"fabric:A": "Left"}, lambda fabric: fabric.names.fabric("A"), "Left"),
-        ("successor", lambda *_: "fabric:B", lambda fabric: fabric.unresolved("switch:B/2"), CLOSED),
-    ],
-)
-def test_an_override_reaches_the_answers_that_build_on_it(member, override, question, answer):
-    assert question(during_work()) != answer
-    assert question(during_work(type("Custom", (Fabric,), {member: override}))) == answer

@@ -1,7 +1,4 @@
-"""List the current causes with their texts, and determine how former ones have ended.
-
-`san` has the facts, and `fabric` answers further questions about them.
-"""
+"""List the current causes with their texts, and determine how former ones have ended."""
 
 from __future__ import annotations
 
@@ -9,25 +6,25 @@ from collections.abc import Iterable, Iterator
 
 from pathfleet.core.fabric.answers import guest_moves
 from pathfleet.core.fabric.answers.cause_reasons import with_reason
-from pathfleet.core.fabric.answers.questions import Questions
 from pathfleet.core.fabric.causes import entries, successor
 from pathfleet.core.fabric.causes.background import with_backgrounds
 from pathfleet.core.fabric.causes.on_demand import with_demand
 from pathfleet.core.fabric.causes.successor import CLOSED, GIVEN_UP
 from pathfleet.core.fabric.causes.troubles import StoreTrouble, of_node, of_store
+from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric.model.ids import CauseId, Mode, PartId
 from pathfleet.core.fabric.state.snapshot import Snapshot
 from pathfleet.core.matrix.causes import CauseEntry, CausesDocument
 from pathfleet.core.wire.wire import SEVERITIES
 
 
-def causes(san: Snapshot, fabric: Questions, now: float) -> CausesDocument:
+def causes(san: Snapshot, open_windows: Iterable[MaintenanceWindow], now: float) -> CausesDocument:
     """Return the current causes, the worst first."""
-    observed = [*_failures_in_san(san, fabric, now), *_failures_of_reporting(san)]
-    further = [with_reason(entry, None, san, fabric.names, now) for entry in san.further_causes]
-    all_entries = with_backgrounds([*_marked_as_planned(san, fabric, observed), *further])
+    observed = [*_failures_in_san(san, now), *_failures_of_reporting(san)]
+    further = [with_reason(entry, None, san, san.names, now) for entry in san.further_causes]
+    all_entries = with_backgrounds([*_marked_as_planned(san, open_windows, observed), *further])
     all_entries.sort(key=lambda entry: (SEVERITIES.index(entry.severity), entry.background))
-    return CausesDocument(tuple(all_entries), fabric.unknown)
+    return CausesDocument(tuple(all_entries), san.nodes.unknown)
 
 
 def cache_key(san: Snapshot, now: float) -> object:
@@ -47,14 +44,14 @@ def cache_key(san: Snapshot, now: float) -> object:
     return failure_inputs, text_inputs, guest_move_inputs
 
 
-def _failures_in_san(san: Snapshot, fabric: Questions, now: float) -> list[CauseEntry]:
+def _failures_in_san(san: Snapshot, now: float) -> list[CauseEntry]:
     """Return an entry with title, effect and remedy for each part or LUN that fails."""
-    names = fabric.names
+    names = san.names
     causes_by_id = {cause.id: cause for cause in san.seen.causes}
     by_state = entries.entries(san.seen, san.graph, names, now)
     basic_entries = [with_reason(entry, causes_by_id[entry.id], san, names, now) for entry in by_state]
     # If guests have lost all paths, the remedy also names the nodes to which they can move.
-    entries_with_moves = guest_moves.with_moves_in_remedies(san, fabric, basic_entries)
+    entries_with_moves = guest_moves.with_moves_in_remedies(san, basic_entries)
     # Some arrays get their LUNs attached on demand. There, even an unused port without link becomes a warning.
     return [with_demand(entry, causes_by_id[entry.id], san.graph) for entry in entries_with_moves]
 
@@ -69,15 +66,15 @@ def _failures_of_reporting(san: Snapshot) -> Iterator[CauseEntry]:
             yield of_node(trouble, since)
 
 
-def _marked_as_planned(san: Snapshot, fabric: Questions, observed: Iterable[CauseEntry]) -> list[CauseEntry]:
+def _marked_as_planned(
+    san: Snapshot, open_windows: Iterable[MaintenanceWindow], observed: Iterable[CauseEntry]
+) -> list[CauseEntry]:
     """Return these entries, with a mark on those that a maintenance window explains.
 
     A window does not explain the silence of a node whose guests may have no path.
     """
     causes_by_id = {cause.id: cause for cause in san.seen.causes}
     cut_off_nodes = san.silent_in_maintenance().cut_off()
-    # the progress of windows is costly, and matters only for failures in the SAN
-    open_windows = fabric.planned.windows if causes_by_id else ()
     parts_that_went_down = set[str]()
     for window in open_windows:
         parts_that_went_down |= set(window.components) - set(window.never_down)
@@ -87,7 +84,12 @@ def _marked_as_planned(san: Snapshot, fabric: Questions, observed: Iterable[Caus
     ]
 
 
-def ending_without_repair(san: Snapshot, fabric: Questions, former_id: str) -> str | None:
+def successor_of(san: Snapshot, former_id: str) -> str | None:
+    """Return the id of the cause in which a former one goes on, None if it has ended."""
+    return successor.successor(former_id, san.seen.causes, san.graph, san.failed_connections.get(former_id, ()))
+
+
+def ending_without_repair(san: Snapshot, former_id: str) -> str | None:
     """Return how a former cause has ended, None if it is known to be repaired.
 
     GIVEN_UP: what failed is no longer expected. CLOSED: it goes on as another cause, or its repair is not proven.
@@ -97,21 +99,21 @@ def ending_without_repair(san: Snapshot, fabric: Questions, former_id: str) -> s
         return None
     if subject.kind in ("report", "daemon"):  # a node or its multipathd was silent
         return _ending_of_silence(san, subject.name)
-    if fabric.successor(former_id):  # the failure goes on as another cause
+    if successor_of(san, former_id):  # the failure goes on as another cause
         return CLOSED
-    if fabric.is_unmeasured(former_id):  # a slow part may only have become idle
+    if is_unmeasured(san, CauseId.parse(former_id)):  # a slow part may only have become idle
         return CLOSED
-    return _ending_of_san_failure(san, fabric, former_id)
+    return _ending_of_san_failure(san, former_id)
 
 
-def _ending_of_san_failure(san: Snapshot, fabric: Questions, former_id: str) -> str | None:
+def _ending_of_san_failure(san: Snapshot, former_id: str) -> str | None:
     """Return None if a part or LUN is repaired, GIVEN_UP if nodes no longer expect it, and otherwise CLOSED."""
     failed_connections = san.failed_connections.get(former_id, ())
     failed_ids = {connection.id for connection in failed_connections}
     ending = successor.unresolved(former_id, failed_ids, san.graph)
     if ending is None:  # repaired
         return None
-    silent_nodes = {connection.node for connection in failed_connections}.intersection(fabric.unknown)
+    silent_nodes = {connection.node for connection in failed_connections}.intersection(san.nodes.unknown)
     if silent_nodes:  # they may still expect the connections
         return CLOSED
     return ending

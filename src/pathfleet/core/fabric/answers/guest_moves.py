@@ -1,6 +1,5 @@
 """Report what must leave a node before work on it, and on which other nodes its guests have paths.
 
-`san` has the facts, and `fabric` answers further questions about them.
 `core.use.guests` is imported late, because an agent does not need it while all LUNs work.
 """
 
@@ -12,7 +11,6 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.answers.components import NodeUse
-from pathfleet.core.fabric.answers.questions import Questions, store_failure
 from pathfleet.core.fabric.impact.answer import Impact
 from pathfleet.core.fabric.impact.residents import guests_on, last_users, runs_guests
 from pathfleet.core.fabric.model.graph import Part, union
@@ -27,11 +25,9 @@ from pathfleet.core.report.users import GUEST
 _MOST_COMPARISONS: Final = 2048
 
 
-def guest_warnings(san: Snapshot, part_ids: Iterable[str]) -> Iterator[str]:
-    """Yield a warning for each node among these parts on which guests run or may run."""
-    for host in san.nodes.among(part_ids):
-        if warning := guests_on(host):
-            yield warning
+def guest_warnings(san: Snapshot, part_ids: Iterable[str]) -> tuple[str, ...]:
+    """Return a warning for each node among these parts on which guests run or may run."""
+    return tuple(filter(None, map(guests_on, san.nodes.among(part_ids))))
 
 
 def node_use(host: Host) -> NodeUse:
@@ -42,7 +38,7 @@ def node_use(host: Host) -> NodeUse:
     return NodeUse(guests if is_known else None, mounts=len(users) - guests)
 
 
-def use_without_maps(san: Snapshot, fabric: Questions, part_ids: Iterable[str]) -> Iterator[str]:
+def use_without_maps(san: Snapshot, part_ids: Iterable[str]) -> Iterator[str]:
     """Yield warnings about what uses or may use LUNs without a map, on the nodes among these parts."""
     for host in san.nodes.among(part_ids):
         disks_without_map = host.bare
@@ -50,7 +46,7 @@ def use_without_maps(san: Snapshot, fabric: Questions, part_ids: Iterable[str]) 
             if disk.users:
                 yield f"{disk_use(UsedDisk(host.node, disk.device, disk.users))}, without a map"
         if wwids := _luns_without_reported_paths(san, host.node):
-            yield f"cannot list all that uses {fabric.names.luns(wwids)} on {host.node}: no paths are reported"
+            yield f"cannot list all that uses {san.names.luns(wwids)} on {host.node}: no paths are reported"
 
 
 def _luns_without_reported_paths(san: Snapshot, node: str) -> list[str]:
@@ -64,7 +60,7 @@ def _luns_without_reported_paths(san: Snapshot, node: str) -> list[str]:
 
 
 def destinations(
-    san: Snapshot, fabric: Questions, nodes: Iterable[str], taken_out: Sequence[Part], guest_names: Collection[str]
+    san: Snapshot, nodes: Iterable[str], taken_out: Sequence[Part], guest_names: Collection[str]
 ) -> tuple[Destinations, ...]:
     """Return for each guest of these nodes on which other nodes it has paths, once some parts are `taken_out`.
 
@@ -80,43 +76,43 @@ def destinations(
     if guest_names:
         guests = [guest for guest in guests if guest.name in guest_names]
 
-    untrusted_nodes = _untrusted_nodes(san, fabric)
+    untrusted_nodes = _untrusted_nodes(san)
     slow_or_flapping = union(cause.through for cause in san.seen.causes if cause.state == "unsteady")
     evidence = placement.Evidence(san.nodes.columns, san.graph, san.expectations, untrusted_nodes, slow_or_flapping)
     return placement.destinations(guests, evidence, taken_out)
 
 
-def _untrusted_nodes(san: Snapshot, fabric: Questions) -> set[str]:
+def _untrusted_nodes(san: Snapshot) -> set[str]:
     """Return the nodes whose reports cannot justify a move: the forgotten ones, and all while the store fails."""
     nodes = set(san.forgotten)
-    if store_failure(san, fabric):
+    if san.store_failure:
         nodes.update(san.nodes.columns)
     return nodes
 
 
-def with_destinations(fabric: Questions, effect: Impact, parts: Sequence[Part]) -> Impact:
+def with_destinations(san: Snapshot, effect: Impact, parts: Sequence[Part]) -> Impact:
     """Return the effect of taking out parts, with destinations for the guests of the nodes among them."""
     nodes = [part.name for part in parts if part.kind == "node"]
     if not nodes:
         return effect
     from pathfleet.core.fabric.answers.destinations import sentences  # noqa: PLC0415
 
-    moves = fabric.destinations(nodes, parts)
+    moves = destinations(san, nodes, parts, guest_names=())
     texts = tuple(sentences(moves))
     return replace(
         effect, destinations=moves[:LISTED], affected=effect.affected + texts, cautions=effect.cautions + texts
     )
 
 
-def with_moves_in_remedies(san: Snapshot, fabric: Questions, causes: list[CauseEntry]) -> list[CauseEntry]:
+def with_moves_in_remedies(san: Snapshot, causes: list[CauseEntry]) -> list[CauseEntry]:
     """Return causes whose remedies name other nodes for guests without paths, unless that would take too long."""
     outages = [cause for cause in causes if any(user.effect == "no-path" for user in cause.users)]
     if len(outages) * len(san.nodes.columns) > _MOST_COMPARISONS:
         return causes
-    return [_with_moves_in_remedy(fabric, cause) for cause in causes]
+    return [_with_moves_in_remedy(san, cause) for cause in causes]
 
 
-def _with_moves_in_remedy(fabric: Questions, cause: CauseEntry) -> CauseEntry:
+def _with_moves_in_remedy(san: Snapshot, cause: CauseEntry) -> CauseEntry:
     """Return a cause whose remedy names other nodes, if the guests of exactly one node have lost all paths."""
     cut_off_guests = [user for user in cause.users if user.kind == GUEST and user.effect == "no-path"]
     nodes = {guest.node for guest in cut_off_guests}
@@ -124,5 +120,5 @@ def _with_moves_in_remedy(fabric: Questions, cause: CauseEntry) -> CauseEntry:
         return cause
     from pathfleet.core.fabric.answers.destinations import remedy  # noqa: PLC0415
 
-    moves = fabric.destinations(nodes, only={guest.name for guest in cut_off_guests})
+    moves = destinations(san, nodes, taken_out=(), guest_names={guest.name for guest in cut_off_guests})
     return replace(cause, remedy=" ".join((cause.remedy, *remedy(moves))))

@@ -1,7 +1,4 @@
-"""Decide whether parts may be taken out: in full for some parts, and in one word for each part of the SAN.
-
-`san` has the facts, and `fabric` answers further questions about them.
-"""
+"""Decide whether parts may be taken out: in full for some parts, and in one word for each part of the SAN."""
 
 from __future__ import annotations
 
@@ -12,15 +9,17 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.answers import components, guest_moves
 from pathfleet.core.fabric.answers.components import FabricDocument, NodeUse, PartVerdict
 from pathfleet.core.fabric.answers.idle_luns import with_idle_luns
-from pathfleet.core.fabric.answers.questions import Questions, parts_named, store_failure
+from pathfleet.core.fabric.answers.part_list import parts_named
 from pathfleet.core.fabric.impact.answer import Answer, Impact
 from pathfleet.core.fabric.impact.impact import answers, impact, with_users
 from pathfleet.core.fabric.impact.partners import Partners
 from pathfleet.core.fabric.impact.past_outages import PastOutages
 from pathfleet.core.fabric.impact.reboot import with_reboots
+from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric.model import ids
 from pathfleet.core.fabric.model.graph import Part
 from pathfleet.core.fabric.state.snapshot import Snapshot
+from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
 
@@ -36,12 +35,12 @@ def decide(by_paths: Answer, *, was_needed: bool, has_doubt: bool) -> Answer:
     return "cannot-tell" if has_doubt else by_paths
 
 
-def document(san: Snapshot, fabric: Questions, *, with_answers: bool) -> FabricDocument:
+def document(san: Snapshot, *, with_answers: bool) -> FabricDocument:
     """Return all parts with their states, and on request whether each can be taken out alone."""
-    states = components.fabric(san.graph, san.seen.causes, fabric.names, fabric.unknown)
+    states = components.fabric(san.graph, san.seen.causes, san.names, san.nodes.unknown)
     if not with_answers:
         return states
-    by_part = _answer_for_each_part(san, fabric)
+    by_part = _answer_for_each_part(san)
     node_use = {ids.node_id(host.node): guest_moves.node_use(host) for host in san.nodes.among(by_part)}
     verdicts = {part: with_use(answer, node_use.get(part)) for part, answer in by_part.items()}
     return replace(states, answers=by_part, node_use=node_use, verdicts=verdicts)
@@ -58,50 +57,50 @@ def with_use(answer: Answer, use: NodeUse | None) -> PartVerdict:
     return "stop-mounts" if use.mounts else answer
 
 
-def _answer_for_each_part(san: Snapshot, fabric: Questions) -> dict[str, Answer]:
+def _answer_for_each_part(san: Snapshot) -> dict[str, Answer]:
     """Return by id whether each part can be taken out alone. For speed, it computes no sentences or users."""
     parts = [part for part in san.graph.parts.values() if part.kind not in ("connection", "access")]
-    by_paths = answers(san.graph, parts, san.seen.causes, _nodes_in_doubt(san, fabric))
+    by_paths = answers(san.graph, parts, san.seen.causes, _nodes_in_doubt(san))
     needed_by_old_reports = san.last_known().refusals(parts)
     needed_by_silent_nodes = san.silent_in_maintenance().endangering(parts)
     partners = Partners(san.graph, san.nodes.testimonies.values())
     past_outages = PastOutages(san.graph, san.windows)
     verdicts = {}
     for part in parts:
-        has_doubt = part.id in needed_by_silent_nodes or bool(_store_doubt(san, fabric, [part]))
+        has_doubt = part.id in needed_by_silent_nodes or bool(_store_doubt(san, [part]))
         has_doubt = has_doubt or partners.unproven([part]) is not None
         was_needed = part.id in needed_by_old_reports or any(past_outages.forbidding([part]))
         verdicts[part.id] = decide(by_paths[part.id], was_needed=was_needed, has_doubt=has_doubt)
     return verdicts
 
 
-def effect(san: Snapshot, fabric: Questions, part_names: Iterable[str], *, partner_online: bool = False) -> Impact:
+def effect(san: Snapshot, part_names: Iterable[str], *, partner_online: bool = False) -> Impact:
     """Return the effect of taking out these parts together, without its summary. Raises NotFound.
 
     `partner_online`: an admin has checked on the array that the other controllers work.
     """
-    parts = list(dict.fromkeys(parts_named(fabric, part_names)))
-    names = fabric.names
-    result = _verdict(san, fabric, parts)
+    parts = list(dict.fromkeys(parts_named(san, part_names)))
+    names = san.names
+    result = _verdict(san, parts)
     result = PastOutages(san.graph, san.windows).added_to(result, parts, names)
     if not partner_online:
         result = Partners(san.graph, san.nodes.testimonies.values()).doubted(result, parts, names)
     result = with_users(result, san.nodes.last_reported_users(), names.blocking)
     result = with_idle_luns(result, san, names)
     result = with_reboots(result, san.nodes.rebooting(parts, san.graph), names)
-    result = guest_moves.with_destinations(fabric, result, parts)
-    return replace(result, limits=tuple(_limits(san, fabric, result)))
+    result = guest_moves.with_destinations(san, result, parts)
+    return replace(result, limits=tuple(_limits(san, result)))
 
 
-def _verdict(san: Snapshot, fabric: Questions, parts: Sequence[Part]) -> Impact:
+def _verdict(san: Snapshot, parts: Sequence[Part]) -> Impact:
     """Return whether these parts can be taken out together, with the reason and the losses of LUNs.
 
     The current paths give a first answer. Old reports, silent nodes in maintenance and the store can only worsen it.
     """
-    by_paths = _by_current_paths(san, fabric, parts)
+    by_paths = _by_current_paths(san, parts)
     with_old_reports = san.last_known().added_to(by_paths, parts)  # can become "no"
     with_silent_nodes = san.silent_in_maintenance().doubted(with_old_reports, parts)  # can become "cannot-tell"
-    store_doubt = _store_doubt(san, fabric, parts)
+    store_doubt = _store_doubt(san, parts)
 
     was_needed = with_old_reports.answer == "no"
     has_node_doubt = with_silent_nodes.answer == "cannot-tell"
@@ -111,41 +110,41 @@ def _verdict(san: Snapshot, fabric: Questions, parts: Sequence[Part]) -> Impact:
     if answer != "cannot-tell" or not store_doubt:
         return result
     # Both nodes and the store can be in doubt. A lost store makes nodes seem silent, so then it is the real reason.
-    if has_node_doubt and not fabric.is_store_lost:
+    if has_node_doubt and san.store_lost_at is None:
         return result
     return replace(result, reason=store_doubt)
 
 
-def _by_current_paths(san: Snapshot, fabric: Questions, parts: Sequence[Part]) -> Impact:
+def _by_current_paths(san: Snapshot, parts: Sequence[Part]) -> Impact:
     """Return the effect on the paths that nodes report now. Its reason names a multipathd that does not work."""
-    result = impact(san.graph, parts, san.seen.causes, _nodes_in_doubt(san, fabric))
+    result = impact(san.graph, parts, san.seen.causes, _nodes_in_doubt(san))
     has_broken_daemon = any(san.nodes.broken_daemon(node) for node in result.unknown)
     if result.answer == "cannot-tell" and has_broken_daemon:
-        return replace(result, reason="; ".join(fabric.why_unknown(result.unknown)))
+        return replace(result, reason="; ".join(san.nodes.why_unknown(result.unknown)))
     return result
 
 
-def _nodes_in_doubt(san: Snapshot, fabric: Questions) -> tuple[str, ...]:
+def _nodes_in_doubt(san: Snapshot) -> tuple[str, ...]:
     """Return the nodes that may depend on any shared part, because their paths are unknown."""
     forgotten_but_not_off = [node for node, is_online in san.forgotten.items() if is_online is not False]
-    return (*fabric.unknown, *forgotten_but_not_off)
+    return (*san.nodes.unknown, *forgotten_but_not_off)
 
 
-def _store_doubt(san: Snapshot, fabric: Questions, parts: Sequence[Part]) -> str | None:
+def _store_doubt(san: Snapshot, parts: Sequence[Part]) -> str | None:
     """Return the failure of the store or of its files that forbids calling these parts safe, None without one."""
-    if reason := store_failure(san, fabric):
+    if reason := san.store_failure:
         return reason
     # without the stored notes, the id of a part that belongs to no node may mean another part
     has_shared_part = any(not part.node for part in parts)
     return san.notes_trouble if has_shared_part else None
 
 
-def _limits(san: Snapshot, fabric: Questions, result: Impact) -> Iterator[str]:
+def _limits(san: Snapshot, result: Impact) -> Iterator[str]:
     """Yield a sentence for each thing that an answer leaves out.
 
     A forgotten node is one that an admin has removed from the store. Guests may still run there.
     """
-    for warning in (*_guests_of_silent_nodes(fabric, result), *san.forgotten_warnings()):
+    for warning in (*_guests_of_silent_nodes(san, result), *san.forgotten_warnings()):
         yield f"{warning}."
     removed_nodes = san.last_users.keys() - san.nodes.columns.keys()
     for node in in_order(removed_nodes):
@@ -155,31 +154,32 @@ def _limits(san: Snapshot, fabric: Questions, result: Impact) -> Iterator[str]:
         yield f"pathfleet {san.notes_trouble}"
 
 
-def _guests_of_silent_nodes(fabric: Questions, result: Impact) -> tuple[str, ...]:
+def _guests_of_silent_nodes(san: Snapshot, result: Impact) -> tuple[str, ...]:
     """Return warnings that guests may run on the silent nodes that are taken out."""
-    silent_ids = {ids.node_id(node) for node in fabric.unknown}
-    return fabric.guests(part_id for part_id in result.components if part_id in silent_ids)
+    silent_ids = {ids.node_id(node) for node in san.nodes.unknown}
+    return guest_moves.guest_warnings(san, (part_id for part_id in result.components if part_id in silent_ids))
 
 
-def summed_up(san: Snapshot, fabric: Questions, result: Impact) -> Impact:
+def summed_up(
+    san: Snapshot, result: Impact, causes: Iterable[CauseEntry], open_windows: Sequence[MaintenanceWindow]
+) -> Impact:
     """Return an `effect` with its summary. A safe one also gets the recent failures that are a reason for caution."""
     # imported late, because an idle agent needs neither
     from pathfleet.core.fabric.answers.impact_summary import Summarizer  # noqa: PLC0415
     from pathfleet.core.fabric.answers.recent_failures import recent_failures  # noqa: PLC0415
 
     if result.is_safe:
-        parts = [fabric.parts[part_id] for part_id in result.components if part_id in fabric.parts]
-        result = replace(result, recent_failures=recent_failures(san, parts, fabric.names))
-    causes = fabric.causes(san.followed_at).causes if result.repair_first else ()
+        parts = [san.graph.parts[part_id] for part_id in result.components if part_id in san.graph.parts]
+        result = replace(result, recent_failures=recent_failures(san, parts, san.names))
     return Summarizer(
         result,
         san.graph,
-        fabric.names,
+        san.names,
         last_users=san.nodes.last_reported_users(),
         causes_to_repair=[cause for cause in causes if cause.id in result.repair_first],
-        open_windows=fabric.planned.windows,
-        unknown_nodes=_nodes_in_doubt(san, fabric),
-        unknown_node_reasons=fabric.why_unknown(result.unknown),
-        store_failure=store_failure(san, fabric),
-        guest_warnings=_guests_of_silent_nodes(fabric, result),
+        open_windows=open_windows,
+        unknown_nodes=_nodes_in_doubt(san),
+        unknown_node_reasons=san.nodes.why_unknown(result.unknown),
+        store_failure=san.store_failure,
+        guest_warnings=_guests_of_silent_nodes(san, result),
     ).result()

@@ -1,17 +1,13 @@
-"""List the maintenance windows with their progress and warnings, and prepare new ones.
-
-`san` has the facts, and `fabric` answers further questions about them.
-"""
+"""List the maintenance windows with their progress and warnings, and prepare new ones."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.answers.questions import Questions, parts_named
-from pathfleet.core.fabric.impact.answer import Answer
+from pathfleet.core.fabric.answers.part_list import parts_named
 from pathfleet.core.fabric.impact.past_outages import PastOutages
 from pathfleet.core.fabric.maintenance import outages, outlook, records
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow, Planned
@@ -22,37 +18,36 @@ from pathfleet.core.fabric.state.snapshot import Snapshot
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
-from pathfleet.errors import Malformed, NotFound
+from pathfleet.errors import Malformed
 
 
-def planned(san: Snapshot, fabric: Questions) -> Planned:
+def planned(san: Snapshot) -> Planned:
     """Return the open windows with their progress, and the `nodes` that are expected to be silent.
 
     For example, a node may be silent while it reboots in a window. But its silence stays a problem if other work
     has cut all paths of a LUN that it uses, because its guests may still run.
     """
     has_outage = any(window.has_uncleared_outage for window in san.windows)
-    past_outages = PastOutages(san.graph, san.windows).all(fabric.names) if has_outage else ()
+    past_outages = PastOutages(san.graph, san.windows).all(san.names) if has_outage else ()
     if all(window.ended is not None for window in san.windows):
         return Planned(past_outages=past_outages)
-    progress = san.maintenance.planned(fabric.names, san.nodes.columns, fabric.unknown, san.nodes.hosts)
+    progress = san.maintenance.planned(san.names, san.nodes.columns, san.nodes.unknown, san.nodes.hosts)
     nodes_without_paths = san.silent_in_maintenance().cut_off()
     return replace(progress, nodes=progress.nodes - nodes_without_paths, past_outages=past_outages)
 
 
-def all_windows(san: Snapshot, fabric: Questions) -> list[MaintenanceWindow]:
+def all_windows(san: Snapshot, open_windows: Iterable[MaintenanceWindow]) -> list[MaintenanceWindow]:
     """Return the open windows, then the ended ones from the latest on. Raises Malformed."""
     if san.windows_trouble:
         raise Malformed(san.windows_trouble)
-    names = fabric.names
+    names = san.names
     ended = [
         replace(records.entry(window), outages=outages.named(window.outages, names))
         for window in reversed(san.windows)
         if window.ended is not None
     ]
     still_open = [
-        replace(window, warnings=(*window.warnings, *_unreliable_paths(san, window)))
-        for window in fabric.planned.windows
+        replace(window, warnings=(*window.warnings, *_unreliable_paths(san, window))) for window in open_windows
     ]
     windows = [*still_open, *ended]
     if warnings := san.forgotten_warnings():
@@ -85,29 +80,16 @@ def _unreliable_paths(san: Snapshot, window: MaintenanceWindow) -> tuple[str, ..
     )
 
 
-def window_warnings(fabric: Questions, alarming_answers: Collection[Answer]) -> Iterator[tuple[int, str]]:
-    """Yield the number and a warning for each open window whose work now gets an alarming answer, such as `no`."""
-    for window in fabric.planned.windows:
-        try:
-            effect = fabric.effect(window.components, partner_online=True)  # its start has settled that
-        except NotFound:  # a replaced part has another id
-            continue
-        if effect.answer in alarming_answers:
-            yield window.id, f"Is the work on {window.subject} safe now? {fabric.summed_up(effect).summary}"
-
-
-def completed(san: Snapshot, fabric: Questions, window: Window) -> Window:
+def completed(san: Snapshot, window: Window) -> Window:
     """Fill in a window before it starts: its parts in words, and the paths that must return. Raises NotFound."""
-    parts = parts_named(fabric, window.parts)
-    subject = listed(part_name(part, san.graph, fabric.names) for part in parts)
+    parts = parts_named(san, window.parts)
+    subject = listed(part_name(part, san.graph, san.names) for part in parts)
     return records.with_paths(replace(window, subject=subject), san.graph, parts, san.nodes.hosts)
 
 
-def ports_and_warnings(
-    san: Snapshot, fabric: Questions, window: MaintenanceWindow
-) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def ports_and_warnings(san: Snapshot, window: MaintenanceWindow) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the ports that a window covers, and the warnings before its start."""
-    parts = parts_named(fabric, window.components)
-    ports = outlook.ports(parts, san.graph, fabric.names)
+    parts = parts_named(san, window.components)
+    ports = outlook.ports(parts, san.graph, san.names)
     warnings = outlook.warnings(window, parts, san.graph, san.nodes.hosts)
     return ports, tuple(warnings)

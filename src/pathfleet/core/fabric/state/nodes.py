@@ -19,7 +19,7 @@ from pathfleet.core.fabric.causes.troubles import NodeTrouble, StoreTrouble
 from pathfleet.core.fabric.impact.reboot import RebootingNode
 from pathfleet.core.fabric.model import ids
 from pathfleet.core.fabric.model.graph import Graph, Part, Testimony
-from pathfleet.core.fabric.model.host import Host
+from pathfleet.core.fabric.model.host import Host, silence, without_agent
 from pathfleet.core.fabric.model.naming import UNPLACED
 from pathfleet.core.fabric.state.next_boot import next_boot
 from pathfleet.core.maps.maps import Daemon
@@ -92,9 +92,17 @@ class Nodes:
         """Return the state of multipathd, if a node is silent only because that does not work."""
         return self.columns[node].broken_daemon if node in self.columns else None
 
-    def tells(self, node: str) -> bool:
-        """Return whether the connections of a node are known now."""
-        return node in self._nodes and self._nodes[node].is_known
+    def why_unknown(self, nodes: Iterable[str]) -> list[str]:
+        """Return the reasons why nothing is known now of the LUNs of these nodes."""
+        agentless = []
+        silent = {}
+        for node in nodes:
+            if node in self.hosts and self.hosts[node].lacks_agent:
+                agentless.append(node)
+            else:
+                silent[node] = self.broken_daemon(node)
+        reasons = silence(silent)
+        return [*reasons, f"{without_agent(agentless)}; install it"] if agentless else reasons
 
     def troubles(self, *, is_store_lost: bool) -> Iterator[StoreTrouble | NodeTrouble]:
         """Yield why nothing is known now of the LUNs of some nodes: the store, a clock, or the node itself."""

@@ -1,10 +1,10 @@
-"""The SAN at one moment, as a value. The functions in `_answers` take it, and change nothing."""
+"""The SAN at one moment, as a value. The functions in `answers` take it, and change nothing."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 
@@ -29,6 +29,10 @@ from pathfleet.core.use.states import Evidence
 if TYPE_CHECKING:
     from pathfleet.core.matrix.expectation import Expectations
     from pathfleet.core.use.guests.stopped import Stopped
+
+_STORE_LOST: Final = (
+    "the cluster store is not available, so the reports may be out of date; run `pathfleet store check`"
+)
 
 
 class Snapshot(Struct, frozen=True, kw_only=True, eq=False):
@@ -64,6 +68,13 @@ class Snapshot(Struct, frozen=True, kw_only=True, eq=False):
     is_partial: bool = False
     further_causes: tuple[CauseEntry, ...] = ()
     only_node: str | None = None
+    #: The command that lists all parts.
+    parts_command: str = ""
+
+    @property
+    def store_failure(self) -> str | None:
+        """In words that the store is lost or its windows cannot be read, else None. Either forbids a "yes"."""
+        return self.windows_trouble if self.store_lost_at is None else _STORE_LOST
 
     def silent_in_maintenance(self) -> SilentNodeLuns:
         """Return the LUNs that may be in use on nodes that are in maintenance and do not report."""
@@ -91,15 +102,16 @@ class Snapshot(Struct, frozen=True, kw_only=True, eq=False):
         """
         return partial(self.stopped.blocked, columns=self.nodes.columns) if self.stopped else None
 
-    def names(self, given_by_admins: Mapping[str, str], blocking: Blocking | None) -> Names:
-        """Return the names of LUNs, arrays and users for texts."""
+    @property
+    def names(self) -> Names:
+        """The names of LUNs, arrays and users for texts."""
         return Names(
             name_of=self._lun_name,
             arrays=self.array_names,
-            own=given_by_admins,
+            own=self.notes.names,
             users=self.nodes.current_users(),
             has_agents=self.has_agents,
-            blocking=blocking,
+            blocking=self.blocking(),
             has_map=self._has_map,
             hangs=self._hangs,
             given_up=self._given_up,
