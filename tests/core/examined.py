@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from pathfleet.core.config.rollout.applied import Applied
+from pathfleet.core.doctor.diagnosis import in_turn, judged
 from pathfleet.core.doctor.findings import Examined, Finding
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.facts.node_facts import Disk, Holder, Lvm, LvmDevice, LvmGroup, MapFacts, NodeFacts
@@ -119,3 +120,9 @@ def missed_by_shortcuts(examined, rules):
 
 def codes(examined: Examined) -> set[str]:
     return {finding.code for finding in found(examined)}
+
+
+def advice(examined):
+    """Return all advice, the most urgent first."""
+    found = (*judged(examined, is_advice=False), *judged(examined, is_advice=True))
+    return in_turn(each for each in found if each.advice)

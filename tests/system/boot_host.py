@@ -6,7 +6,6 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.diagnosis import advice
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.fabric.state.boot_forecast import forecast
 from pathfleet.core.storage import storagecfg
@@ -15,6 +14,7 @@ from pathfleet.system.facts.examine import with_files
 from pathfleet.system.facts.facts import Outputs, facts_of
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.storage.stack import mounts_below
+from tests.core.examined import advice
 
 IQN, NQN = "iqn.2003-01.org.example:erp", "nqn.2014-08.org.example:fast"
 WWID, EUI = "36001405" + "a" * 25, "eui." + "b" * 32

@@ -6,7 +6,6 @@ from pathlib import Path
 import pytest
 
 from pathfleet.agent.fabric.connections import Connections
-from pathfleet.core.fabric.causes.causes import causes
 from pathfleet.core.fabric.impact.impact import impact
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.fabric.model.graph import Testimony as Told
@@ -21,6 +20,7 @@ from pathfleet.lab.host.sysfs_tree import Tree
 from pathfleet.lab.maps.replies import Replies
 from pathfleet.system.fabric import connections
 from pathfleet.system.maps.sysfs import Sysfs
+from tests.core.fabric.reports import causes
 from tests.lab.shapes import ISCSI, SHAPES, interfaces, text
 
 

@@ -17,7 +17,7 @@ from pathfleet.core.alerts.conditions import (
 )
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.record import Item
-from pathfleet.core.doctor.diagnosis import advice, problems
+from pathfleet.core.doctor.diagnosis import problems
 from pathfleet.core.doctor.findings import Examined, Severity
 from pathfleet.core.doctor.mutes import Affected, Mute
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE
@@ -31,7 +31,7 @@ from pathfleet.core.report.failed_io import Unchecked
 from tests.core.alerts import harmed
 from tests.core.alerts.harmed import FAILED_IO, MOUNT, OFFLINE, OTHER_VM, VM, alerts, cluster, node, report
 from tests.core.alerts.made_up import made_up, replace
-from tests.core.examined import NOW, WWID, applied, column, disk, facts, healthy, info
+from tests.core.examined import NOW, WWID, advice, applied, column, disk, facts, healthy, info
 from tests.proxmox import status
 
 SWITCH = CauseEntry("switch:A/1", "switch", "down", True, "warning", "t", "e", "r", NOW, nodes=("a",), luns=(WWID,))

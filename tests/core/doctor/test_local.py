@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.config import retired
 from pathfleet.core.doctor import local
-from pathfleet.core.doctor.diagnosis import advice, in_turn, named, problems, unchecked
+from pathfleet.core.doctor.diagnosis import in_turn, named, problems, unchecked
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.facts.node_facts import ConfFile, LvmDevice, Unexamined
@@ -18,7 +18,7 @@ from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.wire.wire import VALUE_LIMIT, stamp
 from pathfleet.errors import BadRequest, NotFound
 from tests.core.doctor.clusters import ON_A_PATH, cluster
-from tests.core.examined import NOW, OTHER, WWID, column, disk, facts, found, info, lvm, map_
+from tests.core.examined import NOW, OTHER, WWID, advice, column, disk, facts, found, info, lvm, map_
 
 WITHOUT_ROOT = facts(lvm=None, wwids=None, unexamined=(Unexamined("LVM", "reading LVM requires root", kind="lvm"),))
 

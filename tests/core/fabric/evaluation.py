@@ -11,11 +11,12 @@ import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from pathfleet.core.fabric.causes.causes import Cause, causes
+from pathfleet.core.fabric.causes.causes import Cause
 from pathfleet.core.fabric.model.graph import Graph
 from pathfleet.core.report.fabric import DOWN, UP
 from pathfleet.lab.fabric.fabric import Fabric, Nexus
 from pathfleet.lab.fabric.topology import Topology
+from tests.core.fabric.reports import causes
 from tests.core.fabric.san import TOPOLOGIES, Fault, San, pair_of, topology
 
 PAIRS = 300

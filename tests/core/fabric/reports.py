@@ -2,10 +2,13 @@
 
 from pathfleet.core.fabric.answers.lookup import find
 from pathfleet.core.fabric.causes import entries, watch
-from pathfleet.core.fabric.causes.causes import causes
+from pathfleet.core.fabric.causes.causes import causes_with
+from pathfleet.core.fabric.causes.flapping import flapping
+from pathfleet.core.fabric.causes.lun_failures import failing_alone, lun_failures
 from pathfleet.core.fabric.impact.impact import impact
 from pathfleet.core.fabric.model import building, graph
 from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.fabric.model.redundancy import WeaknessFinder
 from pathfleet.core.report.fabric import FabricReport, Initiator, Target
 
 NOW = 1_751_546_766
@@ -64,3 +67,18 @@ def told(*moments, now=NOW, **options):
         san = building.build(nodes, **options)
         seen = watch.follow(seen, san, now + 60 * before)
     return {each.id: each for each in entries.entries(seen, san, Names({}.get, {}), now)}
+
+
+def causes(graph, now=0.0, served=None):
+    """Return the causes of all failures in a graph.
+
+    `served`: by WWID, connections over which a LUN worked until they went down. They still count as working for that
+    LUN, so it is not called unmapped everywhere.
+    """
+    failed_luns = lun_failures(graph, failing_alone(graph), served or {})
+    return causes_with(graph, failed_luns, flapping(graph, now))
+
+
+def weaknesses(graph, names):
+    """Return where nodes have less redundancy than others. Nodes that do not report now count as last reported."""
+    return WeaknessFinder().find(graph, names)

@@ -5,12 +5,11 @@ from random import Random
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.answers import components
-from pathfleet.core.fabric.causes.causes import causes
 from pathfleet.core.fabric.impact.impact import impact
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.fabric.model.naming import Names
 from pathfleet.core.report.fabric import BareDisk, Initiator, Omission, Outage, PhysicalPort, Target
-from tests.core.fabric.reports import NOW, node, told
+from tests.core.fabric.reports import NOW, causes, node, told
 
 
 def drawn(name, random):

@@ -16,7 +16,6 @@ from msgspec.structs import replace
 
 from pathfleet.agent.doctor.last_lvm_scan import LastScan
 from pathfleet.core.doctor import local
-from pathfleet.core.doctor.diagnosis import advice
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.fabric.model.untried import changes
 from pathfleet.core.fabric.state.boot_forecast import Maps, forecast
@@ -34,6 +33,7 @@ from pathfleet.system.boot.initramfs import with_initramfs
 from pathfleet.system.facts.examine import signs
 from pathfleet.system.facts.facts import Outputs
 from pathfleet.system.maps.sysfs import Sysfs
+from tests.core.examined import advice
 from tests.system.boot_host import EUI, IQN, NQN, SECRET, WHOLE, WWID, A, B, Host, cpio
 
 

@@ -7,7 +7,6 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.agent.doctor.last_lvm_scan import LastScan
-from pathfleet.core.doctor.diagnosis import advice
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.fabric.impact.answer import Impact
 from pathfleet.core.fabric.impact.reboot import RebootingNode, with_reboots
@@ -16,6 +15,7 @@ from pathfleet.core.facts.boot.outlook import Fault, NextBoot
 from pathfleet.core.facts.node_facts import Lvm
 from pathfleet.system.facts import examine_lvm
 from tests.capture.hosts import captured, scripted
+from tests.core.examined import advice
 from tests.system.boot_host import SECRET, WWID, A, B, Host
 from tests.system.lvm_runner import LVM, FakeRunner
 

@@ -18,9 +18,8 @@ from pathfleet.core.fabric import observation
 from pathfleet.core.fabric.cut_off import cut_off_luns
 from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.observation import Known, Memory, Observation, Portals, Session, Unmapped
-from pathfleet.core.fabric.outage_log import Log
+from pathfleet.core.fabric.outage_log import Log, StallLog
 from pathfleet.core.fabric.replaced import Removals, Stages, lacks_only_unusable
-from pathfleet.core.fabric.stall_log import StallLog
 from pathfleet.core.maps.health import Facts, Verdict, usable
 from pathfleet.core.maps.maps import Map, device_names
 from pathfleet.core.maps.nvme import Namespace

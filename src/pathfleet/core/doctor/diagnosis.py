@@ -48,12 +48,6 @@ def problems(examined: Examined) -> tuple[Problem, ...]:
     return tuple(each for each in judged(examined, is_advice=False) if not each.advice)
 
 
-def advice(examined: Examined) -> tuple[Problem, ...]:
-    """Return all advice, the most urgent first."""
-    found = (*judged(examined, is_advice=False), *judged(examined, is_advice=True))
-    return in_turn(each for each in found if each.advice)
-
-
 def judged(examined: Examined, *, is_advice: bool) -> tuple[Problem, ...]:
     """Return the results of the rules for problems, of which some can be advice, or of the rules for advice."""
     return in_turn(problem_of(rule, match, examined) for rule, match in joined_matches(examined, is_advice=is_advice))

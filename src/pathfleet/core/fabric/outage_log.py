@@ -9,6 +9,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.fabric.measured import Measured
 from pathfleet.core.report.fabric import OUTAGES, Outage, Pair
 
 KEPT_SECONDS: Final = 7 * 86400
@@ -16,6 +17,7 @@ KEPT_SECONDS: Final = 7 * 86400
 _PLACES: Final = 1000
 #: A link that is found down so soon after its session failed was lost with it.
 _TOGETHER_SECONDS: Final = 10
+_STALLS_KEPT: Final = 8
 
 
 class Entry(Struct, frozen=True, omit_defaults=True):
@@ -135,3 +137,27 @@ def _trimmed(log: Log, now: int) -> Log:
             kept.append(entry)
     kept.sort(key=lambda entry: (entry.start, entry.pairs))
     return replace(log, watched=watched, entries=tuple(kept), has_read=True)
+
+
+class StallLog(Struct, frozen=True):
+    """When I/O stood still on connections that stayed up: the starts of `present` stalls, and the latest `ended`."""
+
+    present: Mapping[Pair, int] = {}
+    ended: tuple[Entry, ...] = ()
+
+    def after(self, measured: Measured, failing: Collection[Pair], now: int) -> StallLog:
+        """Return the log after a reading. A stall that ends in a `failing` connection counts only as that outage."""
+        # a stuck LUN stands still over connections that work
+        stalled = {pair for pair, luns in measured.stalled.items() if luns.difference(measured.stuck)}
+        hanging = (stalled | measured.silent).difference(failing)
+        recovered_by_start = defaultdict[int, list[Pair]](list)
+        for pair, start in sorted(self.present.items()):
+            if pair not in hanging and pair not in failing:
+                recovered_by_start[start].append(pair)
+        recovered = (Entry(tuple(pairs), start, max(start, now)) for start, pairs in recovered_by_start.items())
+        present = {pair: self.present.get(pair, now) for pair in hanging}
+        return StallLog(present, (*self.ended, *recovered)[-_STALLS_KEPT:])
+
+    def stalls(self, places: Mapping[Pair, int]) -> tuple[Outage, ...]:
+        """Return the ended stalls of the connections that have a place in the report."""
+        return tuple(Log(watched=0, entries=self.ended).outages(places))

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from copy import copy
 from typing import TYPE_CHECKING, Generic, TypeVar
@@ -22,10 +23,9 @@ from pathfleet.core.fabric.maintenance.maintenance import Maintenance
 from pathfleet.core.fabric.maintenance.stopwatch import Stopwatch
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow, Planned
 from pathfleet.core.fabric.model.building import build
-from pathfleet.core.fabric.model.graph import Connection, Graph, Part, Weakness, members, union
+from pathfleet.core.fabric.model.graph import Connection, Graph, Part, Weakness, members, set_of, union
 from pathfleet.core.fabric.model.host import Host
 from pathfleet.core.fabric.model.ids import CauseId
-from pathfleet.core.fabric.model.last_faults import last_faults
 from pathfleet.core.fabric.model.naming import Names, device_of, part_name, ports_of, short_port_name
 from pathfleet.core.fabric.model.redundancy import WeaknessFinder
 from pathfleet.core.fabric.state import following
@@ -35,9 +35,10 @@ from pathfleet.core.fabric.windows import Window
 from pathfleet.core.matrix.causes import CauseEntry, CausesDocument
 from pathfleet.core.report import notes
 from pathfleet.core.report.cause_users import Blocking, Destinations
+from pathfleet.core.report.fabric import DOWN, GONE
 from pathfleet.core.report.notes import NO_NOTES, Notes
 from pathfleet.core.storage.storagecfg import Storages
-from pathfleet.core.text.words import listed
+from pathfleet.core.text.words import count, listed
 from pathfleet.errors import Malformed, NotFound
 
 if TYPE_CHECKING:
@@ -368,7 +369,9 @@ class Fabric:
     def last_faults(self) -> Mapping[str, tuple[str, ...]]:
         """By silent node, what was down in its last report."""
         san = self._followed
-        self._last_faults = self._last_faults.renewed(san.maintenance, lambda: last_faults(san.graph, self.names))
+        self._last_faults = self._last_faults.renewed(
+            san.maintenance, lambda: _faults_of_last_reports(san.graph, self.names)
+        )
         return self._last_faults.result
 
     # Causes
@@ -514,3 +517,22 @@ class Fabric:
     def blocking(self) -> Blocking | None:
         """The function that finds the stopped guests which need LUNs, None unless their configurations were read."""
         return self._snapshot.blocking()
+
+
+def _faults_of_last_reports(graph: Graph, names: Names) -> dict[str, tuple[str, ...]]:
+    """Return by silent node its ports without link, and the number of its other failed connections.
+
+    Their causes end with its last report, but the faults may last.
+    """
+    used = union(group.paths for group in graph.last_luns) & ~graph.current
+    if not used:
+        return {}
+    unlinked = used & graph.unlinked
+    faults = defaultdict[str, list[str]](list)
+    for part in graph.parts.values():
+        if part.kind == "host-port" and part.node and part.through & unlinked:
+            faults[part.node].append(part_name(part, graph, names))
+    others = set_of(n for n in members(used & ~unlinked) if graph.connections[n].session in (DOWN, GONE))
+    for node in {graph.connections[number].node for number in members(others)}:
+        faults[node].append(f"{count((others & graph.of_node(node)).bit_count(), 'connection')} of {node}")
+    return {node: tuple(texts) for node, texts in faults.items()}

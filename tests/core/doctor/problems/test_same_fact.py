@@ -6,11 +6,11 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import local
-from pathfleet.core.doctor.diagnosis import advice, problems
+from pathfleet.core.doctor.diagnosis import problems
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.facts.node_facts import Lvm, LvmDevice
 from tests.core.doctor.clusters import alerts, cluster, on_a
-from tests.core.examined import NOW, SIZE, disk, facts, healthy, map_
+from tests.core.examined import NOW, SIZE, advice, disk, facts, healthy, map_
 
 THE_MAP, SNAPSHOT = LvmDevice("dm-0", "uuid-1", "vg"), LvmDevice("dm-9", "uuid-1", "vg", duplicate=True)
 USED_PATH = (LvmDevice("sda", "uuid-1", "vg"), replace(THE_MAP, duplicate=True))

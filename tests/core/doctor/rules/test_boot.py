@@ -5,13 +5,12 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import local
-from pathfleet.core.doctor.diagnosis import advice
 from pathfleet.core.facts.boot.facts import BootFacts, Login, Luns, Session
 from pathfleet.core.facts.boot.outlook import Fault, NextBoot
 from pathfleet.core.report import examination
 from pathfleet.core.report.examination import Examination
 from pathfleet.core.wire.wire import VALUE_LIMIT
-from tests.core.examined import WWID, column, facts, healthy, map_
+from tests.core.examined import WWID, advice, column, facts, healthy, map_
 
 UNITS = {"open-iscsi.service": "enabled", "multipathd.service": "enabled"}
 

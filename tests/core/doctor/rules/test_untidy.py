@@ -8,12 +8,12 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import routes
 from pathfleet.core.alerts.conditions import of_problems
 from pathfleet.core.doctor import local, mutes
-from pathfleet.core.doctor.diagnosis import advice, problems
+from pathfleet.core.doctor.diagnosis import problems
 from pathfleet.core.facts.node_facts import ConfFile
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.report.users import GROUP, GUEST, MOUNT, User, Users
 from tests.core.doctor.clusters import alerts, on_a
-from tests.core.examined import NOW, OTHER, SIZE, WWID, column, disk, facts, healthy, info, map_
+from tests.core.examined import NOW, OTHER, SIZE, WWID, advice, column, disk, facts, healthy, info, map_
 
 
 def rows(examined):

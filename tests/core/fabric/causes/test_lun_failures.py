@@ -1,7 +1,7 @@
 """Where LUNs fail although their connections work."""
 
-from pathfleet.core.fabric.causes.causes import causes
 from tests.core.fabric.failures import CONNECTION, CONTROLLER, TARGET, ids, san, table
+from tests.core.fabric.reports import causes
 
 
 @table(

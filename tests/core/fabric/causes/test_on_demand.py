@@ -2,11 +2,10 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.causes.causes import causes
 from pathfleet.core.fabric.causes.on_demand import with_demand
 from pathfleet.core.fabric.model.building import build
 from tests.core.fabric.failures import san, sessions, shown, table
-from tests.core.fabric.reports import fc, iscsi, node
+from tests.core.fabric.reports import causes, fc, iscsi, node
 
 
 def amended(graph, arrays=("cluster",)):

@@ -2,12 +2,11 @@
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.causes.causes import causes
 from pathfleet.core.fabric.causes.slow import evidence
 from pathfleet.core.matrix.causes import Slowness
 from pathfleet.core.report.fabric import Impaired
 from tests.core.fabric.failures import CONTROLLER, PORT, TARGET, ids, san, shown, table
-from tests.core.fabric.reports import NOW
+from tests.core.fabric.reports import NOW, causes
 
 CRC = Impaired(0, NOW, counter="crc")
 

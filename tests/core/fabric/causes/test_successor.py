@@ -5,13 +5,12 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.causes.causes import causes
 from pathfleet.core.fabric.causes.successor import CLOSED, GIVEN_UP, successor, unresolved
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.report.fabric import Impaired
 from pathfleet.core.report.notes import Notes
 from tests.core.fabric.failures import CONNECTION, TARGET, host, san, table, with_ports
-from tests.core.fabric.reports import NOW, fc
+from tests.core.fabric.reports import NOW, causes, fc
 from tests.core.fabric.san import Fault, San, topology
 from tests.core.fabric.small_cluster import by_name, column, followed
 

@@ -2,11 +2,11 @@
 
 import pytest
 
-from pathfleet.core.fabric.causes.causes import causes
 from pathfleet.core.fabric.impact.answer import Impact
 from pathfleet.core.fabric.impact.impact import impact
 from pathfleet.core.fabric.model.graph import Graph
 from tests.core.fabric.evaluation import faults
+from tests.core.fabric.reports import causes
 from tests.core.fabric.san import TOPOLOGIES, Fault, San, pair_of, topology
 
 

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.maintenance import outlook
+from pathfleet.core.fabric.answers import window_list
 from pathfleet.core.fabric.model.building import build
 from tests.core.fabric.reports import node, nvme
 from tests.core.fabric.work import (
@@ -41,7 +41,7 @@ NVME = node("n1", nvme())
 def test_start_warns_of_what_will_keep_the_window_open(report, part, fields, warning):
     graph = build([report])
     state = progress(started([report], part), [report], hosts=[host(**fields)])
-    warnings = outlook.warnings(state, [graph.parts[part]], graph, {"n1": host(**fields)})
+    warnings = window_list._warnings_before_start(state, [graph.parts[part]], graph, {"n1": host(**fields)})
     assert [warning in text for text in warnings] == ([True] if warning else [])
 
 
@@ -55,6 +55,6 @@ def test_start_warns_of_what_will_keep_the_window_open(report, part, fields, war
 )
 def test_start_lists_the_ports_that_lose_all_connections(part, ports):
     graph = build([n1()])
-    texts = outlook.ports([graph.parts[part]], graph, replace(NAMES, own={"host-port:n1/a": "left"}))
+    texts = window_list._covered_ports([graph.parts[part]], graph, replace(NAMES, own={"host-port:n1/a": "left"}))
     for port, text in zip(ports, texts, strict=True):
         assert port in text

@@ -9,12 +9,12 @@ from msgspec.structs import asdict, replace
 
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.fabric.model.naming import Names
-from pathfleet.core.fabric.model.redundancy import WeaknessFinder, weaknesses
+from pathfleet.core.fabric.model.redundancy import WeaknessFinder
 from pathfleet.core.facts.boot.left_out import Lacking, NotLoggedIn
 from pathfleet.core.report.examination import marks
 from pathfleet.core.report.fabric import BareDisk, Detour, Impaired, Initiator, Omission, Outage, PhysicalPort, Target
 from pathfleet.core.report.notes import NO_NOTES
-from tests.core.fabric.reports import NOW, fc, iscsi, node
+from tests.core.fabric.reports import NOW, fc, iscsi, node, weaknesses
 
 NAMES = Names({}.get, {})
 PLACES = range(3)

@@ -5,9 +5,8 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.fabric.model.naming import Names
-from pathfleet.core.fabric.model.redundancy import weaknesses
 from pathfleet.core.report.fabric import Initiator, PhysicalPort, Target
-from tests.core.fabric.reports import fc, iscsi, node
+from tests.core.fabric.reports import fc, iscsi, node, weaknesses
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,6 @@
 
 import pytest
 
-from pathfleet.core.fabric.causes.causes import causes
 from pathfleet.core.fabric.causes.titles import title as title_of
 from pathfleet.core.fabric.model import building, graph, untried
 from pathfleet.core.fabric.model.naming import Names
@@ -12,7 +11,7 @@ from pathfleet.core.facts.boot.left_out import Had, Lacking, NotLoggedIn
 from pathfleet.core.facts.boot.outlook import Fate, Fault
 from pathfleet.core.report.examination import marks
 from pathfleet.core.report.fabric import FabricReport, Initiator, Target
-from tests.core.fabric.reports import fc, node
+from tests.core.fabric.reports import causes, fc, node
 
 A, B = (Session("iscsi", "iqn.erp", address, "3260") for address in ("10.0.0.1", "10.0.1.1"))
 MANUAL = Fate(False, (Fault("manual", session=A),))

@@ -2,27 +2,33 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from msgspec.structs import replace
 
 from pathfleet.core.fabric.answers import guest_moves
 from pathfleet.core.fabric.answers.cause_reasons import with_reason
 from pathfleet.core.fabric.causes import entries, successor
-from pathfleet.core.fabric.causes.background import with_backgrounds
 from pathfleet.core.fabric.causes.on_demand import with_demand
 from pathfleet.core.fabric.causes.successor import CLOSED, GIVEN_UP
 from pathfleet.core.fabric.causes.troubles import StoreTrouble, of_node, of_store
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
-from pathfleet.core.fabric.model.ids import CauseId, Mode, PartId
+from pathfleet.core.fabric.model.ids import LUN_KINDS, CauseId, Mode, PartId
 from pathfleet.core.fabric.state.snapshot import Snapshot
-from pathfleet.core.matrix.causes import CauseEntry, CausesDocument
+from pathfleet.core.matrix.causes import CauseEntry, CausesDocument, without_io
 from pathfleet.core.wire.wire import SEVERITIES
+
+#: Nodes can see two failures of the same moment this far apart.
+_APART_SECONDS: Final = 10
 
 
 def causes(san: Snapshot, open_windows: Iterable[MaintenanceWindow], now: float) -> CausesDocument:
     """Return the current causes, the worst first."""
     observed = [*_failures_in_san(san, now), *_failures_of_reporting(san)]
     further = [with_reason(entry, None, san, san.names, now) for entry in san.further_causes]
-    all_entries = with_backgrounds([*_marked_as_planned(san, open_windows, observed), *further])
+    all_entries = _with_backgrounds([*_marked_as_planned(san, open_windows, observed), *further])
     all_entries.sort(key=lambda entry: (SEVERITIES.index(entry.severity), entry.background))
     return CausesDocument(tuple(all_entries), san.nodes.unknown)
 
@@ -134,3 +140,27 @@ def is_unmeasured(san: Snapshot, former_id: CauseId) -> bool:
     part = san.graph.parts.get(former_id.subject)
     measured_as_fast = san.graph.even
     return part is None or not (part.through & measured_as_fast)
+
+
+def _with_backgrounds(entries: Sequence[CauseEntry]) -> list[CauseEntry]:
+    """Return the entries, with `background` set for each one that shares its outage with a more urgent one."""
+    outages_by_node = defaultdict[str, list[tuple[CauseEntry, frozenset[str]]]](list)
+    for entry in entries:
+        if entry.severity == "error" and entry.kind not in LUN_KINDS:
+            for node, luns in without_io(entry.cells).items():
+                outages_by_node[node].append((entry, luns))
+    backgrounds = set()
+    for outages in outages_by_node.values():
+        for entry, luns in outages:
+            if any(_is_more_urgent(other, entry) and not luns.isdisjoint(lost) for other, lost in outages):
+                backgrounds.add(entry.id)
+    return [replace(entry, background=True) if entry.id in backgrounds else entry for entry in entries]
+
+
+def _is_more_urgent(entry: CauseEntry, other: CauseEntry) -> bool:
+    """Return whether a cause is unplanned while the other is not, or else began later."""
+    if entry.in_window != other.in_window:
+        return other.in_window
+    if entry.since is None:  # it is older than the agents
+        return False
+    return other.since is None or entry.since > other.since + _APART_SECONDS

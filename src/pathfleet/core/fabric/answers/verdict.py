@@ -8,7 +8,6 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.answers import components, guest_moves
 from pathfleet.core.fabric.answers.components import FabricDocument, NodeUse, PartVerdict
-from pathfleet.core.fabric.answers.idle_luns import with_idle_luns
 from pathfleet.core.fabric.answers.part_list import parts_named
 from pathfleet.core.fabric.impact.answer import Answer, Impact
 from pathfleet.core.fabric.impact.impact import answers, impact, with_users
@@ -18,10 +17,13 @@ from pathfleet.core.fabric.impact.reboot import with_reboots
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric.model import ids
 from pathfleet.core.fabric.model.graph import Part
+from pathfleet.core.fabric.model.naming import Names
 from pathfleet.core.fabric.state.snapshot import Snapshot
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
+from pathfleet.core.use.states import Evidence
+from pathfleet.core.use.texts import idle_sentence
 
 
 def decide(by_paths: Answer, *, was_needed: bool, has_doubt: bool) -> Answer:
@@ -86,7 +88,7 @@ def effect(san: Snapshot, part_names: Iterable[str], *, partner_online: bool = F
     if not partner_online:
         result = Partners(san.graph, san.nodes.testimonies.values()).doubted(result, parts, names)
     result = with_users(result, san.nodes.last_reported_users(), names.blocking)
-    result = with_idle_luns(result, san, names)
+    result = _with_idle_luns(result, san, names)
     result = with_reboots(result, san.nodes.rebooting(parts, san.graph), names)
     result = guest_moves.with_destinations(san, result, parts)
     return replace(result, limits=tuple(_limits(san, result)))
@@ -183,3 +185,13 @@ def summed_up(
         store_failure=san.store_failure,
         guest_warnings=_guests_of_silent_nodes(san, result),
     ).result()
+
+
+def _with_idle_luns(impact: Impact, san: Snapshot, names: Names) -> Impact:
+    """Return an answer with what needs its lost LUNs, if none is in use. It stays a "no": a user can come."""
+    evidence = Evidence(san.nodes.columns, san.expectations, san.graph.notes, names.blocking, storages=san.storages)
+    lost = ((node, loss.luns) for loss in impact.lost for node in loss.nodes)
+    sentence = idle_sentence(lost, evidence, names.lun)
+    if not sentence:
+        return impact
+    return replace(impact, affected=(*impact.affected, sentence), cautions=(*impact.cautions, sentence))

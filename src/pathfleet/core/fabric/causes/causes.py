@@ -7,7 +7,7 @@ A *suspect* is a part with the failed connections that it would explain, which i
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from typing import Final, Literal
 
@@ -15,11 +15,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.causes.cover import explained, suspect
-from pathfleet.core.fabric.causes.flapping import Flapping, flapping
+from pathfleet.core.fabric.causes.flapping import Flapping
 from pathfleet.core.fabric.causes.last_reports import is_cleared, widened
-from pathfleet.core.fabric.causes.lun_failures import LunFailure, alua_states, failing_alone, lun_failures
+from pathfleet.core.fabric.causes.lun_failures import LunFailure, alua_states
 from pathfleet.core.fabric.causes.slow import slow_parts
-from pathfleet.core.fabric.causes.stuck_luns import stuck_luns
 from pathfleet.core.fabric.causes.suspects import Evidence, culprits, suspects
 from pathfleet.core.fabric.model import path_states
 from pathfleet.core.fabric.model.graph import Graph, Part, members, union
@@ -76,16 +75,6 @@ def shows_only_sessions(cause: Cause, graph: Graph) -> bool:
     connections = (graph.connections[number] for number in members(cause.through))
     ports = (graph.initiators[connection.node, connection.initiator] for connection in connections)
     return all(port.transport in IP_TRANSPORTS for port in ports)
-
-
-def causes(graph: Graph, now: float = 0.0, served: Mapping[str, ConnectionSet] | None = None) -> list[Cause]:
-    """Return the causes of all failures in a graph.
-
-    `served`: by WWID, connections over which a LUN worked until they went down. They still count as working for that
-    LUN, so it is not called unmapped everywhere.
-    """
-    failed_luns = lun_failures(graph, failing_alone(graph), served or {})
-    return causes_with(graph, failed_luns, flapping(graph, now))
 
 
 def causes_with(graph: Graph, failed_luns: Iterable[LunFailure], flapping_parts: Sequence[Flapping]) -> list[Cause]:
@@ -255,3 +244,33 @@ def _slow_causes(graph: Graph) -> Iterator[Cause]:
     for part, alternatives, slowness in slow_parts(graph):
         cause = _part_cause(Mode.SLOW, "unsteady", part, part.through & graph.current, alternatives)
         yield replace(cause, slowness=slowness)
+
+
+def stuck_luns(graph: Graph) -> dict[str, ConnectionSet]:
+    """Return by WWID the connections that wait for a LUN, if it is the only one whose requests its array holds.
+
+    Such a LUN is *stuck*: the array answers other requests, so no part on the way is at fault.
+    """
+    by_lun = defaultdict[str, ConnectionSet](int)
+    for wwid, connections in graph.stuck:
+        by_lun[wwid] |= connections
+    if not by_lun:
+        return {}
+
+    proven = union(by_lun.values())
+    held_by_arrays = proven
+    for node, waiting_luns in graph.waiting.items():
+        stalled = graph.stalled & graph.of_node(node)
+        if stalled & proven:  # its further LUNs can wait for the kernel's error recovery
+            continue
+        held_by_arrays |= stalled & ~graph.silent
+        wwid, *further_luns = waiting_luns
+        if wwid in by_lun and not further_luns:
+            by_lun[wwid] |= stalled
+    return {wwid: waiting for wwid, waiting in by_lun.items() if not held_by_arrays & _others_at_array(waiting, graph)}
+
+
+def _others_at_array(connections: ConnectionSet, graph: Graph) -> ConnectionSet:
+    """Return all other connections to the arrays of these."""
+    arrays = {graph.array_of[graph.connections[number].target] for number in members(connections)}
+    return union(graph.parts[f"array:{array}"].through for array in arrays) & ~connections

@@ -13,8 +13,8 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.model.graph import KINDS, Part, members, set_of
-from pathfleet.core.fabric.model.parts import ConnectionSet
+from pathfleet.core.fabric.model.graph import Part, members, set_of
+from pathfleet.core.fabric.model.parts import KINDS, ConnectionSet
 
 #: A lighter kind is likelier to fail. All weigh about 1, so fewer suspects beat likelier ones.
 WEIGHTS: Final[Mapping[str, float]] = {

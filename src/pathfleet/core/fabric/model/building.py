@@ -11,18 +11,37 @@ from itertools import chain
 from typing import TypeVar
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.cabling import Cabling, target_names
 from pathfleet.core.fabric.model.connections import connected_initiators, node_connections, with_parents
-from pathfleet.core.fabric.model.graph import Gap, Graph, LunGroup, Outage, Reusable, Testimony, union
+from pathfleet.core.fabric.model.graph import Gap, Graph, LunGroup, Outage, Reusable, Testimony, set_of, union
 from pathfleet.core.fabric.model.lun_groups import gaps, lun_groups
-from pathfleet.core.fabric.model.measurements import Measurements, measurements
 from pathfleet.core.fabric.model.parts import Connection, ConnectionSet
 from pathfleet.core.fabric.model.timeline import Timeline, node_outages, watched_spans
 from pathfleet.core.report.cause_users import UsedDisk
+from pathfleet.core.report.examination import mark, split
+from pathfleet.core.report.fabric import FabricReport, Impaired
 from pathfleet.core.report.notes import NO_NOTES, Notes
 
 _Item = TypeVar("_Item")
+
+
+class _Measurements(Struct, frozen=True):
+    """The share of one node in the fields of `Graph` with these names."""
+
+    current: ConnectionSet = 0
+    impaired: tuple[Impaired, ...] = ()
+    last_slow: ConnectionSet = 0
+    even: ConnectionSet = 0
+    unsteady: ConnectionSet = 0
+    stalled: ConnectionSet = 0
+    silent: ConnectionSet = 0
+    stuck: tuple[tuple[str, ConnectionSet], ...] = ()
+    pauses: tuple[tuple[int, int | None], ...] = ()
+    waiting_disks: tuple[tuple[str, str], ...] = ()
+    resumed: tuple[tuple[int, int], ...] = ()
+    replaced: ConnectionSet = 0
 
 
 class _NodeShare(Struct, frozen=True):
@@ -35,7 +54,7 @@ class _NodeShare(Struct, frozen=True):
     disks: tuple[tuple[UsedDisk, ConnectionSet], ...]
     gaps: tuple[Gap, ...]
     outages: tuple[Outage, ...]
-    measurements: Measurements
+    measurements: _Measurements
 
 
 class _Pieces(Reusable):
@@ -97,7 +116,7 @@ def _node_share(testimony: Testimony, start: int, names: Mapping[str, str], old:
         disks=tuple(disks),
         gaps=tuple(gaps(testimony, start)),
         outages=outages,
-        measurements=measurements(testimony, groups, start),
+        measurements=_measurements(testimony, groups, start),
     )
 
 
@@ -149,3 +168,46 @@ def _assemble(pieces: _Pieces) -> Graph:
 def _concatenate(lists: Iterable[Iterable[_Item]]) -> tuple[_Item, ...]:
     """Return the items of all lists in their order."""
     return tuple(chain.from_iterable(lists))
+
+
+def _measurements(testimony: Testimony, groups: Iterable[LunGroup], start: int) -> _Measurements:
+    """Return what a node has measured, with its connections numbered from `start` as in the graph.
+
+    A *verdict* says that a connection is slow, or that an error `counter` of one of its ports grows.
+    Error counters count while the node reports. Slowness is measured on paths, so it also needs known paths.
+    A slow connection whose paths are unknown now goes to `last_slow`.
+    """
+    report = testimony.report
+    verdicts = [replace(verdict, over=start + verdict.over) for verdict in report.impaired]
+    slow = set_of(verdict.over for verdict in verdicts if not verdict.counter)
+    if not testimony.current:
+        return _Measurements(last_slow=slow)
+
+    connections = set_of(range(len(report.nexuses))) << start
+    reports_all_luns = not testimony.lacks
+    with_known_paths = connections if reports_all_luns else union(group.paths for group in groups)
+    valid_verdicts = [verdict for verdict in verdicts if verdict.counter or with_known_paths & (1 << verdict.over)]
+    as_fast_as_siblings = set_of(report.even) << start
+    waiting = set(split(report.waiting))
+    return _Measurements(
+        current=connections,
+        impaired=tuple(valid_verdicts),
+        last_slow=slow & ~with_known_paths,
+        even=as_fast_as_siblings & with_known_paths,
+        unsteady=_flapping(report) << start,
+        stalled=set_of(report.stalled) << start,
+        silent=set_of(report.silent) << start,
+        stuck=tuple((lun.wwid, set_of(lun.over) << start) for lun in report.stuck if lun.wwid in testimony.stalled),
+        pauses=tuple(enumerate(report.pauses, start)),
+        waiting_disks=tuple((testimony.node, disk.device) for disk in report.bare if mark(disk.device) in waiting),
+        resumed=tuple((start + place, age) for place, age in report.resumed),
+        replaced=set_of(report.replaced) << start,
+    )
+
+
+def _flapping(report: FabricReport) -> ConnectionSet:
+    """Return the connections that a node lists as flapping, numbered as in its report."""
+    reports_outages = report.watched is not None
+    if reports_outages:  # these show more exactly what flaps, so the list is ignored
+        return 0
+    return set_of(report.unsteady)

@@ -13,26 +13,13 @@ from operator import or_
 from msgspec import Struct
 
 from pathfleet.core.fabric.model.ids import PartId, node_id
-from pathfleet.core.fabric.model.parts import DIRECT_CABLES, KINDS, Connection, ConnectionSet, Part
+from pathfleet.core.fabric.model.parts import DIRECT_CABLES, ConnectionSet
+from pathfleet.core.fabric.model.parts import Connection as Connection  # noqa: PLC0414 - users of a graph need it
+from pathfleet.core.fabric.model.parts import Part as Part  # noqa: PLC0414 - the same
 from pathfleet.core.facts.boot.left_out import NotLoggedIn
 from pathfleet.core.report.cause_users import UsedDisk
 from pathfleet.core.report.fabric import DOWN, GONE, UNTOLD, UP, FabricReport, Impaired, Initiator, Target
 from pathfleet.core.report.notes import NO_NOTES, Notes
-
-__all__ = [
-    "KINDS",
-    "Connection",
-    "Gap",
-    "Graph",
-    "LunGroup",
-    "Outage",
-    "Part",
-    "Testimony",
-    "UsedDisk",
-    "controller_id",
-    "members",
-    "union",
-]
 
 
 class Testimony(Struct, frozen=True):

@@ -16,9 +16,7 @@ from pathfleet.core.report.fabric import NAMESPACES, NO_ROOM, UNNAMED, UNREADABL
 from pathfleet.core.report.notes import LUN, labeled, port_name
 from pathfleet.core.report.users import Users
 from pathfleet.core.text.typed_names import in_order, natural
-from pathfleet.core.text.words import count, listed
-
-__all__ = ["Names", "count", "listed", "part_name"]
+from pathfleet.core.text.words import listed
 
 #: The reason of a gap: a node reports its connections, but not which LUNs use them.
 UNPLACED: Final = "unplaced"

@@ -58,11 +58,6 @@ class _Layout(Struct, frozen=True):
     bonded: ConnectionSet
 
 
-def weaknesses(graph: Graph, names: Names) -> tuple[Weakness, ...]:
-    """Return where nodes have less redundancy than others. Nodes that do not report now count as last reported."""
-    return WeaknessFinder().find(graph, names)
-
-
 class WeaknessFinder:
     """`weaknesses` for a series of graphs. It compares the nodes again only if their parts or paths change."""
 
