@@ -45,4 +45,8 @@ def test_a_prediction_has_what_the_node_lacks_already():
     examination = replace(EXAMINED, not_logged_in=NO_LOGIN, not_mapped=(NotMapped(mark("new"), ()),))
     prediction = predicted(column(luns={"lun": "uuuu", "new": "uuuu", "old": "duuu"}, examination=examination))
     assert (prediction.boot, prediction.doubt) == (EXAMINED.boot, "")
-    assert (prediction.left_out.luns, prediction.unmapped[0].luns, prediction.down) == (("lun",), ("new",), ["old"])
+    assert (prediction.left_out.luns, prediction.unmapped[0].luns, prediction.luns_with_failed_path) == (
+        ("lun",),
+        ("new",),
+        ["old"],
+    )

@@ -45,7 +45,8 @@ _Wwids = tuple[str, ...] | frozenset[str]
 class Affected(Struct, frozen=True):
     """The LUNs and nodes that lose paths by a cause.
 
-    `lost`: LUNs without any path left, on the nodes `lost_on`. `left`: LUNs by what they have left and by node.
+    `lost`: LUNs without any path left, on the nodes `lost_on`.
+    `luns_by_paths_left`: LUNs by what they have left and by node.
     `halved`: each LUN with `fewer` has half of its paths. `disks` and `gaps` use a connection that is down.
     `cut_off`: one of these is known to have no other. `stalls_unknown`: I/O waits on a node, but for no known LUN.
     `is_unused`: LUNs have no path or are stalled, but that harms nothing.
@@ -56,7 +57,7 @@ class Affected(Struct, frozen=True):
     lost: tuple[str, ...]
     lost_on: tuple[str, ...]
     halved: bool
-    left: Mapping[Left, Mapping[str, frozenset[str]]] = {}
+    luns_by_paths_left: Mapping[Left, Mapping[str, frozenset[str]]] = {}
     disks: tuple[UsedDisk, ...] = ()
     gaps: tuple[Gap, ...] = ()
     cut_off: bool = False
@@ -67,12 +68,7 @@ class Affected(Struct, frozen=True):
     @property
     def lost_by_node(self) -> Mapping[str, frozenset[str]]:
         """The LUNs that have no path left, by node."""
-        return self.left.get("none", {})
-
-    @property
-    def luns_by_paths_left(self) -> Mapping[Left, Mapping[str, frozenset[str]]]:
-        """The LUNs by the paths that they have left, and then by node."""
-        return self.left
+        return self.luns_by_paths_left.get("none", {})
 
     @property
     def cells(self) -> tuple[Cells, ...]:
@@ -126,7 +122,7 @@ def affected(
         lost=_sorted(all_luns(lost_by_node.values())),
         lost_on=tuple(in_order(lost_by_node)),
         halved=_are_halved(hit_groups, graph),
-        left=by_paths_left,
+        luns_by_paths_left=by_paths_left,
         disks=disks,
         gaps=gaps,
         cut_off=cause.state != "unsteady" and _is_any_cut_off(disks, gaps, graph),

@@ -37,7 +37,7 @@ class RebootingNode(Struct, frozen=True):
     """A node with the LUNs that it has or had, and its prediction. `doubt`: why that is missing or may be outdated.
 
     `left_out` and `unmapped`: LUNs that lack logins or maps already. `boot` covers only present logins and maps.
-    `down`: LUNs with a path that has failed, which no boot repairs. `is_managed`: the cluster configures it.
+    `luns_with_failed_path`: no boot repairs these. `is_managed`: the cluster configures it.
     """
 
     node: str
@@ -46,13 +46,8 @@ class RebootingNode(Struct, frozen=True):
     doubt: str = ""
     left_out: LossSinceBoot | None = None
     unmapped: Sequence[LossSinceBoot] = ()
-    down: Collection[str] = ()
+    luns_with_failed_path: Collection[str] = ()
     is_managed: bool = False
-
-    @property
-    def luns_with_failed_path(self) -> Collection[str]:
-        """The WWIDs of the LUNs with a path that is down now."""
-        return self.down
 
 
 def with_reboots(found: Impact, nodes: Iterable[RebootingNode], names: Names) -> Impact:

@@ -65,7 +65,8 @@ class Nodes:
         self.clock_offsets = {name: node.clock_offset for name, node in nodes.items() if node.clock_offset}
         #: The nodes of whose connections nothing is known now.
         self.unknown = tuple(in_order(name for name, node in nodes.items() if not node.is_known))
-        self._hosts = {name: node.host for name, node in nodes.items()}
+        #: Each node as it last reported.
+        self.hosts: Mapping[str, Host] = {name: node.host for name, node in nodes.items()}
         self._current_users = {name: node.current_users for name, node in nodes.items() if node.current_users}
         self._silences = [node.silence for node in nodes.values() if node.silence]
         self._columns_with_clock_warning = [column for column in self.columns.values() if column.clock]
@@ -78,11 +79,6 @@ class Nodes:
         updated = copy(self)
         updated._index(nodes)  # noqa: SLF001
         return updated
-
-    @property
-    def hosts(self) -> Mapping[str, Host]:
-        """Each node as it last reported."""
-        return self._hosts
 
     def among(self, components: Iterable[str]) -> list[Host]:
         """Return the host for each id of the form `node:NAME`. Other ids and unknown names are skipped."""
@@ -308,7 +304,7 @@ def _next_boot(column: Column, graph: Graph) -> RebootingNode:
         doubt=_doubt(column),
         left_out=_without_login(examination, wwids) if examination else None,
         unmapped=list(_without_map(examination, wwids)) if examination else [],
-        down=_luns_with_lost_paths(column.node, graph),
+        luns_with_failed_path=_luns_with_lost_paths(column.node, graph),
         is_managed=_is_managed(column),
     )
 
