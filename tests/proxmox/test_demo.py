@@ -39,7 +39,7 @@ async def test_a_mixed_cluster_shows_no_false_state(tmp_path: Path, monkeypatch:
             document = (await live.look(store)).document()
             if expected(document):
                 break
-        reasons = (await live.look(store)).fabric._snapshot.nodes.why_unknown(["pve3", "pve5"])
+        reasons = (await live.look(store)).fabric.why_unknown(["pve3", "pve5"])
         assert reasons == ["pve5 does not report", "pve3 has no pathfleet agent; install it"]
         # an older Proxmox VE has notifications too
         notified = await Executor(tmp_path / "pve4.executor").do(Notify("test", "info", "Hello", ""))

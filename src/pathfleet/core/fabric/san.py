@@ -241,6 +241,10 @@ class Fabric:
         """The nodes of whose connections nothing is known now."""
         return self._followed.nodes.unknown
 
+    def why_unknown(self, nodes: Iterable[str]) -> list[str]:
+        """Return the reasons why nothing is known now of the LUNs of these nodes."""
+        return self._followed.nodes.why_unknown(nodes)
+
     def host(self, node: str) -> Host:
         """Return a node as it last reported."""
         return self._followed.nodes.hosts[node]

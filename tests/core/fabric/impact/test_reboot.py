@@ -27,7 +27,11 @@ def predicted(boot, parts=("node:n1",), luns=("lun", "other"), **fields):
         "all may return": ([Outcome(LUN, 4, 2, 2, map=None)], {}, []),
         "half": ([Outcome(mark("retired"), 4), Outcome(LUN, 4, 2)], {}, ["LUN lun has 2 of 4 paths"]),
         "one is unknown": ([Outcome(LUN, 4, 2, 1)], {}, ["LUN lun has at most 3 of 4 paths"]),
-        "one is down": ([Outcome(LUN, 4, 2)], {"down": ["lun"]}, ["LUN lun has at most 2 of 4 paths"]),
+        "one is down": (
+            [Outcome(LUN, 4, 2)],
+            {"luns_with_failed_path": ["lun"]},
+            ["LUN lun has at most 2 of 4 paths"],
+        ),
         "two alike": ([Outcome(LUN, 4), Outcome(mark("other"), 4)], {}, ["LUNs lun and other have no path"]),
         "the worst first": (
             [Outcome(LUN, 4, 1), Outcome(mark("other"), 4, 4, map=False)],
@@ -104,7 +108,7 @@ def test_the_doctor_has_the_changes_that_are_not_printed(faults, has_command, re
     ("boot", "fields", "doubt"),
     {
         "no prediction": (None, {"doubt": "too old"}, "too old"),
-        "a failed path": (NextBoot(), {"down": ["lun"]}, "LUN lun has a path that is down now"),
+        "a failed path": (NextBoot(), {"luns_with_failed_path": ["lun"]}, "LUN lun has a path that is down now"),
         "a newer release": (NextBoot(faults=(Fault("future"),)), {}, "its newer release reports a fault"),
         "about a LUN": (
             NextBoot((Outcome(LUN, 4, 4, doubt="unreadable"), Outcome("", 0, doubt="for old readers"))),
