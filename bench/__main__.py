@@ -23,7 +23,7 @@ from bench.row import Row, table
 _HERE = Path(__file__).parent
 _PAGE = _HERE.parent / "docs/development/benchmarks.md"
 #: They watch idle services for 17 minutes, so they run beside the others.
-_BESIDE = ("cluster_node", "guests_idle", "services_idle")
+_BESIDE = ("cluster_node", "services_idle")
 
 
 def benches() -> list[str]:

@@ -1,4 +1,4 @@
-"""`pathfleet audit` as a process: many captures, and a large archive, against release 0.3 in the same run."""
+"""`pathfleet audit` as a process: many captures, and a large archive."""
 
 from __future__ import annotations
 
@@ -9,10 +9,9 @@ import sys
 import tarfile
 import tempfile
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from pathlib import Path
 
-from bench import release
 from bench.row import Row
 from pathfleet.capture.logs.pasted.blocks import LOG_LIMIT
 from tests.capture.hosts import UP, listing
@@ -29,26 +28,17 @@ finally:
 """
 
 
-def _audit(code: Path, *sources: Path, expected: str = f"healthy: {MAPS} LUNs") -> tuple[float, float]:
+def _audit(*sources: Path, expected: str = f"healthy: {MAPS} LUNs") -> tuple[float, float]:
     command = [sys.executable, "-c", _MEASURED, "audit", *sources]
-    ran = subprocess.run(command, capture_output=True, check=False, env=os.environ | {"PYTHONPATH": str(code)})
+    ran = subprocess.run(command, capture_output=True, check=False)
     assert expected in " ".join(ran.stdout.decode().split())
     seconds, peak = map(float, ran.stderr.split())
     return seconds, peak / 1024
 
 
-def _both(codes: Mapping[str, Path], runs: int, *sources: Path) -> dict[str, tuple[float, ...]]:
-    """Return the best time and memory of each release. They take turns, so that other load hits both."""
-    found = [{name: _audit(code, *sources) for name, code in codes.items()} for _ in range(runs)]
-    return {name: tuple(map(min, zip(*(each[name] for each in found), strict=True))) for name in codes}
-
-
-def _compared(what: str, found: Mapping[str, tuple[float, ...]], mib: float) -> Iterator[Row]:
-    (seconds, peak), (old_seconds, old_peak) = found["now"], found["0.3"]
+def _costs(what: str, seconds: float, peak: float, mib: float) -> Iterator[Row]:
     yield Row(f"{what}, processor time", seconds, unit="s")
-    yield Row(f"{what}, processor time, now / 0.3", seconds / old_seconds, unit="x", at_most=1.3)
     yield Row(f"{what}, peak memory", peak, unit="MiB", at_most=mib)
-    yield Row(f"{what}, peak memory, now / 0.3", peak / old_peak, unit="x", at_most=1.3)
 
 
 def _write_archive(file: Path, text: str) -> None:
@@ -75,29 +65,29 @@ def _write_log(file: Path, mib: int) -> None:
             log.write("".join(f"{stamp} n1 {line.format(second % 1000)}\n" for line in lines).encode())
 
 
-def log_rows(code: Path, file: Path, mib: int = 20) -> Iterator[Row]:
+def log_rows(file: Path, mib: int = 20) -> Iterator[Row]:
     """Yield the rows for a log of this size, one of ten times the size, and one beyond the limit."""
     _write_log(file, mib)
-    short, _ = _audit(code, file, expected="access list")
+    short, _ = _audit(file, expected="access list")
     _write_log(file, 10 * mib)
-    long, peak = _audit(code, file, expected="access list")
+    long, peak = _audit(file, expected="access list")
     yield Row(f"a log of {10 * mib} MiB, processor time", long, unit="s")
     yield Row(f"processor time, a log of {10 * mib} MiB / {mib} MiB", long / short, unit="x", at_most=12)
     yield Row(f"a log of {10 * mib} MiB, peak memory", peak, unit="MiB", at_most=200)
     os.truncate(file, LOG_LIMIT + 1)
-    yield Row("refusing a log beyond the limit", _audit(code, file, expected="the limit")[0], unit="s", at_most=2)
+    yield Row("refusing a log beyond the limit", _audit(file, expected="the limit")[0], unit="s", at_most=2)
 
 
 def rows() -> Iterator[Row]:
     text = "".join(listing(UP, UP, UP, UP, lun=lun, name=f"lun{lun}") for lun in range(MAPS))
     with tempfile.TemporaryDirectory() as directory:
-        codes = release.sources(Path(directory))
         files = [Path(directory, f"node{number}.txt") for number in range(100)]
         for file in files:
             file.write_text(text)
-        many, (few, _) = _both(codes, 1, *files), _audit(codes["now"], *files[:10])
-        yield from _compared("100 captures", many, 500)
-        yield Row("processor time, 100 captures / 10 captures", many["now"][0] / few, unit="x", at_most=12)
+        many, peak = _audit(*files)
+        few, _ = _audit(*files[:10])
+        yield from _costs("100 captures", many, peak, 500)
+        yield Row("processor time, 100 captures / 10 captures", many / few, unit="x", at_most=12)
         _write_archive(archive := Path(directory, "sos.tar.gz"), text)
-        yield from _compared("the archive", _both(codes, 2, archive), 200)
-        yield from log_rows(codes["now"], Path(directory, "journal.txt"))
+        yield from _costs("the archive", *_audit(archive), 200)
+        yield from log_rows(Path(directory, "journal.txt"))

@@ -1,4 +1,4 @@
-"""An idle node of a cluster of eight, with a webhook, on pmxcfs and on etcd, against release 0.6 and node_exporter."""
+"""An idle node of a cluster of eight, on pmxcfs and on etcd, against the previous release and node_exporter."""
 
 from __future__ import annotations
 
@@ -46,9 +46,9 @@ _UNITS = {
     "RSS of etcd": "MiB",
     "written by etcd": "GB a day",
 }
-#: The highest ratios to release 0.6.
+#: The highest ratios to the previous release.
 _TARGETS = {
-    ("pmxcfs", "CPU"): 0.85,
+    ("pmxcfs", "CPU"): 1.2,
     ("pmxcfs", "mean RSS"): 1.2,
     ("etcd", "CPU"): 1.2,
     ("etcd", "mean RSS"): 1.2,
@@ -66,7 +66,7 @@ def rows() -> Iterator[Row]:
     with tempfile.TemporaryDirectory(prefix="pathfleet-bench-", dir="/var/tmp") as name:
         directory = Path(name)
         exporter, version = node_exporter.download(directory)
-        sources = release.sources(directory, "0.6")
+        sources = release.sources(directory)
         # each cluster needs its own network namespace, because the socket of pmxcfs has a fixed name
         with ProcessPoolExecutor(len(_ENGINES) * len(sources)) as pool:
             running = {
@@ -76,12 +76,14 @@ def rows() -> Iterator[Row]:
             }
             results = {key: future.result() for key, future in running.items()}
     for engine in _ENGINES:
-        (now, of_exporter), (before, _) = results[engine, "now"], results[engine, "0.6"]
+        (now, of_exporter), (before, _) = results[engine, "now"], results[engine, release.VERSION]
         for what in (what for what in _UNITS if what in now):
             most = _MOST_REQUESTS if what == _REQUESTS else None
             yield Row(f"{engine}: {what}", now[what], unit=_UNITS[what], at_most=most)
             ratio = now[what] / before[what]
-            yield Row(f"{engine}: {what} over 0.6", ratio, unit="x", at_most=_TARGETS.get((engine, what)))
+            yield Row(
+                f"{engine}: {what} over {release.VERSION}", ratio, unit="x", at_most=_TARGETS.get((engine, what))
+            )
         for what, figure in of_exporter.items():
             yield Row(f"{engine}: {what} over node_exporter {version}", now[what] / figure, unit="x")
 

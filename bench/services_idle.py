@@ -1,4 +1,4 @@
-"""An idle agent and executor, against those of release 0.6 and against node_exporter in the same run."""
+"""An idle agent and executor, against those of the previous release and against node_exporter in the same run."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _LUNS = (50, 1000)
 #: The highest ratios, by the number of LUNs, the measurement and the rival.
 _TARGETS = {
     (1000, "CPU", "node_exporter"): 0.5,
-    **{(luns, what, "0.6"): 1.2 for luns in _LUNS for what in ("CPU", "mean RSS")},
+    **{(luns, what, release.VERSION): 1.2 for luns in _LUNS for what in ("CPU", "mean RSS")},
 }
 _START_SECONDS = 120
 _WARM_UP_SECONDS = 120  # past the examinations of the start
@@ -209,7 +209,7 @@ def rows() -> Iterator[Row]:
 
 async def _measured(directory: Path, exporter: Path) -> dict[int, dict[str, dict[str, float]]]:
     """Return the measurements by the number of LUNs and the contender."""
-    sources = release.sources(directory, "0.6")
+    sources = release.sources(directory)
     async with AsyncExitStack() as stack:
         hosts = {luns: await _start_host(stack, directory / str(luns), luns, sources, exporter) for luns in _LUNS}
         contenders = [contender for host in hosts.values() for contender in host.values()]

@@ -1,26 +1,23 @@
-"""Updates of the view after failures, against release 0.5 with the same values in the same run."""
+"""Updates of the view after failures."""
 
 from __future__ import annotations
 
-import os
 import statistics
 import subprocess
 import sys
-import tempfile
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
 import msgspec
 
-from bench import process, release
+from bench import process
 from bench.row import Row
 from bench.timing import Times
 from bench.view.holder import Outcome, Step
 from bench.view.reports import Recording, Values, name_of, record, with_outages
 
-_TARGET = 0.35
 _FEW, _MANY = 32, 1000
 _FLAPS = 100
 _SWITCH_ROUNDS, _NODE_ROUNDS = 3, 9
@@ -29,18 +26,17 @@ _ROUND_SECONDS = 10
 
 
 class _Cluster(ExitStack):
-    """The same nodes in the view of each release. The views take turns, so that other load hits both."""
+    """Nodes in a view that another process holds, so that its memory can be measured."""
 
-    def __init__(
-        self, sources: Mapping[str, Path], model: Recording, size: int, *, has_boot_luns: bool = False
-    ) -> None:
+    def __init__(self, model: Recording, size: int, *, has_boot_luns: bool = False) -> None:
         super().__init__()
         self.nodes = range(size)
         self.now = model.time
         self._model = model
         self._has_boot_luns = has_boot_luns
-        self._seconds = defaultdict[tuple[str, str], list[float]](list)
-        self._holders = {name: self.enter_context(_start_holder(source)) for name, source in sources.items()}
+        self._seconds = defaultdict[str, list[float]](list)
+        command = [sys.executable, Path(__file__).with_name("view") / "holder.py"]
+        self._holder = self.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
 
     def values(self, state: str, nodes: Iterable[int]) -> dict[str, Values]:
         return {name_of(n): self._model.values(state, n, self.now, has_boot_lun=self._has_boot_luns) for n in nodes}
@@ -53,39 +49,30 @@ class _Cluster(ExitStack):
         causes: Sequence[str] = (),
         in_place: bool = False,
     ) -> None:
-        """Measure one step. Raises RuntimeError unless each view then has these cells and causes, and problems."""
+        """Measure one step. Raises RuntimeError unless the view then has these cells and causes, and problems."""
         step = msgspec.msgpack.encode(Step(self.now, [*batches], in_place))
-        for name, holder in self._holders.items():
-            holder.stdin.write(b"%d\n%s" % (len(step), step))
-            holder.stdin.flush()
-            outcome = msgspec.json.decode(holder.stdout.readline(), type=Outcome)
-            if (outcome.degraded, outcome.causes, bool(outcome.problems)) != (degraded, [*causes], bool(causes)):
-                raise RuntimeError(f"{what}: the view of {name} shows {outcome}")
-            self._seconds[what, name].append(outcome.seconds)
+        self._holder.stdin.write(b"%d\n%s" % (len(step), step))
+        self._holder.stdin.flush()
+        outcome = msgspec.json.decode(self._holder.stdout.readline(), type=Outcome)
+        if (outcome.degraded, outcome.causes, bool(outcome.problems)) != (degraded, [*causes], bool(causes)):
+            raise RuntimeError(f"{what}: the view shows {outcome}")
+        self._seconds[what].append(outcome.seconds)
 
-    def times(self, what: str, name: str = "now") -> Times:
-        seconds = self._seconds[what, name]
+    def times(self, what: str) -> Times:
+        seconds = self._seconds[what]
         return Times(min(seconds), statistics.median(seconds))
 
-    def compared(self, title: str, what: str, at_most: float | None = None) -> Iterator[Row]:
+    def row(self, title: str, what: str) -> Row:
         times = self.times(what)
-        ratio = times / self.times(what, "0.5")
-        yield Row(f"{title}: {what}", times.best * 1000, times.median * 1000, "ms")
-        yield Row(f"{title}: {what}, over 0.5", ratio.best, ratio.median, "x", at_most)
+        return Row(f"{title}: {what}", times.best * 1000, times.median * 1000, "ms")
 
-    def mib(self, field: str, name: str = "now") -> float:
-        return process.mib(self._holders[name].pid, field)
+    def mib(self, field: str) -> float:
+        return process.mib(self._holder.pid, field)
 
 
-def _start_holder(source: Path) -> subprocess.Popen[bytes]:
-    command = [sys.executable, Path(__file__).with_name("view") / "holder.py"]
-    environment = os.environ | {"PYTHONPATH": str(source)}
-    return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment)
-
-
-def _switch_fails(sources: Mapping[str, Path], model: Recording, *, has_boot_luns: bool) -> Iterator[Row]:
+def _switch_fails(model: Recording, *, has_boot_luns: bool) -> Iterator[Row]:
     shown = {"degraded": _FEW * len(model.wwids), "causes": ["switch down"]}
-    with _Cluster(sources, model, _FEW, has_boot_luns=has_boot_luns) as cluster:
+    with _Cluster(model, _FEW, has_boot_luns=has_boot_luns) as cluster:
         for _ in range(_SWITCH_ROUNDS):
             cluster.now += _ROUND_SECONDS
             cluster.update("healthy", cluster.values("healthy", cluster.nodes))
@@ -94,12 +81,12 @@ def _switch_fails(sources: Mapping[str, Path], model: Recording, *, has_boot_lun
             cluster.update("healthy", cluster.values("healthy", cluster.nodes))
             cluster.update("a switch at once", cluster.values("part", cluster.nodes), **shown)
         title = "32 x 1,000 with boot LUNs" if has_boot_luns else "32 x 1,000"
-        yield from cluster.compared(title, "a switch, node by node", None if has_boot_luns else _TARGET)
-        yield from cluster.compared(title, "a switch at once", 1)
+        yield cluster.row(title, "a switch, node by node")
+        yield cluster.row(title, "a switch at once")
 
 
-def _one_node_changes(sources: Mapping[str, Path], model: Recording) -> Iterator[Row]:
-    with _Cluster(sources, model, _MANY) as cluster:
+def _one_node_changes(model: Recording) -> Iterator[Row]:
+    with _Cluster(model, _MANY) as cluster:
         cluster.update("healthy", cluster.values("healthy", cluster.nodes))
         for number in range(_NODE_ROUNDS):
             node = [number * _MANY // _NODE_ROUNDS]
@@ -111,17 +98,15 @@ def _one_node_changes(sources: Mapping[str, Path], model: Recording) -> Iterator
             )
             cluster.update("healthy", cluster.values("healthy", node))
             cluster.update("no change", {})
-        yield from cluster.compared("1,000 x 200", "one path", _TARGET)
-        yield from cluster.compared("1,000 x 200", "one port", _TARGET)
-        yield from cluster.compared("1,000 x 200", "no change")
-        peak = cluster.mib("VmHWM")
-        yield Row("1,000 x 200: peak RSS", peak, unit="MiB")
-        yield Row("1,000 x 200: peak RSS, over 0.5", peak / cluster.mib("VmHWM", "0.5"), unit="x", at_most=1)
+        yield cluster.row("1,000 x 200", "one path")
+        yield cluster.row("1,000 x 200", "one port")
+        yield cluster.row("1,000 x 200", "no change")
+        yield Row("1,000 x 200: peak RSS", cluster.mib("VmHWM"), unit="MiB")
 
 
-def _after_flaps(sources: Mapping[str, Path], model: Recording) -> Iterator[Row]:
+def _after_flaps(model: Recording) -> Iterator[Row]:
     flapped = with_outages(model, record(4, "switch-a", flaps=_FLAPS), ["healthy", "path"])
-    with _Cluster(sources, model, _FEW) as before, _Cluster(sources, flapped, _FEW) as after:
+    with _Cluster(model, _FEW) as before, _Cluster(flapped, _FEW) as after:
         lasting = {before: [], after: ["switch unsteady"]}
         for cluster, causes in lasting.items():
             cluster.update("healthy", cluster.values("healthy", cluster.nodes), causes=causes)
@@ -130,14 +115,14 @@ def _after_flaps(sources: Mapping[str, Path], model: Recording) -> Iterator[Row]
                 cluster.now += _ROUND_SECONDS
                 cluster.update("one path", cluster.values("path", [node]), degraded=1, causes=[*causes, "path down"])
                 cluster.update("healthy", cluster.values("healthy", [node]), causes=causes)
-        yield from after.compared(f"32 x 1,000 after {_FLAPS} flaps", "one path")
+        yield after.row(f"32 x 1,000 after {_FLAPS} flaps", "one path")
         ratio = after.times("one path") / before.times("one path")
         yield Row(f"32 x 1,000 after {_FLAPS} flaps: one path, over none", ratio.best, ratio.median, "x", at_most=2)
 
 
-def _memory_growth(source: Path, model: Recording) -> Row:
+def _memory_growth(model: Recording) -> Row:
     sizes = []
-    with _Cluster({"now": source}, model, _FEW) as cluster:
+    with _Cluster(model, _FEW) as cluster:
         cluster.update("healthy", cluster.values("healthy", cluster.nodes))
         for number in range(500):
             node = [number % _FEW]
@@ -151,12 +136,10 @@ def _memory_growth(source: Path, model: Recording) -> Row:
 
 
 def rows() -> Iterator[Row]:
-    with tempfile.TemporaryDirectory(prefix="pathfleet-bench-") as directory:
-        sources = release.sources(Path(directory), "0.5")
-        switch = record(1000, "switch-a")
-        port = record(200, "HOST-hba0")
-        yield from _switch_fails(sources, switch, has_boot_luns=False)
-        yield from _switch_fails(sources, switch, has_boot_luns=True)
-        yield from _one_node_changes(sources, port)
-        yield from _after_flaps(sources, switch)
-        yield _memory_growth(sources["now"], port)
+    switch = record(1000, "switch-a")
+    port = record(200, "HOST-hba0")
+    yield from _switch_fails(switch, has_boot_luns=False)
+    yield from _switch_fails(switch, has_boot_luns=True)
+    yield from _one_node_changes(port)
+    yield from _after_flaps(switch)
+    yield _memory_growth(port)

@@ -1,4 +1,4 @@
-"""A view in a process of its own, so that any release can hold it. It answers each `Step` with an `Outcome`."""
+"""A view in a process of its own. It answers each `Step` with an `Outcome`."""
 
 from __future__ import annotations
 
