@@ -27,12 +27,12 @@ from pathfleet.core.report.report import MapReport
 from pathfleet.errors import StoreError
 from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import run
-from tests.cli.documents import applied, cell, document, lun, node
+from tests.cli.documents import applied, cell, document, lun, node, status_of
 from tests.fakes import Memory, MemoryStore
 
 WELL = {"x": MapReport("optimal", 2, 2)}
 HALF = {"x": MapReport("degraded", 1, 2)}
-KNOWN = document(lun("1", "data", a=cell("degraded", 2)), nodes=[node("a")])
+KNOWN = status_of(document(lun("1", "data", a=cell("degraded", 2)), nodes=[node("a")]))
 
 
 def said(capsys: pytest.CaptureFixture[str]) -> list[str]:
@@ -57,7 +57,9 @@ class TestALine:
     def test_has_the_label_of_a_lun_on_a_terminal(self, capsys, monkeypatch) -> None:
         monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
         shared = msgspec.structs.replace(lun("1", "mpathh", a=cell("degraded", 2)), label="mpathh~1")
-        Printer(document(shared, nodes=[node("a")]), "table").show(CellChange("1", "a", None, State.DEGRADED, None))
+        Printer(status_of(document(shared, nodes=[node("a")])), "table").show(
+            CellChange("1", "a", None, State.DEGRADED, None)
+        )
         assert "  mpathh~1  a  " in capsys.readouterr().out
 
     def test_has_the_changes_of_a_lun(self, capsys: pytest.CaptureFixture[str]) -> None:
@@ -86,7 +88,7 @@ class TestALine:
         assert (gone, new) == ("node a  the node is gone", "node a  online, multipathd not-running")
 
     def test_has_no_control_characters(self, capsys: pytest.CaptureFixture[str]) -> None:
-        printer = Printer(document(), "table")
+        printer = Printer(status_of(document()), "table")
         evil = Cell(State.FAILED, 0, 4, "\x1b[2J")
         printer.show(CellChange("\x1b]0;x\x07", "\n", evil, None, None))
         assert all(char.isprintable() or char == "\n" for char in capsys.readouterr().out)

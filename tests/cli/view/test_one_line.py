@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from pathfleet.cli.view.one_line import unreadable, verdict
 from pathfleet.core.matrix.matrix import Document
-from tests.cli.documents import applied, broken_switch, cell, document, lun, node
+from tests.cli.documents import applied, broken_switch, cell, document, lun, node, status_of
 
 GOOD = lun("1", "good", a=cell())
 HALF = lun("2", "half", a=cell("degraded", 2))
@@ -17,6 +17,10 @@ DEAD = lun("3", "dead", a=cell("failed", 0))
 GONE = lun("4", "gone", a=cell("missing", None, None))
 DARK = lun("5", "dark", a=cell("unknown", 4))
 LINE = re.compile(r"PATHFLEET (OK|WARNING|CRITICAL|UNKNOWN) - [^|\n]+( \| [a-z]+=[0-9]+;[0-9]*;[0-9]*;0(;[0-9]+)?.*)?")
+
+
+def verdict_of(matrix):
+    return verdict(status_of(matrix))
 
 
 @pytest.mark.parametrize(
@@ -59,20 +63,20 @@ LINE = re.compile(r"PATHFLEET (OK|WARNING|CRITICAL|UNKNOWN) - [^|\n]+( \| [a-z]+
     ],
 )  # fmt: skip
 def test_the_worst_state_decides(found: Document, code: int, says: str) -> None:
-    given_ = verdict(found)
+    given_ = verdict_of(found)
     assert given_.code == code
     assert says in given_.line
     assert LINE.fullmatch(given_.line)
 
 
 def test_a_node_that_does_not_report_is_named_beside_a_failed_lun() -> None:
-    found = verdict(document(DEAD, nodes=[node("a"), node("b", online=False)]))
+    found = verdict_of(document(DEAD, nodes=[node("a"), node("b", online=False)]))
     assert found.code == 2
     assert "b does not report" in found.line
 
 
 def test_performance_data_has_each_state_with_thresholds_and_bounds() -> None:
-    line = verdict(document(GOOD, HALF, DEAD)).line
+    line = verdict_of(document(GOOD, HALF, DEAD)).line
     assert line.partition(" | ")[2].split() == [
         "luns=3;;;0", "optimal=1;;;0;3", "unknown=0;;;0;3", "degraded=1;0;;0;3", "missing=0;;0;0;3", "failed=1;;0;0;3",
         "nodes=1;;;0", "online=1;;;0;1",
@@ -80,7 +84,7 @@ def test_performance_data_has_each_state_with_thresholds_and_bounds() -> None:
 
 
 def test_many_names_are_shortened() -> None:
-    line = verdict(document(*[lun(f"{place:02}", a=cell("failed", 0)) for place in range(40)])).line
+    line = verdict_of(document(*[lun(f"{place:02}", a=cell("failed", 0)) for place in range(40)])).line
     assert "40 LUNs have no working path on a: 00, 01, 02, 03, 04, 05 and 34 more |" in line
 
 
@@ -89,8 +93,8 @@ def test_hostile_names_do_not_break_the_line(name: str, reason: str) -> None:
     found = document(
         lun("1", name, a=cell("failed", 0, 4, reason)), nodes=[node(name, online=False)], warnings=(reason,)
     )
-    assert verdict(found).line.count("|") == 1
-    assert verdict(found).line.isprintable()
+    assert verdict_of(found).line.count("|") == 1
+    assert verdict_of(found).line.isprintable()
     assert "|" not in unreadable(reason).line
     assert unreadable(reason).line.isprintable()
 
@@ -100,7 +104,7 @@ def test_a_cause_replaces_the_flags_that_follow_from_it_but_no_others() -> None:
         lun("1", "x", a=cell("optimal", 2, 2, "", "below-expected", "single-domain")),
         lun("2", "y", a=cell("degraded", 2, 4, "", "suspended")),
     )
-    found = verdict(replace(document(*luns), causes=(broken_switch("1", "2"),)))
+    found = verdict_of(replace(document(*luns), causes=(broken_switch("1", "2"),)))
     text = found.line.partition(" | ")[0]
     assert text == (
         "PATHFLEET WARNING - Switch 1 of fabric A is down: They have half their paths; LUN y is suspended on a"

@@ -18,8 +18,8 @@ from pathfleet.core.doctor.harm import Harm
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.doctor.problems.outputs import Concerned, Unchecked
 from pathfleet.core.matrix.matrix import Document, NodeRow
-from pathfleet.core.view.view import Status, status_of
-from tests.cli.documents import applied, broken_switch, cell, document, lun, node
+from pathfleet.core.view.view import Status
+from tests.cli.documents import applied, broken_switch, cell, document, lun, node, status_of
 
 SOME = document(
     lun("1", "good", a=cell(), b=cell()),
@@ -30,7 +30,7 @@ SOME = document(
 
 
 def page(found: Document, choice: Choice = Choice(), width: int | None = 120) -> list[str]:  # noqa: B008 - frozen
-    return ["".join(text for text, _ in line).rstrip() for line in overview(found, choice, width)]
+    return ["".join(text for text, _ in line).rstrip() for line in overview(status_of(found), choice, width)]
 
 
 def matrix(found: Document, width: int = 120) -> list[str]:
@@ -338,14 +338,14 @@ class TestProblems:
 def test_the_page_fits_the_screen() -> None:
     many = document(*[lun(f"w{place:03}", a=cell("degraded", place, 29)) for place in range(29)])
     for height in (5, 12, 24, 60):
-        assert len(fitted(many, Choice(), 80, height)) <= height
-    assert any("more LUNs" in "".join(text for text, _ in line) for line in fitted(many, Choice(), 80, 24))
+        assert len(fitted(status_of(many), Choice(), 80, height)) <= height
+    assert any("more LUNs" in "".join(text for text, _ in line) for line in fitted(status_of(many), Choice(), 80, 24))
 
 
 @given(name=st.text(min_size=1), reason=st.text(min_size=1), width=st.integers(40, 200))
 def test_hostile_names_do_not_break_the_page(name: str, reason: str, width: int) -> None:
     found = document(lun("1", name, (reason,), a=cell("failed", 0, 4, reason)), nodes=[node("a", reason=reason)])
-    for line in overview(found, Choice(), width):
+    for line in overview(status_of(found), Choice(), width):
         assert render.text_of(line).plain.isprintable()
 
 

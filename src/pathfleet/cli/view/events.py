@@ -18,8 +18,8 @@ from pathfleet.cli.view.following import following, until_interrupted
 from pathfleet.cli.view.words import ONLINE, short
 from pathfleet.core.doctor.diagnosis import Problem
 from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, NodeChange, WarningsChange
-from pathfleet.core.matrix.matrix import Cell, Document, LunHead, NodeHead, State
-from pathfleet.core.view.view import Change, ProblemsChange, status_of
+from pathfleet.core.matrix.matrix import Cell, LunHead, NodeHead, State
+from pathfleet.core.view.view import Change, ProblemsChange, Status
 from pathfleet.store import Store, open_store
 
 _LOOK_SECONDS = 1.0
@@ -64,26 +64,26 @@ async def _follow(store: Store, output: str, *, since_now: bool) -> None:
 class Printer:
     """Prints changes. Keeps the last heads of LUNs and nodes to print their differences."""
 
-    def __init__(self, document: Document, output: str, clock: Callable[[], float] = time.time) -> None:
+    def __init__(self, document: Status, output: str, clock: Callable[[], float] = time.time) -> None:
         self._output = output
         self._clock = clock
         self.learn(document)
 
-    def learn(self, document: Document) -> None:
+    def learn(self, document: Status) -> None:
         """Take the last heads from the whole matrix."""
         self._luns: dict[str, LunHead | None] = {lun.wwid: lun for lun in document.luns}
         self._nodes: dict[str, NodeHead | None] = {node.node: node for node in document.nodes}
         self._warnings = document.warnings
-        self._problems = _titles(status_of(document).problems)
+        self._problems = _titles(document.problems)
 
-    def show_present(self, document: Document) -> None:
+    def show_present(self, document: Status) -> None:
         """Print the current problems."""
         for lun in document.luns:
             for node, cell in lun.nodes.items():
                 if cell.state is not State.OPTIMAL:
                     without_age = Cell(cell.state, cell.paths_active, cell.paths_total, cell.reason, cell.flags)
                     self.show(CellChange(lun.wwid, node, without_age, None, lun.cluster_state))
-        if problems := status_of(document).problems:
+        if problems := document.problems:
             self._problems = ()
             self.show(ProblemsChange(problems))
 

@@ -10,7 +10,7 @@ from pathfleet.cli.terminal.render import clean, moment
 from pathfleet.core.fabric.answers.messages import TEXT_LIMIT, Mention, Summary
 
 if TYPE_CHECKING:
-    from pathfleet.core.matrix.matrix import Document
+    from pathfleet.core.view.status import Status
 
 OK, WARNING, CRITICAL, UNKNOWN = range(4)
 _WORDS = ("OK", "WARNING", "CRITICAL", "UNKNOWN")
@@ -23,7 +23,7 @@ class Verdict(Struct, frozen=True):
     line: str
 
 
-def verdict(document: Document, *, skip_known: bool = False) -> Verdict:
+def verdict(document: Status, *, skip_known: bool = False) -> Verdict:
     """Return the state of the cluster. Muted problems and a rollout count unless `skip_known`, accepted ones never."""
     from pathfleet.core.view.summary import summary_of  # noqa: PLC0415 - an agent's answer needs no rules
 

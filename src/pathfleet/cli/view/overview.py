@@ -18,7 +18,7 @@ from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
 from pathfleet.cli.view.grid import grid, in_shown_order, with_io_errors, with_other_sizes
 from pathfleet.cli.view.words import ONLINE, daemon_of, needs_attention, number, short, tally
-from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, is_calm
+from pathfleet.core.matrix.matrix import Lun, NodeRow, is_calm
 from pathfleet.core.view.status import Status
 
 #: With more LUNs or nodes than this, only those with problems are shown, in at most this many rows.
@@ -44,15 +44,11 @@ class Choice(Struct, frozen=True):
     brief: bool = False
 
 
-def overview(document: Document, choice: Choice, width: int | None) -> Iterator[Line]:
+def overview(document: Status, choice: Choice, width: int | None) -> Iterator[Line]:
     """Yield the lines of the page. Without a `width`, lines can have any length."""
     if not document.nodes:
         yield _plain("no node has reported yet; start the service pathfleet-agent on each node")
         return
-    if not isinstance(document, Status):
-        from pathfleet.core.view.view import status_of  # noqa: PLC0415 - the answer of an agent needs no view
-
-        document = status_of(document)
     yield _headline(document)
     yield from _problems(document, choice, width)
     yield _plain("")
@@ -71,7 +67,7 @@ def for_screen(document: Status, choice: Choice, width: int, height: int) -> lis
     return lines
 
 
-def fitted(document: Document, choice: Choice, width: int, height: int) -> list[Line]:
+def fitted(document: Status, choice: Choice, width: int, height: int) -> list[Line]:
     """Return the page with at most `height` lines. It shows fewer LUNs, and is cut if that is not enough."""
     lines = list(overview(document, choice, width))
     if len(lines) > height and choice == Choice():

@@ -15,7 +15,7 @@ from pathfleet.core.fabric.answers.messages import TEXT_LIMIT, Mention, Summary
 from pathfleet.core.matrix.matrix import WORST_FIRST, Document, State
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import plural
-from pathfleet.core.view.view import status_of
+from pathfleet.core.view.status import Status
 
 #: The thresholds of each state in the performance data.
 _THRESHOLDS: Final = {State.FAILED: ";0", State.MISSING: ";0", State.DEGRADED: "0;"}
@@ -25,12 +25,11 @@ _SHOWN: Final = 6
 _WITHOUT_AGENT: Final = ("node-forgotten", "node-without-agent")
 
 
-def summary_of(document: Document, *, skip_known: bool = False) -> Summary:
+def summary_of(document: Status, *, skip_known: bool = False) -> Summary:
     """Return the state of the cluster. Muted problems and a rollout count unless `skip_known`, accepted ones never."""
     if not document.nodes:
         return Summary("UNKNOWN", (Mention("no node has reported yet"),), "", _performance(document))
-    status = status_of(document)
-    found = [each for each in status.problems if each.plugin != "OK" or each.cause or _is_accepted(each)]
+    found = [each for each in document.problems if each.plugin != "OK" or each.cause or _is_accepted(each)]
     if skip_known:
         found = [replace(each, plugin="OK") if each.mute or each.code == "rollout" else each for each in found]
     found = folded(found, with_ids=False)
@@ -38,11 +37,11 @@ def summary_of(document: Document, *, skip_known: bool = False) -> Summary:
     mentions = [_mention(each, document) for each in found[:_SHOWN]]
     mentions += [Mention(f"and {len(found) - _SHOWN} more")] if found[_SHOWN:] else []
     state = found[0].plugin if found else "OK"
-    unseen = {node for each in status.unexamined for node in each.nodes}
-    unseen.update(*(each.nodes for each in status.problems if each.code in _WITHOUT_AGENT))
+    unseen = {node for each in document.unexamined for node in each.nodes}
+    unseen.update(*(each.nodes for each in document.problems if each.code in _WITHOUT_AGENT))
     unexamined = _cut(listed(in_order(unseen))) if state == "OK" else ""
     return Summary(
-        state, tuple(mentions or [_all_well(document)]), unexamined, _performance(document, status.problems)
+        state, tuple(mentions or [_all_well(document)]), unexamined, _performance(document, document.problems)
     )
 
 

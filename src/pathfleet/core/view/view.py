@@ -5,7 +5,6 @@ It needs no store and no clock. `cluster/view/live.py` feeds it from a store, an
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Mapping
 from copy import copy
 from typing import ClassVar, Final
@@ -13,7 +12,7 @@ from typing import ClassVar, Final
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from pathfleet.core.doctor.diagnosis import Problem, in_turn, joined_matches, judged, problems, unchecked
+from pathfleet.core.doctor.diagnosis import Problem, in_turn, joined_matches, judged, unchecked
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import Harm, ProblemImpact, harm
 from pathfleet.core.doctor.impacts import impacts
@@ -29,11 +28,9 @@ from pathfleet.core.matrix.causes import CausesDocument, without_io
 from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, Matrix, WarningsChange
 from pathfleet.core.matrix.change import Change as MatrixChange
 from pathfleet.core.matrix.column import Column, Published, WrongClock
-from pathfleet.core.matrix.matrix import Cell, Document, NodeRow, State
+from pathfleet.core.matrix.matrix import State
 from pathfleet.core.report import notes, proxmox, report
 from pathfleet.core.report.log_events import LogEvent
-from pathfleet.core.report.node import PublishedNodeInfo
-from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.view.cluster_files import ClusterFiles
 from pathfleet.core.view.forgotten import is_forgotten
@@ -429,33 +426,6 @@ def _rounded(event: LogEvent) -> LogEvent:
 
 def _is_ageless(problem: Problem) -> bool:
     return problem.kind == "cause" or problem.code.startswith("maintenance")
-
-
-def status_of(document: Document) -> Status:
-    """Return a matrix with its problems. One without them, as release 0.2 has it, gets those that it shows."""
-    if isinstance(document, Status):
-        return document
-    noticed = Noticed(aliases={lun.wwid: lun.alias for lun in document.luns if lun.alias})
-    for row in document.nodes:
-        noticed.cells[row.node] = {lun.wwid: lun.nodes[row.node] for lun in document.luns if row.node in lun.nodes}
-    columns = {row.node: _shown(row, noticed.cells[row.node]) for row in document.nodes}
-    digests = Counter(row.apply.digest for row in document.nodes if row.apply)
-    digest = digests.most_common(1)[0][0] if digests else None
-    warnings = [f"{row.node}: {text}" for row in document.nodes for text in row.warnings]
-    warnings += [f"LUN {lun.label}: {text}" for lun in document.luns for text in lun.warnings]
-    examined = Examined(
-        0, columns, document.causes, digest=digest, noticed=noticed, warnings=(*warnings, *document.warnings)
-    )
-    found = problems(examined)
-    total = harm(found, examined)
-    return Status(**asdict(document), problems=found, harm=total, impacts=impacts(found, total, examined))
-
-
-def _shown(row: NodeRow, cells: Mapping[str, Cell]) -> Column:
-    maps = {wwid: MapReport(cell.state, cell.paths_active or 0, cell.paths_total or 0) for wwid, cell in cells.items()}
-    info = PublishedNodeInfo(row.daemon, 0, row.versions, row.reason, time=0)
-    doubt = None if row.maps_known or row.by_proxmox else row.reason or "no current report"
-    return Column(row.node, row.online, Published(Report(maps, 0), info=info, applied=row.apply), row.daemon, doubt)
 
 
 _NOTHING: Final = Published()
