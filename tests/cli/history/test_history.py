@@ -177,7 +177,8 @@ async def test_a_filter_or_a_range_does_not_hide_the_failed_io_of_an_incident(tm
     port = now - 7200 - 720
     async with site(directory=tmp_path) as served:
         for options in (f"--cause host-port:1 --since @{port}", f"--since @{port} --until @{port + 5}"):
-            rows = (await ask(served, "--outages", *options.split())).out.splitlines()
+            lines = (await ask(served, "--outages", *options.split())).out.splitlines()
+            rows = [line for line in lines if "not recorded for" not in line]  # the agent can start a second later
             assert "; failed I/O on pve3: VM 103 (wiki); no path for 540 s on pve3: VM 103" in rows[-1]
 
 
