@@ -5,8 +5,7 @@ import pytest
 from pathfleet.core.alerts.overview import AlertEntry, RouteEntry, entries, overview, without_problem
 from pathfleet.core.alerts.record import Alert, Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.doctor.diagnosis import Problem
-from pathfleet.core.doctor.problems.outputs import Concerned
+from pathfleet.core.doctor.problems.outputs import Concerned, Problem
 from tests.core.alerts.made_up import replace
 from tests.core.alerts.story import PORT, SWITCH
 

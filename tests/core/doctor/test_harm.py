@@ -5,13 +5,12 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.diagnosis import Problem
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import harm
 from pathfleet.core.doctor.impacts import impacts
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.doctor.problems.examined import Noticed
-from pathfleet.core.doctor.problems.outputs import Concerned
+from pathfleet.core.doctor.problems.outputs import Concerned, Problem
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.causes.actions import action_of
 from pathfleet.core.fabric.model.naming import Names

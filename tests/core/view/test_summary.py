@@ -3,9 +3,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.diagnosis import Problem
 from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems.outputs import Concerned, Unchecked
+from pathfleet.core.doctor.problems.outputs import Concerned, Problem, Unchecked
 from pathfleet.core.fabric.answers.messages import TEXT_LIMIT, Mention
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, State

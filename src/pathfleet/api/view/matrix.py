@@ -18,7 +18,7 @@ from pathfleet.api.server.envelope import JSONResponse, envelope
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.doctor.diagnosis import Problem
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.matrix.matrix import is_calm
 from pathfleet.core.text import typed_names
 from pathfleet.core.view.guest_status import FoundGuests

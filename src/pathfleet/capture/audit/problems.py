@@ -9,8 +9,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.capture.bundle.model import Capture
-from pathfleet.core.doctor.diagnosis import Problem, in_turn, title
+from pathfleet.core.doctor.diagnosis import in_turn, title
 from pathfleet.core.doctor.findings import AGENT, listed
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.view.view import Status
 

@@ -10,7 +10,7 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.capture.bundle.model import Capture
-from pathfleet.core.doctor.diagnosis import Problem
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.logs.clock import Scale, scale_of
 from pathfleet.core.logs.digest import MessageGroup, digest, is_of_interface, may_be_of_local_disk
 from pathfleet.core.logs.hints import kind_or_hint

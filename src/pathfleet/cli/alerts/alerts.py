@@ -22,7 +22,7 @@ from pathfleet.cluster.alerts.routes import Sent
 from pathfleet.core.alerts.overview import AlertEntry, Overview, RouteEntry
 from pathfleet.core.alerts.proxmox_notifications import MATCHER
 from pathfleet.core.alerts.routes import LOCAL_ROOT, PROXMOX, REMIND_LIMIT, Route
-from pathfleet.core.doctor.diagnosis import Problem
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.silent_nodes import Remarked
 from pathfleet.core.view.view import Status
 from pathfleet.errors import PathfleetError, StoreError

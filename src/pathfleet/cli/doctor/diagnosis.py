@@ -14,9 +14,8 @@ from pathfleet.cli.terminal.render import Line
 from pathfleet.cli.view.words import number
 from pathfleet.cluster.doctor.diagnosis import Diagnosis
 from pathfleet.core.doctor import silent_nodes
-from pathfleet.core.doctor.diagnosis import Problem
 from pathfleet.core.doctor.findings import Rule, listed
-from pathfleet.core.doctor.problems.outputs import Finding
+from pathfleet.core.doctor.problems.outputs import Finding, Problem
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.guards import with_conditions
 from pathfleet.core.facts.node_facts import Unexamined

@@ -23,8 +23,9 @@ from pathfleet.cli.view.node import complete_node
 from pathfleet.cluster.doctor import diagnosis as cluster_doctor
 from pathfleet.cluster.doctor.accept import refuse_alert
 from pathfleet.cluster.doctor.diagnosis import Diagnosis
-from pathfleet.core.doctor.diagnosis import Problem, named
+from pathfleet.core.doctor.diagnosis import named
 from pathfleet.core.doctor.mutes import Mute, finding_of
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.facts.node_facts import Unexamined
 from pathfleet.core.text import quantities, typed_names

@@ -16,7 +16,7 @@ from pathfleet.cli.terminal.cells import cluster_lun_cell
 from pathfleet.cli.terminal.render import STYLES, Line
 from pathfleet.cli.view.following import following, until_interrupted
 from pathfleet.cli.view.words import ONLINE, short
-from pathfleet.core.doctor.diagnosis import Problem
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, NodeChange, WarningsChange
 from pathfleet.core.matrix.matrix import Cell, LunHead, NodeHead, State
 from pathfleet.core.view.view import Change, ProblemsChange, Status

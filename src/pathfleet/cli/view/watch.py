@@ -13,7 +13,7 @@ from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
 from pathfleet.cli.view.following import Followed, following
 from pathfleet.cli.view.overview import Choice, fitted, overview
-from pathfleet.core.doctor.diagnosis import Problem
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.view.view import Status
 from pathfleet.store import Store
 

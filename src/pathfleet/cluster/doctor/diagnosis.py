@@ -25,12 +25,12 @@ from pathfleet.cluster.store import losses, store_files
 from pathfleet.cluster.view import live
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.doctor import mute_subjects, mutes, nodes_to_ask
-from pathfleet.core.doctor.diagnosis import Problem, in_turn, run, unread_messages
+from pathfleet.core.doctor.diagnosis import in_turn, run, unread_messages
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match, Rule
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.problems.assembly import id_of, joined, problem_of
 from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT
-from pathfleet.core.doctor.problems.outputs import Finding
+from pathfleet.core.doctor.problems.outputs import Finding, Problem
 from pathfleet.core.doctor.problems.same_fact import one_row_per_fact
 from pathfleet.core.doctor.rules import BY_CODE, NOW, RULES
 from pathfleet.core.doctor.rules.nodes import no_executor

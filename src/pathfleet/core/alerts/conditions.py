@@ -13,12 +13,13 @@ from pathfleet.core.alerts.impact import Impact, awaits_use, impact_of
 from pathfleet.core.alerts.proxmox_notifications import KINDS as PROXMOX_KINDS
 from pathfleet.core.alerts.proxmox_notifications import is_notified
 from pathfleet.core.alerts.record import Expected, Item
-from pathfleet.core.doctor.diagnosis import Problem, joined_matches
+from pathfleet.core.doctor.diagnosis import joined_matches
 from pathfleet.core.doctor.findings import PATHS, Examined, Severity
 from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.harmed import Harmed
 from pathfleet.core.doctor.problems import routine
 from pathfleet.core.doctor.problems.assembly import ForAlerts, for_alerts, id_of, share_of
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.problems.same_fact import partners
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE, RULES
 from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED, lost_by_last_report

@@ -18,10 +18,10 @@ from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.state import CLOSING, State, is_dormant, state_of
 from pathfleet.core.alerts.text.subjects import subjects
-from pathfleet.core.doctor.diagnosis import Problem
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import headline
 from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric.model.ids import CauseId, Mode, mode_of
 from pathfleet.core.fabric.model.parts import AT_NODE

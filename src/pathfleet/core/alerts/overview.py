@@ -12,8 +12,9 @@ from pathfleet.core.alerts.overflow import fitted
 from pathfleet.core.alerts.record import Record, RouteState
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.state import CLOSING, UNANNOUNCED, state_of
-from pathfleet.core.doctor.diagnosis import Problem, stands_for
+from pathfleet.core.doctor.diagnosis import stands_for
 from pathfleet.core.doctor.findings import SEVERITIES, Severity, listed
+from pathfleet.core.doctor.problems.outputs import Problem
 
 AlertState = Literal["waiting", "reported", "ending", "muted"]
 #: The start of the `trouble` of an overview whose routes are unknown or old.

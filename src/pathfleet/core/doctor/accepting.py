@@ -10,12 +10,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import acknowledged_guests
-from pathfleet.core.doctor.diagnosis import Problem, acceptance, run, stands_for
+from pathfleet.core.doctor.diagnosis import acceptance, run, stands_for
 from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule
 from pathfleet.core.doctor.harmed import Victims
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Places, grouped
-from pathfleet.core.doctor.problems.outputs import Concerned
+from pathfleet.core.doctor.problems.outputs import Concerned, Problem
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, covered
 from pathfleet.core.fabric.answers import edits

@@ -14,8 +14,7 @@ from pathfleet.core.doctor.findings import ITEMS, PARTS, SEVERITIES, Examined, M
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO, IO_FAILED
 from pathfleet.core.doctor.mutes import Affected, Mute, grouped
 from pathfleet.core.doctor.problems.assembly import joined, problem_of
-from pathfleet.core.doctor.problems.outputs import Problem as Problem  # noqa: PLC0414 - also a name of this module
-from pathfleet.core.doctor.problems.outputs import Unchecked
+from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.doctor.rules.current.cluster import check_failed
 from pathfleet.core.matrix.column import Column

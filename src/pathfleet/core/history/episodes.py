@@ -10,12 +10,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import delay_of
-from pathfleet.core.doctor.diagnosis import Problem
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity, listed
 from pathfleet.core.doctor.harmed import PROBABLY_HIT, UNUSED, Harmed, Victims
 from pathfleet.core.doctor.io_errors.incidents import Incident
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.doctor.problems import routine
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE
 from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, array_in_title, at_one_time

@@ -11,11 +11,10 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from pathfleet.core.doctor.diagnosis import Problem
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import Harm, ProblemImpact, harm
 from pathfleet.core.doctor.impacts import impacts
-from pathfleet.core.doctor.problems.outputs import Unchecked
+from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric.answers.lookup import by_label, find_lun
 from pathfleet.core.fabric.answers.lun_paths import LunPath

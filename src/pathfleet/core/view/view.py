@@ -12,13 +12,13 @@ from typing import ClassVar, Final
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from pathfleet.core.doctor.diagnosis import Problem, in_turn, joined_matches, judged, unchecked
+from pathfleet.core.doctor.diagnosis import in_turn, joined_matches, judged, unchecked
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import Harm, ProblemImpact, harm
 from pathfleet.core.doctor.impacts import impacts
 from pathfleet.core.doctor.problems.assembly import ForAlerts, for_alerts, id_of, problem_of
 from pathfleet.core.doctor.problems.examined import Captured, Noticed
-from pathfleet.core.doctor.problems.outputs import Unchecked
+from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
 from pathfleet.core.doctor.rules.failed_io import marked_failures
 from pathfleet.core.fabric import windows
 from pathfleet.core.fabric.san import Fabric
