@@ -10,7 +10,7 @@ from pathfleet.cluster.alerts.conditions import Conditions
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.storage import lun_list
 from pathfleet.core.doctor.mute_subjects import meant
-from pathfleet.core.doctor.problems.port_names import with_port_names
+from pathfleet.core.doctor.problems.assembly import with_port_names
 from pathfleet.core.maps.maps import Map, Path, PathGroup
 from pathfleet.core.maps.ports import Port
 from pathfleet.core.matrix import change

@@ -11,8 +11,11 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import ITEMS, PARTS, SEVERITIES, Examined, Match, Rule, listed
+from pathfleet.core.doctor.io_errors import acknowledging
+from pathfleet.core.doctor.io_errors.together import as_one
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO, IO_FAILED
 from pathfleet.core.doctor.mutes import Affected, Mute, grouped
+from pathfleet.core.doctor.problems import same_fact
 from pathfleet.core.doctor.problems.assembly import joined, problem_of
 from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
@@ -54,8 +57,6 @@ def judged(examined: Examined, *, is_advice: bool) -> tuple[Problem, ...]:
 
 def joined_matches(examined: Examined, *, is_advice: bool = False) -> list[tuple[Rule, Match]]:
     """Run the rules for problems, or those for advice, with one match for each result. A failed rule is one too."""
-    from pathfleet.core.doctor.problems import same_fact  # noqa: PLC0415 - `status` only prints
-
     found, failed = run(examined, (rule for rule in RULES if rule.is_advice == is_advice and rule is not check_failed))
     others = (BY_CODE[code] for code in sorted(same_fact.partners({rule.code for rule, _ in found})))
     of_other_kind, _ = run(examined, (rule for rule in others if rule.is_advice != is_advice))
@@ -72,8 +73,6 @@ def of_matches(
     found: Iterable[tuple[Rule, Match]], examined: Examined, *, in_doctor: bool = False
 ) -> tuple[Problem, ...]:
     """Return the problems and advice of these matches, the worst first."""
-    from pathfleet.core.doctor.problems import same_fact  # noqa: PLC0415 - `status` only prints
-
     rows = joined(same_fact.one_row_per_fact(found, examined), examined)
     return in_turn(problem_of(rule, match, examined, in_doctor=in_doctor) for rule, match in rows)
 
@@ -127,8 +126,6 @@ def failed_io_named(text: str, found: Collection[Problem]) -> list[Problem]:
     """Return the problem of the incident with this id or short id, or for `io-failed:cluster` all as one."""
     failed_io = [problem for problem in found if problem.code == IO_FAILED]
     if failed_io and stands_for(text, ALL_FAILED_IO):
-        from pathfleet.core.doctor.io_errors.together import as_one  # noqa: PLC0415 - `status` only prints
-
         return [replace(as_one(failed_io), short_id=short_id_of(ALL_FAILED_IO))]
     return [problem for problem in failed_io if any(stands_for(text, name) for name in problem.incidents)]
 
@@ -174,8 +171,6 @@ def acceptance(problem: Problem, examined: Examined, until: int, reason: str) ->
         # a node that is not yet upgraded looks for the mark of the whole text
         evidence = tuple(sorted(set(map(mark, texts)).union(*map(rule.marks, texts))))
     if problem.code == IO_FAILED:
-        from pathfleet.core.doctor.io_errors import acknowledging  # noqa: PLC0415 - `status` only prints
-
         evidence = acknowledging.evidence(problem, examined)
     elif events := rule.events:
         evidence = events(examined)

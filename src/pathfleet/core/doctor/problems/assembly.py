@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
@@ -26,6 +27,7 @@ from pathfleet.core.doctor.findings import (
 )
 from pathfleet.core.doctor.harmed import Victims
 from pathfleet.core.doctor.leaving_steps import if_on_demand
+from pathfleet.core.doctor.problems import routine
 from pathfleet.core.doctor.problems.examined import subject_of
 from pathfleet.core.doctor.problems.outputs import Concerned, Plugin, Problem, concerned
 from pathfleet.core.doctor.rules import BY_CODE
@@ -36,6 +38,7 @@ from pathfleet.core.matrix.causes import luns_by_node
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.cause_users import used_by
 from pathfleet.core.report.log_events import LogEvent
+from pathfleet.core.report.notes import Notes, labeled, port_name
 from pathfleet.core.text.remedy import Names, asked, is_plain, step, worded
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.use.states import last_guests
@@ -44,6 +47,7 @@ _PLUGIN: Final[Mapping[Severity, Plugin]] = {"error": "CRITICAL", "warning": "WA
 #: An audit adds the evidence of this many nodes.
 _CAPTURES_NAMED: Final = 3
 _REASON_LIMIT: Final = 600
+_COMMAND_OR_WORD: Final = re.compile(r"`[^`]*`|[^\s,;`]*[^\s,;`.:]")
 
 
 class ForAlerts(Struct, frozen=True):
@@ -145,8 +149,6 @@ def problem_of(rule: Rule, match: Match, examined: Examined, *, in_doctor: bool 
     The doctor shows a severity above the ceiling of its rule.
     """
     if postponed := _postponed(rule, match, examined):
-        from pathfleet.core.doctor.problems import routine  # noqa: PLC0415 - `status` only prints
-
         return routine.as_shown(postponed, examined)
     return _in_words(rule, match, examined, in_doctor=in_doctor)
 
@@ -161,8 +163,6 @@ def _postponed(rule: Rule, match: Match, examined: Examined) -> Problem | None:
     """Return the problem if routine work explains it, and nothing else excuses it."""
     if not (examined.rebooting or examined.detaching) or rule.is_advice or match.is_advice or match.mute:
         return None
-    from pathfleet.core.doctor.problems import routine  # noqa: PLC0415 - `status` only prints
-
     problem = _in_words(rule, match, examined, in_doctor=False)
     return problem if problem.severity != "info" and routine.is_explained(problem, examined) else None
 
@@ -245,8 +245,6 @@ def _title(rule: Rule, match: Match, seen: str, examined: Examined) -> str:
 
 def _reason(match: Match, examined: Examined) -> str:
     """Return what a rule has seen, with the given names of target ports."""
-    from pathfleet.core.doctor.problems.port_names import with_port_names  # noqa: PLC0415 - `status` only prints
-
     return with_port_names(shortened(match.detail or match.seen, _REASON_LIMIT), examined.notes)
 
 
@@ -377,3 +375,35 @@ def share_of(wwid: str, problem: Problem, names: Names, examined: Examined) -> P
     if rule.error_if == "outage" and judged.severity == "warning":  # only other LUNs make the problem an error
         return replace(share, severity="warning", meaning=judged.meaning or problem.meaning)
     return share
+
+
+def with_port_names(evidence: str, notes: Notes) -> str:
+    """Return evidence with `NAME (ADDRESS)` for each named target port. Commands and addresses in parentheses stay.
+
+    Rules write only addresses, because an acknowledgment has a checksum of them and must survive a new name.
+    """
+    if not any(part.startswith("array-port:") for part in notes.names):
+        return evidence
+    names = _names_by_address(notes)
+
+    def named(word: re.Match[str]) -> str:
+        # NVMe/FC repeats nn-WWNN:pn-WWPN as the admin typed it
+        _, is_nvme_fc, wwpn = word[0].lower().rpartition(":pn-")
+        address = f"0x{wwpn.removeprefix('0x')}" if is_nvme_fc else word[0]
+        return labeled(word[0], names.get(address))
+
+    return _COMMAND_OR_WORD.sub(named, evidence)
+
+
+def _names_by_address(notes: Notes) -> dict[str, str]:
+    """Return the given names by each spelling that stands for only one port."""
+    ports = defaultdict[str, set[str]](set)
+    for portal in notes.arrays:
+        without_tcp_port = re.sub(r":\d+$", "", portal).strip("[]")
+        for spelling in (portal, port_name(portal), without_tcp_port):
+            ports[spelling].add(portal)
+    names = {}
+    for spelling, (portal, *others) in ports.items():
+        if not others and (name := notes.target_name(portal)):
+            names[spelling] = name.replace("`", "'")
+    return names
