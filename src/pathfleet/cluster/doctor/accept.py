@@ -27,13 +27,14 @@ from pathfleet.core.doctor.accepting import Action, How, Plan
 from pathfleet.core.doctor.diagnosis import failed_io_named, named, stands_for
 from pathfleet.core.doctor.io_errors.acknowledging import unacknowledged
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO, IO_FAILED
-from pathfleet.core.doctor.mutes import FOREVER, Mute, Places
+from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.answers import edits
 from pathfleet.core.fabric.model.ids import CauseId, Mode
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.windows import Window
+from pathfleet.core.matrix.causes import LunsByNode
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.text import typed_names
@@ -365,7 +366,7 @@ def not_covered(node: str, error: PathfleetError) -> str:
     return f"decommissioned, but {node} may now be reported for its fewer paths ({remedy}): {error}"
 
 
-async def _cover(store: Store, thinned: Places, reason: str | None, origin: str | None = None) -> None:
+async def _cover(store: Store, thinned: LunsByNode, reason: str | None, origin: str | None = None) -> None:
     if thinned:
         text, name = _reason(reason or "paths were decommissioned"), author().name
         await diagnosis.change_mutes(
@@ -375,7 +376,7 @@ async def _cover(store: Store, thinned: Places, reason: str | None, origin: str 
 
 async def end_with_problems(store: Store, live: Live) -> None:
     """Remove from acceptances what no longer has their problem, until cancelled. An error is logged once."""
-    logged, absent = "", dict[Mute, tuple[float, Places]]()
+    logged, absent = "", dict[Mute, tuple[float, LunsByNode]]()
     while True:
         await asyncio.sleep(_REVIEW_SECONDS)
         try:
@@ -387,8 +388,8 @@ async def end_with_problems(store: Store, live: Live) -> None:
 
 
 async def _review(
-    store: Store, live: Live, before: Mapping[Mute, tuple[float, Places]]
-) -> dict[Mute, tuple[float, Places]]:
+    store: Store, live: Live, before: Mapping[Mute, tuple[float, LunsByNode]]
+) -> dict[Mute, tuple[float, LunsByNode]]:
     """End what has been absent for long enough. Return what is absent of each acceptance, and since when."""
     accepted = [each for each in live.files.mutes if each.accepted and time.time() < each.until]
     if not accepted:
@@ -396,7 +397,7 @@ async def _review(
     needs_voters = any(each.code in ("too-many-voters", "two-voters") for each in accepted)
     voters = await extras(store).voters() if needs_voters else None
     examined = replace(live.view.examined(time.time()), noticed=live.view.noticed, voters=voters)
-    now, absent, over = time.monotonic(), dict[Mute, tuple[float, Places]](), dict[Mute, Places]()
+    now, absent, over = time.monotonic(), dict[Mute, tuple[float, LunsByNode]](), dict[Mute, LunsByNode]()
     for mute in accepted:
         places = accepting.absent(mute, examined, live.fabric)
         since, earlier = before.get(mute, (now, {}))

@@ -14,13 +14,13 @@ from pathfleet.core.doctor.diagnosis import acceptance, run, stands_for
 from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule
 from pathfleet.core.doctor.harmed import Victims
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
-from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Places, grouped
+from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, grouped
 from pathfleet.core.doctor.problems.outputs import Concerned, Problem
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, covered
 from pathfleet.core.fabric.answers import edits
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.matrix.causes import CauseEntry, luns_by_node, overlap, without_io
+from pathfleet.core.matrix.causes import CauseEntry, LunsByNode, luns_by_node, overlap, without_io
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report import notes
 from pathfleet.core.report.cause_users import by_name
@@ -56,8 +56,8 @@ class Plan(Struct, frozen=True):
     problem: Problem
     how: How
     steps: tuple[str, ...]
-    luns: Places = {}
-    thinned: Places = {}
+    luns: LunsByNode = {}
+    thinned: LunsByNode = {}
     mute: Mute | None = None
     needs_date: bool = False
     can_decommission: bool = False
@@ -201,7 +201,7 @@ def _lacking_controllers(column: Column) -> frozenset[str]:
     return frozenset(wwid for wwid in lacking if not named or mark(wwid) in named)
 
 
-def _gone(problem: Problem, cause: CauseEntry | None, examined: Examined, san: Fabric) -> Places:
+def _gone(problem: Problem, cause: CauseEntry | None, examined: Examined, san: Fabric) -> LunsByNode:
     """Return the LUNs of a problem by node, if it is about paths or maps that the kernel no longer lists."""
     accepted = rule_of(problem.code).accepted
     if accepted == "controller":
@@ -212,7 +212,7 @@ def _gone(problem: Problem, cause: CauseEntry | None, examined: Examined, san: F
     return luns if not cause.disks and _removed(cause, examined, san) == luns else {}
 
 
-def _removed(cause: CauseEntry, examined: Examined, san: Fabric) -> Places:
+def _removed(cause: CauseEntry, examined: Examined, san: Fabric) -> LunsByNode:
     """Return the LUNs of a cause, by node, of which the kernel has removed the paths that it takes."""
     if cause.state == "unsteady":
         return {}
@@ -231,7 +231,7 @@ def _removed(cause: CauseEntry, examined: Examined, san: Fabric) -> Places:
     }
 
 
-def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) -> Iterator[str]:
+def _obstacles(problem: Problem, luns: LunsByNode, examined: Examined, san: Fabric) -> Iterator[str]:
     """Yield why a lower baseline would be wrong, or would not end a problem."""
     if san.windows_trouble:
         yield "the maintenance windows cannot be read"
@@ -264,7 +264,7 @@ def _kept(column: Column, wwid: str, examined: Examined) -> str | None:
     return None if _lacks_paths(column, wwid) else "{node} does not expect more of {lun} than it has"
 
 
-def _lowering(problem: Problem, luns: Places, examined: Examined) -> Plan:
+def _lowering(problem: Problem, luns: LunsByNode, examined: Examined) -> Plan:
     alike = dict[tuple[int, int, tuple[str, ...]], list[str]]()
     for node in in_order(luns):
         column, counted = examined.columns[node], dict[tuple[int, int], list[str]]()
@@ -289,7 +289,7 @@ def _lowering(problem: Problem, luns: Places, examined: Examined) -> Plan:
 
 
 def with_following(
-    known: Collection[Mute], thinned: Places, reason: str, author: str | None, origin: str | None = None
+    known: Collection[Mute], thinned: LunsByNode, reason: str, author: str | None, origin: str | None = None
 ) -> tuple[Mute, ...]:
     """Return the mutes with those of the problems that follow if these LUNs have fewer expected paths.
 
@@ -299,7 +299,8 @@ def with_following(
     for code in _FOLLOWING:
         # one mute must cover all LUNs of a node's problem
         earlier = [each for each in known if each.code == code and each.until == FOREVER]
-        places = _joined(thinned, *(each.places for each in earlier if each.subject in (LOWERED, *thinned)))
+        kept = [block for each in earlier if each.subject in (LOWERED, *thinned) for block in each.affected]
+        places = luns_by_node((*grouped(thinned), *kept))
         origins = {name: nodes for mute in earlier for name, nodes in mute.origins if mute.places.keys() & nodes}
         if origin:
             origins[origin] = tuple(in_order(thinned))
@@ -309,20 +310,15 @@ def with_following(
     return (*(each for each in known if each.subject != LOWERED or each.code not in _FOLLOWING), *made)
 
 
-def _joined(*several: Places) -> Places:
-    nodes = {node for each in several for node in each}
-    return {node: frozenset[str]().union(*(each.get(node, ()) for each in several)) for node in nodes}
-
-
 def withdrawn(mute: Mute, problem: Problem) -> Mute | None:
     """Return what is left of an acceptance without one of its problems."""
     return without(mute, luns_by_node(problem.cells)) if mute.subject == LOWERED else None
 
 
-def accepted_as(name: str, mute: Mute) -> dict[str, Places]:
+def accepted_as(name: str, mute: Mute) -> dict[str, LunsByNode]:
     """Return the accepted problems of a mute that an id or short id stands for, each with its places."""
     whole = _whole(mute)
-    found: dict[str, Places]
+    found: dict[str, LunsByNode]
     if mute.subject == LOWERED:
         found = {origin: {node: whole[node] for node in nodes if node in whole} for origin, nodes in mute.origins}
     else:
@@ -359,7 +355,7 @@ def _is_silent(examined: Examined, node: str) -> bool:
     return node in examined.columns and examined.columns[node].doubt is not None
 
 
-def absent(mute: Mute, examined: Examined, san: Fabric) -> Places:
+def absent(mute: Mute, examined: Examined, san: Fabric) -> LunsByNode:
     """Return the places of an acceptance that are known not to have its problem now."""
     rules = [rule for rule in RULES if mute.code in (rule.code, *rule.muted_with)]
     matches, failed = run(replace(examined, mutes=()), rules)
@@ -382,7 +378,7 @@ def absent(mute: Mute, examined: Examined, san: Fabric) -> Places:
     return places if is_known and is_settled and not is_wider and san.successor(subject) is None else {}
 
 
-def _whole(mute: Mute) -> Places:
+def _whole(mute: Mute) -> LunsByNode:
     """Return the places of a mute, in which `_NONE` stands for no node or no LUN."""
     return {node: luns or frozenset([_NONE]) for node, luns in (mute.places or {_NONE: frozenset()}).items()}
 
@@ -407,7 +403,7 @@ def _is_unknown(examined: Examined, node: str, rule: Rule) -> bool:
     return bool(column.doubt or node in examined.planned.nodes or ((rule.is_local or needs) and not is_examined))
 
 
-def _hidden(code: str, examined: Examined) -> Places:
+def _hidden(code: str, examined: Examined) -> LunsByNode:
     """Return the LUNs by node on which a wider problem or a window can hide the problems with this code."""
     effects, harms = ["no-path", "unknown"], ["no-path", "no-map", "unknown"]
     if REDUNDANCY in BY_CODE[code].groups:

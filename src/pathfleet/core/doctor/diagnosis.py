@@ -152,8 +152,9 @@ def acceptance(problem: Problem, examined: Examined, until: int, reason: str) ->
         for node, wwid in product(each.nodes, each.luns):
             luns.setdefault(paths.get((node, wwid), 0), {}).setdefault(node, set()).add(wwid)
     by_count = (grouped({node: frozenset(wwids) for node, wwids in of.items()}, count) for count, of in luns.items())
-    causes = (each for each in examined.causes if each.id == problem.cause and problem.kind == "cause")
-    whole = next((each.luns for each in causes), () if problem.cause else problem.luns)
+    whole = () if problem.cause else problem.luns
+    if problem.kind == "cause" and (cause := examined.cause_of(problem)):
+        whole = cause.luns
     affected = [each for of in by_count for each in of] or [Affected(frozenset(problem.nodes), frozenset(whole))]
     subject = problem.subject if problem.cause else problem.id.removeprefix(f"{problem.code}:")
     rule = rule_of(problem.code)

@@ -5,13 +5,14 @@ A mute ends at its date. One that accepts a problem also ends with the problem, 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable
 from typing import Final, Literal
 
 import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.matrix.causes import LunsByNode, luns_by_node
 from pathfleet.core.wire.wire import SEVERITIES, Time
 from pathfleet.stored import Form
 
@@ -36,10 +37,6 @@ _WIDER = {("nvme-controller-gone", "cluster-fc"): "cluster"}
 FORMER_CODES = _RENAMED | _MERGED
 
 
-#: WWIDs by node.
-Places = Mapping[str, frozenset[str]]
-
-
 class Affected(Struct, frozen=True, omit_defaults=True):
     """LUNs with the same problem on the same nodes. `paths`: how many were usable when it was acknowledged."""
 
@@ -48,7 +45,7 @@ class Affected(Struct, frozen=True, omit_defaults=True):
     paths: int = 0
 
 
-def grouped(places: Places, paths: int = 0) -> tuple[Affected, ...]:
+def grouped(places: LunsByNode, paths: int = 0) -> tuple[Affected, ...]:
     """Return LUNs by node, with one entry for all nodes that have the same."""
     nodes: dict[frozenset[str], set[str]] = {}
     for node, luns in sorted(places.items()):
@@ -93,12 +90,9 @@ class Mute(Struct, frozen=True, rename="kebab"):
         return self.code, self.subject
 
     @property
-    def places(self) -> Places:
+    def places(self) -> LunsByNode:
         """The LUNs that it covers on each node."""
-        found: dict[str, frozenset[str]] = {}
-        for each in self.affected:
-            found |= {node: found[node] | each.luns if node in found else each.luns for node in each.nodes}
-        return found
+        return luns_by_node(self.affected)
 
     def is_about(self, subject: str) -> bool:
         """Return whether an acceptance is meant for the problem with this subject."""
@@ -120,13 +114,13 @@ class Mute(Struct, frozen=True, rename="kebab"):
         known = of_nodes or [[each.luns for each in self.affected]]
         return all(of and frozenset[str]().union(*of).issuperset(luns) for of in known)
 
-    def limited_to_outage(self, outage: Places) -> Mute:
+    def limited_to_outage(self, outage: LunsByNode) -> Mute:
         """Return the mute of a cause, noting that its LUNs outside this outage still have a path."""
         working = {node: luns.difference(outage.get(node, ())) for node, luns in self.places.items()}
         with_path = (group for group in grouped(working, paths=1) if group.luns)
         return replace(self, affected=(*self.affected, *with_path))
 
-    def covers_outage(self, outage: Places) -> bool:
+    def covers_outage(self, outage: LunsByNode) -> bool:
         """Return False if a LUN of this outage still had a path on its node when the cause was accepted."""
         with_path = (group for group in self.affected if group.paths)
         return all(group.luns.isdisjoint(outage.get(node, ())) for group in with_path for node in group.nodes)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.host import SILENCE
 from pathfleet.core.maps.maps import Daemon
@@ -38,6 +39,11 @@ class NodeTrouble(Struct, frozen=True):
         return "daemon" if self.daemon else "report"
 
     @property
+    def nodes(self) -> tuple[str, ...]:
+        """Its only node."""
+        return (self.node,)
+
+    @property
     def id(self) -> str:
         """The id of the cause."""
         return f"{self.kind}:{self.node}"
@@ -49,30 +55,13 @@ class StoreTrouble(Struct, frozen=True):
     nodes: tuple[str, ...]
     luns: tuple[str, ...]
     id: str = "store"
+    kind: str = "store"
 
 
 def of_store(trouble: StoreTrouble, since: float | None) -> CauseEntry:
     """Return the entry for a cluster store that is not available."""
-    luns = count(len(trouble.luns), "LUN")
-    nodes = count(len(trouble.nodes), "node")
-    effect = f"The state of {luns} on {nodes} is unknown."
-    return CauseEntry(
-        id=trouble.id,
-        kind="store",
-        state="down",
-        settled=True,
-        severity="warning",
-        title=STORE_TITLE,
-        effect=effect,
-        evidence=effect,
-        lost="",
-        down="",
-        remedy="Run `pathfleet store check`.",
-        since=None if since is None else int(since),
-        nodes=trouble.nodes,
-        luns=trouble.luns,
-        cells=(Cells("unknown", trouble.nodes, trouble.luns),),
-    )
+    effect = f"The state of {count(len(trouble.luns), 'LUN')} on {count(len(trouble.nodes), 'node')} is unknown."
+    return _entry(trouble, STORE_TITLE, effect, "Run `pathfleet store check`.", since)
 
 
 def of_node(trouble: NodeTrouble, since: float | None) -> CauseEntry:
@@ -85,6 +74,12 @@ def of_node(trouble: NodeTrouble, since: float | None) -> CauseEntry:
         remedy = _NODE_REMEDIES[trouble.daemon]
     subject = "its LUNs" if trouble.luns else "other nodes"
     effect = f"The state of {subject} is unknown ({trouble.reason})."
+    return replace(_entry(trouble, title, effect, remedy, since), silence=_silence_reason(trouble))
+
+
+def _entry(
+    trouble: NodeTrouble | StoreTrouble, title: str, effect: str, remedy: str, since: float | None
+) -> CauseEntry:
     return CauseEntry(
         id=trouble.id,
         kind=trouble.kind,
@@ -96,12 +91,11 @@ def of_node(trouble: NodeTrouble, since: float | None) -> CauseEntry:
         evidence=effect,
         lost="",
         down="",
-        silence=_silence_reason(trouble),
         remedy=remedy,
         since=None if since is None else int(since),
-        nodes=(trouble.node,),
+        nodes=trouble.nodes,
         luns=trouble.luns,
-        cells=(Cells("unknown", (trouble.node,), trouble.luns),),
+        cells=(Cells("unknown", trouble.nodes, trouble.luns),),
     )
 
 
