@@ -44,3 +44,24 @@ def test_the_script_prints_the_speed_of_fibre_channel():
         assert (advice.nodes, advice.seen) == (("pve2",), "host1 runs at 4 Gb/s where its peers have 32 Gb/s")
 
     rehearse(site(hosts=2), work)
+
+
+@pytest.mark.parametrize(
+    ("array", "retry", "codes"),
+    [
+        (FC, None, {"never-queues"}),
+        (FC, '"fail"', set()),
+        (FC, "60", set()),
+        (NVME, None, set()),
+        ('vendor = "LIO-ORG"', None, set()),
+        ('vendor = "LIO-ORG"', "60", {"default-outranked"}),
+    ],
+)
+def test_agents_compare_no_path_retry_with_its_effect(array, retry, codes):
+    async def work(admin):
+        await asyncio.sleep(30)
+        shown = {problem["code"] for problem in await admin.problems()}
+        assert shown & {"never-queues", "default-outranked"} == codes
+        assert await admin.verdict() == "OK"
+
+    rehearse(site(array, hosts=2) + (f"[defaults]\nno_path_retry = {retry}" if retry else ""), work)
