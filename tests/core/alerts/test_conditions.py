@@ -407,6 +407,16 @@ def test_the_alert_of_a_lun_has_only_its_own_nodes_and_users():
     assert ("VM 1" in told.effect, "VM 2" in told.effect, "VM 1" in told.evidence) == (True, False, False)
 
 
+def test_only_the_alert_of_a_lun_without_any_disk_suspects_its_deletion():
+    maps = report(w=4, wf=0).maps
+    maps = {name * 20: map_ for name, map_ in maps.items()} | {"w" * 19 + "d": replace(maps["wf"], paths_total=0)}
+    told = alerts(cluster(node(report=replace(report(), maps=maps))))
+    assert {condition.luns: "deleted" in condition.action for condition in told.values()} == {
+        ("wf" * 20,): False,
+        ("w" * 19 + "d",): True,
+    }
+
+
 def test_what_nodes_find_by_themselves_has_the_evidence_of_each():
     def mounted(name, device):
         return facts(

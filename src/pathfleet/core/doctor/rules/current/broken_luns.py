@@ -224,14 +224,13 @@ def _if_passing_check(examined: Examined, match: Match) -> Match:
 
 def _if_probably_deleted(examined: Examined, match: Match) -> Match:
     """Return failed LUNs with a look at their mapping first, if they have no disks while their array seems to work."""
-    if match.remedy or not all(
-        _is_probably_deleted(examined.columns.get(cell.node), cell.wwid) for cell in match.broken
-    ):
+    places = match.places()
+    if match.remedy or not all(_is_probably_deleted(examined.columns.get(node), wwid) for node, wwid in places):
         return match
     if examined.is_audit:
         removal: Steps = (step("If so, stop what uses it, and flush its map with `multipath -f MAP` on NODE."),)
     else:
-        removal = if_gone(((cell.wwid, cell.node) for cell in match.broken), examined)
+        removal = if_gone(((wwid, node) for node, wwid in places), examined)
     steps = (step(_PROBABLY_DELETED), *removal, step("Otherwise check the ports, cables and switches to its array."))
     return replace(match, action="check for deleted or unmapped LUNs", steps=steps)
 
