@@ -139,7 +139,7 @@ def used_luns(users: UsedLuns) -> LunsByNode:
 
 
 class Harmed:
-    """All that one `problem` harms. Each part is computed when it is first read."""
+    """All that one `problem` harms. Each part is computed only if it is read."""
 
     def __init__(self, problem: Problem, examined: Examined) -> None:
         self.problem = problem
@@ -171,7 +171,10 @@ class Harmed:
 
     @cached_property
     def cut_off(self) -> Victims:
-        """The LUNs that have neither a path nor a disk that works, now or by the last report of their node."""
+        """The LUNs without a working path, now or by the last report of their node. Their alerts have a deadline.
+
+        It leaves out those whose disks work without a map, and those whose paths all have size 0.
+        """
         problem = self.problem
         if problem.code == LAST_REPORT_FAILED:
             lost = {node: frozenset(lost_by_last_report(self._examined.columns[node])) for node in problem.nodes}

@@ -1,4 +1,4 @@
-"""The forms in which the record of a problem leaves: as a problem, and as findings of the doctor."""
+"""A problem as all outputs show it, and the findings of the doctor."""
 
 from __future__ import annotations
 
