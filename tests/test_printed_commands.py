@@ -23,7 +23,7 @@ PLAIN = {
     ("cli/alerts/alerts.py", "name"),
     ("core/doctor/rules/nvme.py", "cell.paths_active"),
     ("core/config/properties.py", "row.name"),
-    ("core/doctor/rules/delivery.py", "NO_TARGET"),
+    ("core/doctor/rules/upkeep.py", "NO_TARGET"),
 }
 
 

@@ -9,9 +9,7 @@ from pathfleet.core.doctor.rules import (
     boot,
     captures,
     compared,
-    delivery,
     disks,
-    etcd,
     failed_io,
     failover,
     few_paths,
@@ -30,7 +28,7 @@ from pathfleet.core.doctor.rules import (
     settings,
     shared_wwids,
     sizes,
-    work,
+    upkeep,
 )
 from pathfleet.core.doctor.rules.current import broken_luns, cluster, last_report, san, unknown_nodes
 
@@ -99,9 +97,7 @@ RULES = _CURRENT_FAILURES + _rules(
     nodes,
     files,
     captures,
-    delivery,
-    etcd,
-    work,
+    upkeep,
 )
 #: The codes of current failures, in the order in which the doctor lists them before all other findings.
 NOW = tuple(rule.code for rule in _CURRENT_FAILURES)

@@ -1,15 +1,22 @@
-"""Rules about an etcd that still works: members that do not, and its room. `cluster/etcd/upkeep.py` looks."""
+"""Rules about pathfleet itself: alerts that reach no one, its etcd, and commands that ended between two steps.
+
+`cluster/etcd/upkeep.py` looks at the members and the room of an etcd that still works.
+"""
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
+from datetime import UTC, datetime
 
 from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import REBOOT, Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.problems.outputs import NO_TARGET
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import etcd
-from pathfleet.core.text.remedy import step
+from pathfleet.core.storage.unfinished_work import abandoned
+from pathfleet.core.text.remedy import is_plain, step
 from pathfleet.core.wire.etcd.upkeep import MAKE_ROOM, STATES, spare
 from pathfleet.core.wire.wire import STALE
 
@@ -18,6 +25,56 @@ _OF_ANOTHER = (
     "Start etcd on MEMBER, and check that it reaches the other members. If it is gone for good, find its id with "
     "`etcdctl member list`, and run `etcdctl member remove ID`."
 )
+_UNKNOWN = "Compare `pathfleet config history` with what was intended, and run the command again if a step is missing."
+
+
+@rule(
+    "alert-route-failing",
+    "warning",
+    "A notification target has refused a message for 3 minutes, or has lost one. "
+    "Its readers may not know of a problem.",
+    "Repair the service, then run `pathfleet alerts test ROUTE`. If its URL is wrong, or it goes on refusing a "
+    "message, remove the notification target and add it again.",
+    action="repair it, then run `pathfleet alerts test ROUTE`",
+    delay=0,
+)
+def alert_route_failing(examined: Examined) -> Iterator[Match]:
+    for name, why in examined.failing_routes:
+        title = f"Alerts do not reach the notification target {name}"
+        yield Match("cluster", f"route-{name}", f"{name}: {why}", names={"ROUTE": name}, detail=why, title=title)
+
+
+@rule(
+    "alert-route-without-tls",
+    "warning",
+    "The password or token of a notification target can travel without TLS, so others on the network can read it.",
+    "Remove the notification target, and add it again with a URL that uses TLS. Then change its password or token. If "
+    "its server has no TLS, acknowledge this warning.",
+    action="add it again with TLS",
+)
+def alert_route_without_tls(examined: Examined) -> Iterator[Match]:
+    for name, why in examined.exposed_routes:
+        title = f"The notification target {name} can expose its password"
+        yield Match("cluster", f"route-{name}", f"{name}: {why}", detail=why, title=title)
+
+
+@rule(
+    NO_TARGET,
+    "warning",
+    "The cluster has no notification target, so pathfleet sends no alert, even for an outage.",
+    "Run `pathfleet alerts routes add ops URL` with the address of a mail server, chat or pager. If Prometheus or "
+    f"Nagios watches the cluster instead, run `pathfleet accept {NO_TARGET}:cluster --reason monitored`.",
+    title="No one is notified of problems",
+    action="add a notification target",
+    needs=("cluster",),
+    plugin="OK",  # its reader is the monitoring
+    accepted="unwatched",
+)
+def no_notification_target(examined: Examined) -> Iterator[Match]:
+    if examined.lacks_routes and examined.columns:
+        match = Match("cluster", "cluster", "the cluster has no notification target")
+        is_settled = any(mute.covers(NO_TARGET, match.subject, ()) for mute in examined.mutes)
+        yield replace(match, severity="info", is_advice=True) if is_settled else match
 
 
 def _told(examined: Examined) -> Iterator[tuple[str, etcd.Troubles]]:
@@ -113,3 +170,34 @@ def etcd_not_restarted(examined: Examined) -> Iterator[Match]:
     for node, found in _told(examined):
         if found.stays_down:
             yield on_node(node, "the unit of etcd lacks the drop-in of pathfleet")
+
+
+@rule(
+    "work-unfinished",
+    "warning",
+    "A command of several steps was interrupted, was killed, or failed halfway. Its completed steps stay.",
+    "Run the command again. If nothing is left to do, or you no longer want it, run "
+    "`pathfleet accept ID --decommission`.",
+    action="finish it or give it up",
+    accepted="dropped",
+)
+def work_unfinished(examined: Examined) -> Iterator[Match]:
+    for run in abandoned(examined.runs, examined.now, can_renew=examined.quorate and not examined.store_trouble):
+        work = run.work
+        who = (f" {word} {name}" for word, name in (("of", run.author), ("on", run.node)) if name and is_plain(name))
+        end = "stopped" if run.stopped else "was last seen running"
+        last_seen = datetime.fromtimestamp(min(run.time, examined.now), UTC)
+        detail = f"the command{''.join(who)} {end} at {last_seen:%F %H:%M} UTC"
+        first = f"To continue, run `{work.command}`." if work.command else _UNKNOWN
+        name = f"{work_unfinished.code}:{work.key}"
+        give_up = f"pathfleet accept {shlex.quote(name)} --decommission"
+        last = f"If nothing is left to do, or you no longer want it, run `{give_up}`."
+        yield Match(
+            "cluster",
+            work.key,
+            f"{work.title}: {detail}",
+            remedy=f"{first} {last}",
+            detail=detail,
+            title=f"Not finished: {work.title}",
+            action=work.command and f"run `{work.command}`",
+        )
