@@ -31,9 +31,9 @@ TERMS = {
     "SFP": r"transceivers?",
 }
 OLD = re.compile(rf"(?<![\w`=/.-])({'|'.join(TERMS.values())})(?![\w`=/-])", re.IGNORECASE)
-#: Older releases test the first two, and scripts read the next two in a pipe. The last is from the kernel's log.
+#: Older releases test the first two, and scripts read the next in a pipe. The last is from the kernel's log.
 KEPT = re.compile(
-    r"^the store does not accept this node's reports|^cannot read the routes$|^yes, without a spare$|^no spare path$"
+    r"^the store does not accept this node's reports|^cannot read the routes$|^yes, without a spare$"
     r"| flags (\(\?:)?0x"
 )
 OLD_HEADS = {"FLAGS", "HOST PORT", "PART", "PARTS", "PACE", "IO/S"}
@@ -71,7 +71,7 @@ def test_no_rule_message_or_table_has_an_old_word() -> None:
     files = Path(pathfleet.__file__).parent.rglob("*.py")
     strings = [(file.name, text) for file in files for text in texts(file.read_text())]
     assert [(name, text) for name, text in strings if text not in OLD_HEADS and has_old_word(text)] == []
-    assert {name for name, text in strings if text in OLD_HEADS} == {"render.py"}, "only pipes keep their heads"
+    assert {text for _, text in strings if text in OLD_HEADS} == {"PACE"}, "the manual promises it in a pipe"
 
 
 def test_no_description_of_the_api_has_an_old_word() -> None:

@@ -313,7 +313,6 @@ def _exit_code(error: PathfleetError) -> int:
 
 def _complain(text: str) -> None:
     """Print an error, wrapped for a terminal, without control characters that a device or a node may have sent."""
-    from pathfleet.cli.terminal.render import say  # noqa: PLC0415 - only failures need it
+    from pathfleet.cli.terminal.render import tell  # noqa: PLC0415 - only failures need it
 
-    for line in text.split("\n"):
-        say(line, err=True)
+    tell(*text.split("\n"))

@@ -128,8 +128,16 @@ def test_the_table_has_the_worst_first_and_a_countdown_with_its_flag(saved: Path
     saved.write_bytes(FAILED)
     head, first, second = run("inspect", str(saved)).out.splitlines()
     assert head.split() == ["HEALTH", "PATHS", "LUN", "WWID", "SIZE", "TRANSPORT", "PROBLEMS"]
-    assert first.split() == ["failed", "0/1", "-", WWID, "?", "?", "queueing", "(12", "sec)"]
-    assert second.split() == ["optimal", "1/1", "-", "2", "?", "?", "single-domain"]
+    assert first.split(maxsplit=6) == [
+        "failed",
+        "0/1",
+        "-",
+        WWID,
+        "?",
+        "?",
+        "I/O is queued for about 12 s more, then fails",
+    ]
+    assert second.split(maxsplit=6) == ["optimal", "1/1", "-", "2", "?", "?", "single point of failure"]
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])

@@ -34,7 +34,7 @@ async def test_apply_prints_the_digest(tmp_path: Path) -> None:
     await written(tmp_path, CFG)
     async with lab(tmp_path) as (host, *_):
         ran = await apply(tmp_path, host)
-        assert (ran.code, ran.out) == (0, f"applied: {combined_digest(CFG, b'')}\n")
+        assert (ran.code, ran.out) == (0, f"applied: {combined_digest(CFG, b'')[:8]}\n")
         assert "no_path_retry 7" in await host.multipathd.effective()
 
 

@@ -76,8 +76,8 @@ def test_all_formats_show_the_same_configuration(cluster: Cluster) -> None:
         ["WWID", "ALIAS", "PROPERTIES"],
         [LUN, "db", "-"],
         ["FILE", "DIGEST"],
-        ["multipath.cfg", str(shown["digest"])],
-        ["overrides", configuration.digest(b"")],
+        ["multipath.cfg", str(shown["digest"])[:8]],
+        ["overrides", configuration.digest(b"")[:8]],
     ]
 
 

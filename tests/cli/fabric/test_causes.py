@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import msgspec
@@ -31,7 +32,7 @@ async def test_causes_exit_by_their_worst_effect(cluster: Cluster, faults: list[
     await cluster.has(*faults)
     ran = await cluster.ask("causes")
     assert (ran.code, ran.out.splitlines()[0]) == (code, first)
-    assert ("  y5c  Switch 1 of fabric A is down  " in ran.out) == bool(faults)
+    assert ("  y5c  Switch 1 of fabric A is down\n" in ran.out) == bool(faults)
 
 
 @pytest.mark.parametrize("command", [("status",), ("node", "pve2")])
@@ -99,7 +100,7 @@ async def test_a_part_that_there_is_not_is_an_error(cluster: Cluster) -> None:
 async def test_a_node_shows_its_connections_and_where_they_are_read_from(cluster: Cluster) -> None:
     await cluster.has(SWITCH)
     ran = await cluster.ask("node", "pve1", "--fabric")
-    sessions = [line.split()[-2:] for line in ran.out.splitlines() if line.startswith("0x")]
+    sessions = [line.split()[-2:] for line in ran.out.splitlines() if re.match("host[0-9]|[0-9a-f]{2}:", line)]
     assert sorted(sessions) == [["down", "0/12"], ["down", "0/12"], ["up", "12/12"], ["up", "12/12"]]
     assert "/sys/class/fc_host/" in ran.out
     found = json.loads((await cluster.ask("node", "pve1", "--fabric", "-o", "json")).out)

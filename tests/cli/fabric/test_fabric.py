@@ -80,7 +80,6 @@ async def test_joined_controllers_are_taken_out_together(tmp_path):
 async def test_on_a_terminal_a_fault_degrades_only_its_own_hardware(tmp_path, monkeypatch, faults, expected):
     cluster = Cluster(tmp_path)
     await cluster.has(*faults)
-    assert re.search(r"fabric:B +partly", (await cluster.ask("fabric", "list")).out)
     monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 400)
     assert re.search(r"fabric:B +up", (await cluster.ask("fabric", "list")).out)
     table = (await cluster.ask("impact")).out

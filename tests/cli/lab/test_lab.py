@@ -60,7 +60,7 @@ async def test_show_lists_every_component_with_its_faults(tmp_path: Path) -> Non
         await ask(tmp_path, "break", component, "--fault", fault)
     ran = await ask(tmp_path, "show")
     rows = [line.split() for line in ran.out.splitlines()]
-    assert (ran.code, rows[0]) == (0, ["PART", "KIND", "FAULT"])
+    assert (ran.code, rows[0]) == (0, ["COMPONENT", "KIND", "FAULT"])
     assert ["switch-a", "switch", "break,", "marginal"] in rows
     assert ["switch-b", "switch"] in rows
     assert ["pve1:sda", "offline"] in rows
@@ -79,9 +79,7 @@ async def test_show_prints_the_same_data_as_json_and_yaml(tmp_path: Path, lab: D
 
 
 @pytest.mark.usefixtures("lab")
-async def test_a_terminal_shows_both_names_of_an_hba(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert "host2" not in (await ask(tmp_path, "show")).out
-    monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 80)
+async def test_show_has_both_names_of_an_hba(tmp_path: Path) -> None:
     assert "\npve2-hba1 (pve2/host2)  " in (await ask(tmp_path, "show")).out
 
 

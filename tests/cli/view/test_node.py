@@ -60,9 +60,10 @@ async def ask(cluster: Path, *arguments: str, multipathd_socket: str = "/nowhere
 
 async def test_this_nodes_maps_come_from_its_multipathd(cluster: Path) -> None:
     async with FakeDaemon(str(cluster / "socket"), REPLY) as daemon:
-        ran = await ask(cluster, "here", multipathd_socket=daemon.address)
+        ran = await ask(cluster, "here", "--paths", multipathd_socket=daemon.address)
     assert (ran.code, ran.err) == (0, "")
-    lines = ran.out.splitlines()
+    states, *lines = ran.out.splitlines()
+    assert states.startswith("LUNs on here: 1 degraded, 1 optimal")
     assert lines[0].startswith("here: online, multipathd running, reported ")
     assert lines[1].strip() == "pathfleet 0.1.0, multipath-tools 0.9.4"
     table = next(place for place, line in enumerate(lines) if line.startswith("HEALTH"))
@@ -89,12 +90,12 @@ async def test_this_node_is_an_error_if_neither_the_store_nor_multipathd_can_be_
 async def test_this_nodes_last_report_is_shown_if_multipathd_cannot_be_read(cluster: Path) -> None:
     ran = await ask(cluster, "here")
     assert ran.code == 0
-    assert ran.out.startswith("here: online, ")
+    assert ran.out.splitlines()[1].startswith("here: online, ")
 
 
 async def test_another_nodes_maps_come_through_the_agent(cluster: Path) -> None:
     async with answering(cluster / "api", ROWS) as asked:
-        ran = await ask(cluster, "there")
+        ran = await ask(cluster, "there", "--paths")
     assert asked[-2:] == [
         f"GET /api2/json/nodes/there/{path} HTTP/1.1" for path in ("disks/multipath", "multipath/ports")
     ]
@@ -125,9 +126,10 @@ async def test_without_an_agent_the_last_report_is_shown(cluster: Path) -> None:
 
 async def test_the_cause_comes_first_and_advice_names_the_node(cluster: Path) -> None:
     async with answering(cluster / "api", ROWS):
-        lines = (await ask(cluster, "there")).out.splitlines()
+        lines = (await ask(cluster, "there", "--paths")).out.splitlines()
     causes = next(place for place, line in enumerate(lines) if line.startswith("warning "))
-    assert " is down  check " in lines[causes + 1]
+    assert lines[causes + 1].endswith(" is down")
+    assert any(line.startswith("       action   check ") for line in lines[causes + 2 :])
     assert causes < next(place for place, line in enumerate(lines) if line.startswith("HEALTH"))
     assert "what to do on there:" in lines
 

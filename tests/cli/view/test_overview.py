@@ -226,7 +226,7 @@ class TestWhatIsWrong:
     def words(self, found: Document) -> list[str]:
         """The title and the evidence of each problem."""
         text = "\n".join(page(found, Choice(details=True), None))
-        return [*map(": ".join, re.findall(r"^  \w{3}  (.+?)  .*\n(?: {7}.*\n)+? +evidence (.*)", text, re.MULTILINE))]
+        return [*map(": ".join, re.findall(r"^  \w{3}  (.+)\n(?: {7}.*\n)+? +evidence (.*)", text, re.MULTILINE))]
 
     def test_is_empty_if_all_is_healthy(self) -> None:
         assert page(document(lun("1", a=cell())))[1] == ""

@@ -49,7 +49,7 @@ async def test_the_page_shows_the_matrix_the_nodes_and_what_is_wrong(cluster: Pa
     lines = ran.out.splitlines()
     assert lines[0] == "2 LUNs: 1 failed, 1 unknown; 2 of 3 nodes online"
     assert lines[3] == "       impact   good has no path to LUN y"
-    assert "multipathd does not respond on hung  " in ran.out
+    assert "multipathd does not respond on hung\n" in ran.out
     assert "it \N{REPLACEMENT CHARACTER}[31mhangs" in ran.out
     (head,) = [place for place, line in enumerate(lines) if line.startswith("LUN ")]
     assert lines[head].split()[:5] == ["LUN", "STATE", "\N{REPLACEMENT CHARACTER}[2Jbad", "good", "hung"]

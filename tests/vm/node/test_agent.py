@@ -225,6 +225,6 @@ def test_maps_shows_the_problem_and_its_fix(machine: Machine, agent: Agent) -> N
     machine.run(f"san offline {device}")
     agent.until(f"maps['{lun(0)}']['state'] == 'degraded'")
     table = machine.run("pathfleet maps").stdout.decode()
-    assert re.search(rf"^degraded +1/2 +- +{lun(0)} +64 MiB +iscsi +single-domain *$", table, re.MULTILINE)
+    assert re.search(rf"^degraded +1/2 +\S.* +{lun(0)} +64 MiB +iscsi +single point of failure$", table, re.MULTILINE)
     one = machine.run(f"pathfleet maps {lun(0)}").stdout.decode()
     assert f"echo running > /sys/block/{device}/device/state" in one

@@ -86,11 +86,11 @@ def test_(ctx: click.Context, name: str | None) -> None:
             _name_waiting(ctx, each)
         except PathfleetError as error:
             failed = True
-            render.say(f"{each}: {error}", err=True)
+            render.tell(f"{each}: {error}")
     if names and this_node.settings(ctx).store_url.startswith("pmxcfs:"):
         _name_matcher(ctx, names)
     if not names:
-        render.say(_no_routes(_overview(ctx)), err=True)
+        render.tell(_no_routes(_overview(ctx)))
     ctx.exit(69 if failed else 0)
 
 
@@ -117,10 +117,9 @@ def _no_routes(found: Overview) -> str:
 def _name_repetition(found: Sequence[RouteEntry]) -> None:
     names = {route.target: route.name for route in found}
     if PROXMOX in names and LOCAL_ROOT in names:
-        render.say(
+        render.tell(
             "warning: Proxmox VE gets each alert twice, because it also forwards mail to root; after a test of"
             f" {names[PROXMOX]}, remove the notification target {names[LOCAL_ROOT]}",
-            err=True,
         )
 
 
@@ -128,10 +127,9 @@ def _name_waiting(ctx: click.Context, name: str) -> None:
     """Say that a route which accepted the test has not accepted its earlier messages yet."""
     with suppress(PathfleetError):  # the test has succeeded
         if waiting := next((each.waiting for each in _overview(ctx).routes if each.name == name), 0):
-            render.say(
+            render.tell(
                 f"{name}: earlier messages that still wait: {waiting}. They are tried again now; to see whether they"
                 " arrive, run `pathfleet alerts routes`",
-                err=True,
             )
 
 
@@ -139,10 +137,9 @@ def _name_matcher(ctx: click.Context, names: Sequence[str]) -> None:
     """Say what mail to root needs on Proxmox VE, where the mail server accepts it even if no target gets it."""
     with suppress(PathfleetError):
         if any(each.name in names and each.target == LOCAL_ROOT for each in _overview(ctx).routes):
-            render.say(
+            render.tell(
                 "Check that the message arrived. Proxmox VE gives mail to root the severity `unknown`, so a matcher "
                 "for errors or warnings drops it. To pass it on to a target, run:",
-                err=True,
             )
             click.echo(f"  {MATCHER}", err=True)
 
@@ -155,7 +152,7 @@ def routes_(ctx: click.Context, output: str) -> None:
     if ctx.invoked_subcommand is None:
         found = _routes(ctx)
         columns = ("NAME", "TARGET", "SENDS", "STATE")
-        render.show(found, output, lambda: render.print_table(None, columns, map(_row, found)))
+        render.show(found, output, lambda: render.print_table(columns, map(_row, found)))
         _name_repetition(found)
 
 
@@ -183,7 +180,7 @@ def add_(
     if not this_node.in_store(ctx, lambda store: routes.add(store, name, route, consent), writing=not consent.dry_run):
         return
     target = f"the {_TARGETS[url]}" if url == PROXMOX else route.target
-    render.say(f"alerts go to {target}; send a test message with `pathfleet alerts test {name}`", err=True)
+    render.tell(f"alerts go to {target}; send a test message with `pathfleet alerts test {name}`")
     if route.is_proxmox:
         with suppress(PathfleetError):  # the route is stored
             _name_repetition(_overview(ctx).routes)
@@ -208,7 +205,7 @@ def _routes(ctx: click.Context) -> Sequence[RouteEntry]:
     if not found.routes and found.unread:
         raise StoreError(found.trouble or "")
     if found.trouble:
-        render.say(f"warning: the notification targets may be out of date: {found.trouble}", err=True)
+        render.warn(f"the notification targets may be out of date: {found.trouble}")
     return found.routes
 
 

@@ -21,9 +21,9 @@ from pathfleet.cli.fabric import impact
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
 from pathfleet.cli.view.grid import grid, in_shown_order, with_io_errors
-from pathfleet.cli.view.words import number, tally
+from pathfleet.cli.view.words import tally
 from pathfleet.core.report.notes import port_name
-from pathfleet.core.text.words import listed
+from pathfleet.core.text.words import count, listed
 
 _RESULTS = {"healthy": (0, "green"), "warning": (1, "yellow"), "error": (2, "red"), "unknown": (3, "magenta")}
 #: Without --all, each list ends after so many entries.
@@ -117,13 +117,13 @@ def _is_report(file: Path) -> bool:
 
 
 def _page(found: Audit, most: int | None) -> Iterator[Line]:
-    luns = f"{number(len(found.luns), 'LUN')} ({tally(found.luns)})" if found.luns else "no LUNs"
+    luns = f"{count(len(found.luns), 'LUN')} ({tally(found.luns)})" if found.luns else "no LUNs"
     faults = {problem.code for problem in found.problems if problem.severity != "info"}
     if "daemon-not-running" in faults and not found.luns:
         luns = "no known LUNs"
     if found.logs and not found.luns:
         luns = "a log, but no listed LUNs"
-    yield [(f"{found.result}: {luns} on {number(len(found.nodes), 'node')}", f"bold {_RESULTS[found.result][1]}")]
+    yield [(f"{found.result}: {luns} on {count(len(found.nodes), 'node')}", f"bold {_RESULTS[found.result][1]}")]
     first_parts = (_problems, _logs) if found.luns else (_logs, _problems)
     for part in (*first_parts, _changes, _matrix, _captures):
         if lines := [*part(found, most)]:
@@ -139,13 +139,12 @@ def _page(found: Audit, most: int | None) -> Iterator[Line]:
 
 
 def _indented(text: str, lead: tuple[str, str]) -> Iterator[Line]:
-    for place, line in enumerate(render.wrapped(text, render.terminal_width(), len(lead[0]))):
-        yield [(" " * len(lead[0]), "") if place else lead, (line, "")]
+    return render.paragraph(text, "", render.terminal_width(), [lead])
 
 
 def _more(total: int, shown: int | None, what: str) -> Iterator[Line]:
     if shown is not None and total > shown:
-        yield [(f"{number(total - shown, f'more {what}')}; --all shows them", "dim")]
+        yield [(f"{count(total - shown, f'more {what}')}; --all shows them", "dim")]
 
 
 def _problems(found: Audit, most: int | None) -> Iterator[Line]:
@@ -168,7 +167,7 @@ def _logs(found: Audit, most: int | None) -> Iterator[Line]:
             yield from _indented("no message that pathfleet knows as a fault of a SAN", ("  - ", ""))
         for group in log.messages:
             devices = listed(group.devices, len(group.devices) if most is None else _DEVICES)
-            facts = (devices, number(group.count, "message"), group.period, "ended" if group.ended else "")
+            facts = (devices, count(group.count, "message"), group.period, "ended" if group.ended else "")
             yield from _indented(group.meaning, ("  - ", ""))
             yield from _indented("; ".join(filter(None, facts)), ("    seen  ", "dim"))
             if group.step:
@@ -191,7 +190,7 @@ def _changes(found: Audit, most: int | None) -> Iterator[Line]:
 def _matrix(found: Audit, most: int | None) -> Iterator[Line]:
     if found.luns:
         is_partial = any(gap.kind in _UNLISTED for gap in found.not_examined)
-        luns = with_io_errors(in_shown_order(found.luns, render.terminal_width()), io_errors(found.problems))
+        luns = with_io_errors(in_shown_order(found.luns), io_errors(found.problems))
         table = grid(luns, found, render.terminal_width(), most, is_partial=is_partial)
         yield from table.lines
         if table.legend:

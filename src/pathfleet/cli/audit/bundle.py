@@ -17,7 +17,7 @@ from pathfleet.capture.sources import sources, ssh
 from pathfleet.capture.sources import this_node as node
 from pathfleet.cli.client import this_node
 from pathfleet.cli.terminal import render
-from pathfleet.cli.view.words import number
+from pathfleet.core.text.words import count
 from pathfleet.errors import PathfleetError
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -68,12 +68,12 @@ def captures_of(ctx: click.Context) -> list[Capture]:
 
 
 def _origin(node: str, source: str) -> None:
-    render.say(f"{node} is from {source}", err=True)
+    render.tell(f"{node} is from {source}")
 
 
 def _progress(done: int, total: int, capture: Capture) -> None:
-    result = capture.trouble or number(len(capture.luns), "LUN")
-    render.say(f"[{done}/{total}] {capture.node}: {result}", err=True)
+    result = capture.trouble or count(len(capture.luns), "LUN")
+    render.tell(f"[{done}/{total}] {capture.node}: {result}")
 
 
 def refuse_unwritable(file: Path, *, may_exist: bool = False) -> None:
@@ -105,4 +105,4 @@ def bundle(ctx: click.Context, /, save: Path, *, anonymize: bool, **_: object) -
     for capture in captures:
         if capture.trouble:
             render.say(f"{capture.node} is unknown: {capture.trouble}")
-    render.say(f"saved {number(len(captures), 'node')} in {save}")
+    render.say(f"saved {count(len(captures), 'node')} in {save}")

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 import click
 
-from pathfleet.cli.terminal.render import say
+from pathfleet.cli.terminal.render import tell
 from pathfleet.errors import Refused, SettingsError
 from pathfleet.settings import Settings, load
 
@@ -33,10 +33,7 @@ def patient_store(current: Settings, *, writing: bool = True) -> Store:
     """Return the store for a change that a person waits for: it has time, and the person is told what it waits for."""
     from pathfleet.store import open_store
 
-    def waits(what: str) -> None:
-        say(what, err=True)
-
-    return open_store(current.store_url, node=current.node if writing else None, waits=waits)
+    return open_store(current.store_url, node=current.node if writing else None, waits=tell)
 
 
 def in_store(ctx: click.Context, work: Callable[[Store], Awaitable[T]], *, writing: bool = True) -> T:

@@ -12,6 +12,7 @@ from pathfleet.cli.client import this_node
 from pathfleet.cli.services import logs
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.core.text.plan import ChangePlan
+from pathfleet.core.text.words import SHORT_DIGEST
 from pathfleet.errors import PathfleetError
 from pathfleet.executor.config.apply import Applier
 from pathfleet.executor.config.follow import Follower
@@ -70,13 +71,13 @@ def apply(
     follower = follower_of(current, directory)
     outcome = asyncio.run(follower.once(retry=retry, no_canary=no_canary))
     if follower.still_queueing:
-        render.say(f"warning: {follower.still_queueing}", err=True)
+        render.warn(follower.still_queueing)
     if outcome.error is not None:
         raise PathfleetError(f"node {current.node}: {outcome.error}")
-    from pathfleet.cli.config.rollout import shown_digest  # noqa: PLC0415 - the executor does not need it
-
-    digest = shown_digest(outcome.digest)
-    click.echo(f"applied: {digest}" if outcome.digest else "nothing is configured: removed all files of pathfleet")
+    if outcome.digest:
+        click.echo(f"applied: {outcome.digest[:SHORT_DIGEST]}")
+    else:
+        click.echo("nothing is configured: removed all files of pathfleet")
 
 
 def follower_of(current: Settings, directory: Path) -> Follower:

@@ -132,7 +132,7 @@ def written_with_consent(
         if how.output == "table":
             print_preview(planned.diff, planned.plan, how.consent)
             for warning in planned.warnings if planned.plan.no_change else ():
-                warn(warning)
+                render.warn(warning)
             show_more(planned)
 
     async def work(store: Store) -> Changed:
@@ -150,18 +150,12 @@ def print_preview(diff: Iterable[str], plan: ChangePlan, consent: Asking) -> Non
     print_text(diff)
     is_refused = bool(plan.objections) and not consent.force
     if not consent.dry_run and (consent.yes or is_refused or not plan.question):
-        for line in plan.changes:
-            render.say(line)
+        render.say(*plan.changes)
 
 
 def print_step(step: Step) -> None:
     """Print a completed step on standard error."""
-    render.say(str(step), err=True)
-
-
-def warn(text: str) -> None:
-    """Print a warning on standard error."""
-    render.say(f"warning: {text}", err=True)
+    render.tell(str(step))
 
 
 def print_text(lines: Iterable[str]) -> None:
@@ -231,7 +225,7 @@ def with_members(ctx: click.Context, values: dict[str, str]) -> dict[str, str]:
     """Return properties whose `nodes` are spelled as in the cluster, and warn about unknown ones."""
     if "nodes" not in values:
         return values
-    return this_node.in_store(ctx, lambda store: resolved(store, values, warn), writing=False)
+    return this_node.in_store(ctx, lambda store: resolved(store, values, render.warn), writing=False)
 
 
 def _edited(ctx: click.Context, edit: Edit, how: How, *, naming: str | None = None) -> None:

@@ -18,9 +18,9 @@ from pathfleet.cli.config.lun_settings import show_lun
 from pathfleet.cli.config.luns import list_
 from pathfleet.cli.config.migrate import migrate
 from pathfleet.cli.config.overrides import lint, overrides
-from pathfleet.cli.config.rollout import shown_digest
 from pathfleet.cli.maps.maps import complete_wwid
 from pathfleet.cli.terminal import render
+from pathfleet.cli.view.words import short
 from pathfleet.cluster.config import config_files as cluster_config
 from pathfleet.cluster.config import drift
 from pathfleet.cluster.config.drift import ClusterDrift, NodeDrift, Standing
@@ -116,17 +116,17 @@ def _print(shown: Shown) -> None:
             "see `pathfleet config import` and `pathfleet config set`"
         )
     if shown.defaults:
-        render.print_table(None, ("DEFAULT", "VALUE"), list(shown.defaults.items()))
+        render.print_table(("DEFAULT", "VALUE"), list(shown.defaults.items()))
     if shown.wwids:
         rows = [(row.wwid, row.properties.get("alias", "-"), _others(row.properties) or "-") for row in shown.wwids]
-        render.print_table(None, ("WWID", "ALIAS", "PROPERTIES"), rows)
+        render.print_table(("WWID", "ALIAS", "PROPERTIES"), rows)
     print_text(shown.overrides.splitlines())
     for problem in shown.problems:
         render.say(f"invalid, so nodes do not apply the file: multipath.cfg, {problem}")
     for problem in shown.skipped:
         render.say(f"left out: multipath.cfg, {problem}")
-    digests = (("multipath.cfg", shown_digest(shown.digest)), ("overrides", shown_digest(shown.overrides_digest)))
-    render.print_table(None, ("FILE", "DIGEST"), digests)
+    digests = (("multipath.cfg", short(shown.digest)), ("overrides", short(shown.overrides_digest)))
+    render.print_table(("FILE", "DIGEST"), digests)
 
 
 def _others(values: Mapping[str, str]) -> str:
@@ -143,7 +143,7 @@ def properties_(output: str) -> None:
     found = sorted(properties.PROPERTIES, key=lambda row: row.name)
     rows = [(row.name, properties.scope(row), row.allowed, row.default or "-", row.since or "-") for row in found]
     columns = ("PROPERTY", "FOR", "VALUES", "DEFAULT", "SINCE")
-    render.show(found, output, lambda: render.print_table(None, columns, rows))
+    render.show(found, output, lambda: render.print_table(columns, rows))
 
 
 @config.command("diff")
@@ -199,11 +199,9 @@ def status(ctx: click.Context, output: str, wait: int | None = None) -> None:
 def _print_status(found: ClusterDrift) -> None:
     nothing = "none" if found.by_proxmox else "none, so nodes have no files of pathfleet"
     by_proxmox = ", applied by Proxmox VE" if found.by_proxmox else ""
-    render.say(f"configuration: {shown_digest(found.digest) or nothing}{by_proxmox}")
+    render.say(f"configuration: {short(found.digest) if found.digest else nothing}{by_proxmox}")
     if found.nodes:
-        render.print_table(
-            None, ("NODE", "STATE", "DIGEST", "AGE", "REMARK"), (_row(node, found) for node in found.nodes)
-        )
+        render.print_table(("NODE", "STATE", "DIGEST", "AGE", "REMARK"), (_row(node, found) for node in found.nodes))
     else:
         render.say("no node has reported yet; start the service pathfleet-agent on each node")
 
@@ -213,7 +211,7 @@ def _row(node: NodeDrift, found: ClusterDrift) -> tuple[str, ...]:
     age = f"{node.age} s" if node.age is not None else "-"
     left_out = node.left_out and f"left out: {node.left_out}"
     remark = "; ".join(filter(None, (node.error, node.reason, left_out, some(list(map(str, node.kept))))))
-    return node.node, state, shown_digest(node.digest) or "-", age, remark
+    return node.node, state, short(node.digest) if node.digest else "-", age, remark
 
 
 def _print_diff(found: ClusterDrift) -> None:
@@ -222,7 +220,7 @@ def _print_diff(found: ClusterDrift) -> None:
         if node.differences:
             rows = [(d.section, d.keyword, d.wanted, d.effective or "(not set)") for d in node.differences]
             columns = ("SECTION", "KEYWORD", "CONFIGURED", "EFFECTIVE")
-            render.print_table(f"{node.node}: effective values that differ", columns, rows)
+            render.print_table(columns, rows, title=f"{node.node}: effective values that differ")
         elif node.differences is None:
             render.say(f"{node.node}: the effective values are unknown")
         elif node.outranked == []:

@@ -45,7 +45,7 @@ def _print(changes: tuple[Change, ...]) -> None:
         )
         for change in changes
     ]
-    render.print_table(None, ("ID", "TIME", "AUTHOR", "NODE", "CHANGE", "COMMENT"), rows)
+    render.print_table(("ID", "TIME", "AUTHOR", "NODE", "CHANGE", "COMMENT"), rows)
 
 
 def _comment(change: Change) -> str:

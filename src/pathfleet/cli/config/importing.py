@@ -13,7 +13,7 @@ from msgspec import Struct
 
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
-from pathfleet.cli.config.change import How, change_options, finish, warn, written_with_consent
+from pathfleet.cli.config.change import How, change_options, finish, written_with_consent
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cluster.config import importing
 from pathfleet.cluster.config.change_plan import renaming
@@ -103,8 +103,7 @@ def import_(ctx: click.Context, node_files: Path | None, without: tuple[str, ...
 def _ask_for_renames(how: How, seen: Review) -> Collection[Rename]:
     if not (seen.renames and how.consent.can_ask):
         return ()
-    for line in renaming(seen.renames):
-        render.say(line, err=True)
+    render.tell(*renaming(seen.renames))
     return seen.renames if confirm.confirmed("Rename these maps too? Otherwise they keep their names.") else ()
 
 
@@ -148,11 +147,10 @@ def _of_one_node(plan: Plan, seen: Review) -> Iterator[str]:
 
 
 def _print(made: importing.Import, planned: Changed) -> None:
-    for warning in _of_one_node(made.plan, planned.review):
-        warn(warning)
+    render.warn(*_of_one_node(made.plan, planned.review))
     if made.left:
         left = [(f"{each.file}{f':{each.line}' if each.line else ''}", each.what, each.why) for each in made.left]
-        render.print_table("not imported", ("WHERE", "WHAT", "WHY"), left)
+        render.print_table(("WHERE", "WHAT", "WHY"), left, title="not imported")
     for group in planned.review.values:
         if not group.differences:
             render.say(f"{named(group.nodes)}: no effective value changes")

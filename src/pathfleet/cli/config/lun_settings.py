@@ -51,7 +51,7 @@ def _print_group(group: SettingsOnNodes) -> None:
         render.say("NVMe native multipath does not use multipath.conf")
         return
     rows = [(row.keyword, row.value or "-", "; ".join((row.source, *row.remarks))) for row in group.settings]
-    render.print_table(None, ("KEYWORD", "VALUE", "SOURCE"), rows)
+    render.print_table(("KEYWORD", "VALUE", "SOURCE"), rows)
 
 
 def _failover(stall: Stall) -> str:

@@ -9,7 +9,6 @@ import click
 
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
-from pathfleet.cli.config.change import warn
 from pathfleet.cli.terminal import render
 from pathfleet.cluster.storage import lun_list
 from pathfleet.cluster.storage.lun_list import LunSeen, LunsSeen, LunThere
@@ -33,16 +32,16 @@ def list_(ctx: click.Context, output: str) -> None:
     found = this_node.in_store(ctx, lambda store: lun_list.seen(store, disks), writing=False)
     render.show(found, output, lambda: _print(found))
     for reason, nodes in _by_word(found.silent).items():
-        warn(f"the disks of {', '.join(nodes)} are unknown: {reason}")
+        render.warn(f"the disks of {', '.join(nodes)} are unknown: {reason}")
     if found.unreported:
-        warn(f"not all maps of {', '.join(found.unreported)} are known, because there is no complete report")
+        render.warn(f"not all maps of {', '.join(found.unreported)} are known, because there is no complete report")
 
 
 def _print(found: LunsSeen) -> None:
     if any(lun.name for lun in found.luns):
-        render.print_table(None, (*_COLUMNS, "NAME"), ((*_row(lun, found), lun.name or "-") for lun in found.luns))
+        render.print_table((*_COLUMNS, "NAME"), ((*_row(lun, found), lun.name or "-") for lun in found.luns))
     else:
-        render.print_table(None, _COLUMNS, (_row(lun, found) for lun in found.luns))
+        render.print_table(_COLUMNS, (_row(lun, found) for lun in found.luns))
 
 
 def _row(lun: LunSeen, found: LunsSeen) -> tuple[str, ...]:

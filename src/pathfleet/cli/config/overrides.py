@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from pathfleet import saved
 from pathfleet.cli.client import this_node
-from pathfleet.cli.config.change import How, carry_out, change_options, print_text, warn
+from pathfleet.cli.config.change import How, carry_out, change_options, print_text
 from pathfleet.cli.config.importing import local_root
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cluster.config import config_files
@@ -159,7 +159,7 @@ def _linted(ctx: click.Context, text: str | None) -> tuple[Diagnostic, ...]:
     except StoreError as error:
         if text is None:
             raise
-        warn(f"checked without the LUNs and releases of the cluster: {error}")
+        render.warn(f"checked without the LUNs and releases of the cluster: {error}")
         return linter.lint(text)
 
 

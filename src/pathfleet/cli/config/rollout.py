@@ -11,7 +11,6 @@ import click
 
 from pathfleet.cli.client import this_node
 from pathfleet.cli.terminal import render
-from pathfleet.cli.view.words import short
 from pathfleet.cluster.config import drift, rollout_state
 from pathfleet.cluster.config.drift import ClusterDrift, Standing
 from pathfleet.core.config.rollout.stages import Roll
@@ -24,11 +23,6 @@ WAIT_SECONDS: Final = 300
 _RETRY_SECONDS: Final = 30
 
 
-def shown_digest(digest: str | None) -> str:
-    """Return a digest, on a terminal only its first digits. Without one, the text is empty."""
-    return short(digest) if digest and render.terminal_width() else digest or ""
-
-
 def follow_on_terminal(ctx: click.Context, output: str) -> None:
     """Follow the rollout of a written change if a person watches. The change stays, whatever happens here."""
     if output != "table" or not render.terminal_width():
@@ -38,7 +32,7 @@ def follow_on_terminal(ctx: click.Context, output: str) -> None:
     except KeyboardInterrupt:
         render.say("the rollout continues; see `pathfleet config status`")
     except StoreError as error:
-        render.say(f"warning: the change is written, but its rollout is unknown: {error}", err=True)
+        render.warn(f"the change is written, but its rollout is unknown: {error}")
 
 
 def follow(ctx: click.Context) -> ClusterDrift:

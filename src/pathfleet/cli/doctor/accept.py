@@ -69,7 +69,7 @@ def accept(
         raise click.UsageError("--decommission takes no date; to wait for a repair, use --acknowledge")
     current = this_node.settings(ctx)
     peers = Peers(current)
-    lower = partial(peers.accept_luns, warn=lambda text: render.say(f"warning: {text}", err=True))
+    lower = partial(peers.accept_luns, warn=render.warn)
 
     async def work(store: Store) -> Acceptance:
         acceptor = Acceptor(store, lambda: Asker(current).view(store), peers.facts, lower)
@@ -106,9 +106,9 @@ def _offer_both(plan: Plan) -> Action:
     """Return the action that the user wants. Raises Refused at the end of the input."""
     if not plan.can_decommission:
         return "acknowledge"
-    render.say(plan.problem.title, err=True)
-    render.say("  a  acknowledge: silence it until the repair; you can undo that", err=True)
-    render.say("  d  decommission: it is gone for good, so stop reporting it", err=True)
+    render.tell(plan.problem.title)
+    render.tell("  a  acknowledge: silence it until the repair; you can undo that")
+    render.tell("  d  decommission: it is gone for good, so stop reporting it")
     try:
         letter = click.prompt("Action", type=click.Choice(["a", "d"], case_sensitive=False), default="a", err=True)
     except click.Abort:
@@ -123,8 +123,6 @@ def _print(result: Acceptance, consent: confirm.Asking) -> None:
         return
     lines = [result.title, *(f"  {step}" for step in result.steps)]
     if consent.yes or not plan.question:
-        for line in plan.changes:
-            render.say(line)
+        render.say(*plan.changes)
     render.print_line("done" if result.done else "not done")
-    for line in lines[len(plan.changes) :]:
-        render.say(line)
+    render.say(*lines[len(plan.changes) :])

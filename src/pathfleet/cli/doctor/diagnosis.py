@@ -11,7 +11,6 @@ from msgspec.structs import replace
 from pathfleet.cli.doctor.problem_lines import STYLES, event_text, mute_text, mute_word
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
-from pathfleet.cli.view.words import number
 from pathfleet.cluster.doctor.diagnosis import Diagnosis
 from pathfleet.core.doctor import silent_nodes
 from pathfleet.core.doctor.findings import Rule, listed
@@ -20,6 +19,7 @@ from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.guards import with_conditions
 from pathfleet.core.facts.node_facts import Unexamined
 from pathfleet.core.text import typed_names
+from pathfleet.core.text.words import count
 from pathfleet.core.wire.reasons import Unread
 
 _SUBJECTS = 8
@@ -66,13 +66,8 @@ def _lines(found: Diagnosis) -> Iterator[Line]:
 
 def _fitted(lines: Iterable[Line]) -> Iterator[Line]:
     """Yield lines that fit a terminal. The last text of a line continues below its own beginning."""
-    width = render.terminal_width()
-    for line in lines:
-        *label, (text, style) = line
-        indent = sum(len(each) for each, _ in label)
-        first, *more = render.wrapped(text, width, indent)
-        yield [*label, (first, style)] if more else line
-        yield from ([(" " * indent + each, style)] for each in more)
+    for *lead, (text, style) in lines:
+        yield from render.paragraph(text, style, render.terminal_width(), lead)
 
 
 def _with_silent_nodes_together(rows: Iterable[_Row], problems: Collection[Problem]) -> list[_Row]:
@@ -150,8 +145,8 @@ def _summary(found: Diagnosis, rows: Iterable[_Row]) -> str:
     """Return the last line. Findings with the same id count once."""
     whole = (problem or finding for finding, problem in rows)
     counts = Counter({id(each): "advice" if each.advice else each.severity for each in whole}.values())
-    total = ", ".join(number(counts[word], noun) for word, noun in _NOUNS.items() if counts[word])
-    nodes = f"{number(len(found.examined), 'node')} examined"
+    total = ", ".join(count(counts[word], noun) for word, noun in _NOUNS.items() if counts[word])
+    nodes = f"{count(len(found.examined), 'node')} examined"
     if all(gap.kind == Unread.RECENT for gap in found.unexamined):
         return f"{total or 'no problems found'}; {nodes}"
     return f"{total or 'no problems found so far'}; {nodes}, but some checks did not run"

@@ -109,7 +109,7 @@ def explain_(code: str | None, output: str) -> None:
         render.show(explained[0], output, lambda: render.print_lines(rule_lines(rules[0])))
     else:
         rows = [(rule.severity, rule.code, rule.meaning) for rule in rules]
-        render.show(explained, output, lambda: render.print_table(None, ("SEVERITY", "CODE", "MEANING"), rows))
+        render.show(explained, output, lambda: render.print_table(("SEVERITY", "CODE", "MEANING"), rows))
 
 
 @doctor.command("mute", hidden=True)
@@ -162,11 +162,11 @@ def mutes_(ctx: click.Context, output: str) -> None:
     """Show acknowledged and muted problems with their end and reason."""
     found = this_node.in_store(ctx, cluster_doctor.muted, writing=False)
     rows = [
-        (each.code, each.subject or "-", last_day(each.until), _kind(each), each.author or "unknown", each.reason)
+        (each.code, each.subject or "-", last_day(each.until), mute_word(each), each.author or "unknown", each.reason)
         for each in found
     ]
     columns = ("CODE", "SUBJECT", "UNTIL", "KIND", "AUTHOR", "REASON")
-    render.show(found, output, lambda: render.print_table(None, columns, rows))
+    render.show(found, output, lambda: render.print_table(columns, rows))
 
 
 def _explain_id(current: Settings, name: str, output: str) -> None:
@@ -177,7 +177,7 @@ def _explain_id(current: Settings, name: str, output: str) -> None:
         past = incident_rows.find(Asker(current), name) if output == "table" else None
         if past is None:
             raise
-        render.say(f"note: {error}", err=True)
+        render.tell(f"note: {error}")
         incident_rows.print_details(past)
         return
     width = render.terminal_width()
@@ -239,8 +239,3 @@ def exit_code(found: Diagnosis) -> int:
     """Return the exit code of the command."""
     worst = max((_EXIT.get(finding.severity, 0) for finding in found.findings), default=0)
     return worst or (_EXIT_UNEXAMINED if any(each.counts for each in found.unexamined) else 0)
-
-
-def _kind(mute: Mute) -> str:
-    """Return the kind of a mute. Scripts read it."""
-    return "accepted" if mute.accepted and not render.terminal_width() else mute_word(mute)

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
-from pathfleet.cli.view.words import number
 from pathfleet.core.doctor.findings import SEVERITIES, listed
 from pathfleet.core.doctor.harm import Harm, ProblemImpact, needs_impact
 from pathfleet.core.doctor.mutes import FOREVER, Mute
@@ -21,6 +20,7 @@ from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.doctor.silent_nodes import folded
 from pathfleet.core.fabric.model.ids import Mode
 from pathfleet.core.report.log_events import LogEvent
+from pathfleet.core.text.words import count
 
 STYLES: Final = {"error": "bold red", "warning": "yellow", "info": "cyan"}
 
@@ -29,8 +29,6 @@ _LABEL: Final = 9
 #: A list that is cut has this many lines, and this many problems with one code. Advice has one.
 _MOST, _MOST_ALIKE = 15, 5
 _UNEXAMINED_SHOWN: Final = 2
-#: Without a terminal, longer titles do not move the actions of the others.
-_ALIGNED: Final = 70
 _NOUNS: Final = {"advice": "suggestion", "info": "notice"}
 
 
@@ -52,7 +50,6 @@ def problem_lines(
     sections = _sections(_with_flapping_joined(found) if folds and not details else found)
     rows = {name: folded(problems) if folds else problems for name, problems in sections.items()}
     shown = {name: _some(problems) if rest else problems for name, problems in rows.items()}
-    column = _column(problem for problems in shown.values() for problem in problems)
     by_id = {impact.problem: impact for impact in impacts}
     # the row of several silent nodes has the id of the first, but no short id
     stated = {row.id for problems in shown.values() for row in problems if row.id in by_id and row.short_id}
@@ -61,7 +58,7 @@ def problem_lines(
     for name, problems in sections.items():
         totals = [line for line in harm if line.severity == name] if name == "info" or harmful - stated else []
         heads = [_harm_text(line, details=details) for line in totals]
-        heads += [number(len(problems), _NOUNS.get(name, "problem"))] if problems else []
+        heads += [count(len(problems), _NOUNS.get(name, "problem"))] if problems else []
         for text in heads:
             yield from labeled(name, STYLES.get(name, "cyan"), text, width, style="bold")
         for problem in shown[name]:
@@ -70,7 +67,7 @@ def problem_lines(
                 if problem.id in stated and name in SEVERITIES
                 else ()
             )
-            yield from _row(problem, impact, column, width)
+            yield from _row(problem, impact, width)
             yield from _details(problem, width) if details else ()
         if more := len(rows[name]) - len(shown[name]):
             yield [(f"  and {more} more; to show them: `{rest}`", "dim")]
@@ -79,7 +76,7 @@ def problem_lines(
 def advice_in_brief(advice: Sequence[Problem], width: int | None) -> Iterator[Line]:
     """Yield only the number of suggestions, so that a fault fits on the screen."""
     if advice:
-        text = f"{number(len(advice), 'suggestion')}; see `pathfleet status --problems`"
+        text = f"{count(len(advice), 'suggestion')}; see `pathfleet status --problems`"
         yield from labeled("advice", "cyan", text, width)
 
 
@@ -132,16 +129,17 @@ def unexamined_lines(found: Sequence[Unchecked], width: int | None, *, details: 
         texts = [f"{listed(dict.fromkeys(each.what for each in found))} on {nodes}"]
     for text in texts:
         whole = f"not examined: {text}"
-        lines = [render.cut(whole, width)] if width and not details else render.wrapped(whole, width, 0)
-        yield from ([(line, "dim")] for line in lines)
+        if width and not details:
+            yield [(render.cut(whole, width), "dim")]
+        else:
+            yield from render.paragraph(whole, "dim", width)
 
 
 def labeled(
     label: str, label_style: str, text: str, width: int | None, *, style: str = "", indent: int = 0
 ) -> Iterator[Line]:
     """Yield a text that wraps beside a word."""
-    for place, line in enumerate(render.wrapped(text, width, indent + _LABEL)):
-        yield [(" " * indent + ("" if place else label).ljust(_LABEL), label_style), (line, style)]
+    return render.paragraph(text, style, width, [(" " * indent + label.ljust(_LABEL), label_style)])
 
 
 def io_errors(problems: Iterable[Problem]) -> dict[str, set[str]]:
@@ -233,27 +231,17 @@ def _age(seconds: int) -> str:
     )
 
 
-def _column(problems: Iterable[Problem]) -> int:
-    """Return where actions begin in a pipe."""
-    ends = (render.width_of(_start(problem) + _text(problem)) + 2 for problem in problems)
-    return max((end for end in ends if end <= _ALIGNED), default=0)
-
-
-def _row(problem: Problem, impact: Iterable[tuple[str, str]], column: int, width: int | None) -> Iterator[Line]:
-    """Yield the title, impact and action of a problem. In a pipe, the action is a column beside the title."""
-    start = _start(problem)
-    if width is None:
-        title = start + render.clean(_text(problem))
-        yield [(title + " " * max(column - render.width_of(title), 2) + problem.action, "")]
-    else:
-        yield from _title(problem, width)
+def _row(problem: Problem, impact: Iterable[tuple[str, str]], width: int | None) -> Iterator[Line]:
+    """Yield the title, impact and action of a problem."""
+    indent = len(_start(problem))
+    yield from _title(problem, width)
     for place, (text, style) in enumerate(impact):
-        yield from labeled("" if place else "impact", "dim", text, width, style=style, indent=len(start))
-    if width and problem.action:
-        yield from labeled("action", "dim", problem.action, width, indent=len(start))
+        yield from labeled("" if place else "impact", "dim", text, width, style=style, indent=indent)
+    if problem.action:
+        yield from labeled("action", "dim", problem.action, width, indent=indent)
 
 
-def _title(problem: Problem, width: int) -> Iterator[Line]:
+def _title(problem: Problem, width: int | None) -> Iterator[Line]:
     start = _start(problem)
     is_quiet = problem.mute or problem.advice
     lines = render.wrapped(_text(problem), width, len(start))

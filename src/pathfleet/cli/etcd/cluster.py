@@ -146,11 +146,11 @@ def members_(ctx: click.Context, output: str) -> None:
 def _print_members(found: list[MemberStatus]) -> None:
     columns = ("NAME", "STATE", "LEADER", "HEALTHY", "PEER URL", "CLIENT URL", "ID")
     if any(member.reason for member in found):
-        render.print_table(None, (*columns, "REASON"), ((*_row(member), member.reason or "-") for member in found))
+        render.print_table((*columns, "REASON"), ((*_row(member), member.reason or "-") for member in found))
     else:
-        render.print_table(None, columns, map(_row, found))
+        render.print_table(columns, map(_row, found))
     if sum(member.state == "started" for member in found) == 2:
-        render.say(join.TWO_MEMBERS, err=True)
+        render.tell(join.TWO_MEMBERS)
 
 
 def _row(member: MemberStatus) -> tuple[str, ...]:
@@ -167,7 +167,7 @@ def _row(member: MemberStatus) -> tuple[str, ...]:
 
 
 def _progress(text: str) -> None:
-    render.say(f"cluster: {text}", err=True)
+    render.tell(f"cluster: {text}")
 
 
 def _machine(ctx: click.Context) -> Machine:

@@ -115,8 +115,7 @@ def _end(found: CausesDocument) -> Iterator[Line]:
             yield from render.hanging([("  ", ""), (title, "")], render.terminal_width(), 4)
     elif not found.causes:
         yield [("nothing is broken" + (" as far as is known" if found.unknown else ""), "")]
-        if render.terminal_width():
-            yield [("this covers only paths; for other problems: `pathfleet status`", "dim")]
+        yield [("this covers only paths; for other problems: `pathfleet status`", "dim")]
     if found.unknown:
         nodes = listed(found.unknown) if found.unknown[SMALL:] else ", ".join(found.unknown)
         yield [("unknown ", "magenta"), (f"state of the paths of {nodes}", "")]

@@ -34,7 +34,7 @@ def show(current: Settings, name: str, output: str) -> None:
     render.show(found, output, lambda: _print(found, node, notes, is_current=doubt is None))
     if doubt:
         text = f"this is the last report of {node}, whose state is unknown now: {doubt}"
-        render.say(f"pathfleet: {text}", err=True)
+        render.tell(f"pathfleet: {text}")
 
 
 async def _published(current: Settings, name: str) -> tuple[FabricReport, str, Notes, str | None]:
@@ -83,9 +83,8 @@ def _print(found: FabricReport, node: str, notes: Notes, *, is_current: bool) ->
         "SESSION",
         "LUNS",
     )
-    render.print_table(None, heads, rows)
-    for line in _further(found):
-        render.say(line)
+    render.print_table(heads, rows)
+    render.say(*_further(found))
     transports = {port.transport.partition("-")[0] for port in found.initiators}
     transports.update(protocol_of(connection.initiator, connection.target) for connection in connections_of(found))
     render.put("\nread from:")

@@ -45,9 +45,9 @@ def _print_with_ports(found: FabricDocument, san: Fabric) -> None:
     _print(san)
     parts = (san.parts[each.id] for each in (*found.switches, *found.controllers))
     rows = [(labeled(part.id, found.names.get(part.id)), listed(san.ports(part), PORTS_NAMED)) for part in parts]
-    if rows and render.terminal_width():  # scripts get one table
+    if rows:
         render.put("")
-        render.print_table(None, (render.component_head(), "PORTS"), rows)
+        render.print_table(("COMPONENT", "PORTS"), rows)
 
 
 @fabric.command("letter")
@@ -130,20 +130,19 @@ def _on_demand(found: FabricDocument) -> str:
 
 
 def _print(san: Fabric) -> None:
+    """Print the fabrics, the arrays and the joined controllers."""
     found = san.document()
-    known = {
-        each.id: filter(None, (found.names.get(each.id), *map(port_cell, each.known_as))) for each in found.fabrics
-    }
-    rows: list[tuple[str, str, str]] = [
-        (each.id, each.state, ", ".join(known[each.id]) or "-") for each in found.fabrics
-    ]
-    rows += [(each.id, each.state, port_cell(each.name)) for each in found.arrays]
-    for each in found.controllers:
-        if others := [labeled(other, found.names.get(other)) for other in each.joined]:
-            rows.append((each.id, each.state, ", ".join(others)))
-    if render.terminal_width():
-        states = {part_id: state for _, part_id, state, *_ in san.listing(for_people=True)}
-        rows = [(part_id, states[part_id], known_as) for part_id, _, known_as in rows]
-    render.print_table(None, (render.component_head(), "STATE", "KNOWN AS"), rows)
+    known_as = {}
+    for each in found.fabrics:
+        names = (found.names.get(each.id), *map(port_cell, each.known_as))
+        known_as[each.id] = ", ".join(filter(None, names)) or "-"
+    for array in found.arrays:
+        known_as[array.id] = port_cell(array.name)
+    for controller in found.controllers:
+        if controller.joined:
+            known_as[controller.id] = ", ".join(labeled(other, found.names.get(other)) for other in controller.joined)
+    states = {part_id: state for _, part_id, state, *_ in san.listing(for_people=True)}
+    rows = [(part_id, states[part_id], names) for part_id, names in known_as.items()]
+    render.print_table(("COMPONENT", "STATE", "KNOWN AS"), rows)
     if found.on_demand:
         render.say(_on_demand(found))

@@ -169,12 +169,12 @@ def _worked_out(san: Fabric, found: Impact, current: Settings, *, waits: bool) -
 
 
 def print_parts(found: Fabric, output: str) -> None:
-    """Print all parts. Scripts get only kind and id."""
+    """Print all parts. A pipe gets only the kind and the id of each, for scripts that go through them."""
     heads = ["COMPONENT", "STATE", "FABRIC", "KNOWN AS"]
     rows = [row[1:] for row in found.listing(for_people=True, with_labels=True)]
     if not render.terminal_width():
         heads, rows = ["KIND", "COMPONENT"], [row[:2] for row in found.listing()]
-    render.show(found.document(), output, lambda: render.print_table(None, heads, rows))
+    render.show(found.document(), output, lambda: render.print_table(heads, rows))
     warn_unknown(found)
 
 
@@ -192,24 +192,17 @@ def lines(found: Impact, san: Fabric, *, has_warnings: bool = False, details: bo
 
 
 def _lines(found: Advised, *, details: bool) -> Iterator[Line]:
-    """Yield an answer. Scripts read its first word, so a pipe gets the long form."""
+    """Yield an answer. A pipe gets the long form, whose first word scripts read."""
     word, style = _ANSWERS[found.answer]
     if found.conditional:
         style = "yellow"
-    is_for_people = bool(found.summary and render.terminal_width())
-    yield from folded([(found.summary, style)] if is_for_people else [(word, style), (f": {found.reason}", "")])
+    width = render.terminal_width()
+    is_for_people = bool(found.summary and width)
+    head = [(found.summary, style)] if is_for_people else [(word, style), (f": {found.reason}", "")]
+    yield from render.hanging(head, width, 2)
     for sentence in found.brief if is_for_people and not details else found.sentences:
-        yield from folded([(" " * (sentence.indent or 0) + sentence.text, sentence.style)])
-
-
-def folded(line: Line) -> Iterator[Line]:
-    """Yield a line so that it fits the terminal and keeps its indent. Only its last text is long."""
-    *start, (_, style) = line
-    text = "".join(each for each, _ in line)
-    indent, used = len(text) - len(text.lstrip(" ")), sum(len(each) for each, _ in start)
-    first, *rest = render.wrapped(text[indent:], render.terminal_width(), indent + 2)
-    yield [*start, (" " * indent + first[used:], style)]
-    yield from ([(" " * (indent + 2) + each, style)] for each in rest)
+        indent = sentence.indent or 0
+        yield from render.hanging([(" " * indent + sentence.text, sentence.style)], width, indent + 2)
 
 
 def with_use(found: Impact, san: Fabric, current: Settings) -> Impact:

@@ -5,10 +5,8 @@ from __future__ import annotations
 import click
 
 from pathfleet.cli.client import this_node
-from pathfleet.cli.fabric import impact
-from pathfleet.cli.fabric.maintenance_end import end, wait
-from pathfleet.cli.fabric.maintenance_start import start
-from pathfleet.cli.fabric.maintenance_terminal import for_option, warn, window_argument
+from pathfleet.cli.fabric.maintenance_end import end, wait, window_argument
+from pathfleet.cli.fabric.maintenance_start import for_option, start
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.fabric import maintenance as windows
@@ -33,7 +31,7 @@ def list_(ctx: click.Context, output: str, *, everything: bool) -> None:
 
     async def work(store: Store) -> Fabric:
         san = (await live.look(store)).fabric
-        warn(*await ha_maintenance.left_on(store, san))
+        render.warn(*await ha_maintenance.left_on(store, san))
         return san
 
     san = this_node.in_store(ctx, work, writing=False)
@@ -51,15 +49,15 @@ def list_(ctx: click.Context, output: str, *, everything: bool) -> None:
     ]
     heads = ("WINDOW", "STATE", "COMPONENTS", "UNTIL", "PATHS", "REASON")
     nothing = "no maintenance window is open"
-    render.show(found, output, lambda: render.print_table(None, heads, rows) if rows else render.say(nothing))
+    render.show(found, output, lambda: render.print_table(heads, rows) if rows else render.say(nothing))
     # a certain loss can be newer than the forced start, so only a doubt counts as overridden
     overridden = {window.id for window in found if window.forced} - dict(san.window_warnings("no")).keys()
     for window_id, warning in san.window_warnings("no", "cannot-tell"):
         if output == "table" and render.terminal_width():
             start, style = ("Started with --force.", "yellow") if window_id in overridden else ("Stop.", "bold red")
-            render.print_lines(impact.folded([(f"{start} {warning}", style)]))
-        else:
-            warn(warning)
+            render.print_paragraph(f"{start} {warning}", style)
+        else:  # a filter must not hide it
+            render.warn(warning)
 
 
 def _paths(found: MaintenanceWindow) -> str:

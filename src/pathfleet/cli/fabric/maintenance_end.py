@@ -13,7 +13,6 @@ from pathfleet.api.client.ask import Asker
 from pathfleet.api.client.client import CURRENT_SECONDS
 from pathfleet.cli.client import this_node
 from pathfleet.cli.fabric import impact
-from pathfleet.cli.fabric.maintenance_terminal import say, tell, warn, window_argument
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.arguments import Duration
 from pathfleet.cli.terminal.confirm import Asking
@@ -37,6 +36,13 @@ _NODES: Final = 16
 _EXIT_OUTAGE: Final = 1
 _UNVERIFIED: Final = "A plug-in may log in only on demand. Check the links of these ports before guests need them."
 _AFTER_OUTAGE: Final = "Find the cause before further work: see `pathfleet history --outages`."
+
+window_argument = click.argument(
+    "window",
+    required=False,
+    callback=lambda ctx, _, name: name and impact.component_id(this_node.settings(ctx), name),
+    shell_complete=impact.complete_component,
+)
 
 
 class _Waiting:
@@ -92,7 +98,7 @@ class _Waiting:
         if found.why is None or found.is_final or not self.goes_on:
             return True
         if found.why != told:
-            tell(f"waiting: {found.why}")
+            render.tell(f"waiting: {found.why}")
         return False
 
 
@@ -251,11 +257,10 @@ def _print_result(
     notes = [*of_ha]
     if found.outages:
         notes += [*(f"Outage during the window: {outage.text}" for outage in found.outages), _AFTER_OUTAGE]
-    warn(*found.warnings)
-    render.show(found, output, lambda: say(*lines, *notes))
+    render.warn(*found.warnings)
+    render.show(found, output, lambda: render.say(*lines, *notes))
     if output != "table":
-        for note in notes:
-            tell(note)
+        render.tell(*notes)
 
 
 def _result(found: MaintenanceWindow) -> str:
@@ -288,7 +293,7 @@ def _hand_back(ctx: click.Context, ended: MaintenanceWindow) -> tuple[list[str],
     if not nodes_among(ended.components) or not platform_of(this_node.patient_store(this_node.settings(ctx))).has_ha:
         return [], 0
     try:
-        lines, obstacles = this_node.in_store(ctx, lambda store: ha_maintenance.hand_back(store, ended, tell))
+        lines, obstacles = this_node.in_store(ctx, lambda store: ha_maintenance.hand_back(store, ended, render.tell))
     except PathfleetError as error:
         again = f"See `ha-manager status`, and run `{ended.end_command}` again."
         return [f"HA's maintenance mode may still be on: {error}. {again}"], impact.EXIT["cannot-tell"]

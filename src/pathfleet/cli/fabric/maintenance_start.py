@@ -14,7 +14,6 @@ from pathfleet.api.client.roll_call import roll_call
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
 from pathfleet.cli.fabric import causes, impact
-from pathfleet.cli.fabric.maintenance_terminal import for_option, say, tell, warn
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.arguments import Duration
 from pathfleet.cli.terminal.confirm import Asking
@@ -34,6 +33,8 @@ from pathfleet.core.view.window_start import Readiness, Work
 from pathfleet.store import Store
 
 _NUMBERED: Final = ("switch:", "fabric:", "controller:")
+
+for_option = click.option("--for", "length", required=True, metavar="DURATION", help="Expire after 30min, 2h or 1d.")
 
 
 class Started(Struct, frozen=True):
@@ -103,7 +104,7 @@ def start(
     async def run(store: Store) -> Start:
         seen = causes.reporting(await live.look(store, node=store.node))
         peers = Peers(current)
-        call_roll = partial(roll_call, store, seen, lambda text: tell(f"waiting: {text}"))
+        call_roll = partial(roll_call, store, seen, lambda text: render.tell(f"waiting: {text}"))
 
         async def show(ready: Readiness) -> None:
             shown.extend(ready.warnings)
@@ -114,7 +115,15 @@ def start(
         starting = Start(store, seen, work, consent, nodes=peers, call_roll=call_roll, show=show, ask=ask)
         if with_ha:
             starting = StartWithHa(
-                store, seen, work, consent, nodes=peers, call_roll=call_roll, show=show, tell=tell, timeout=timeout
+                store,
+                seen,
+                work,
+                consent,
+                nodes=peers,
+                call_roll=call_roll,
+                show=show,
+                tell=render.tell,
+                timeout=timeout,
             )
         with suppress(Dangerous):  # its reasons are a result, with exit codes of their own
             await starting.run()
@@ -123,7 +132,7 @@ def start(
     starting = this_node.in_store(ctx, run, writing=not consent.dry_run)
     ready = starting.ready
     is_repeated = bool(consent.plan and consent.plan.no_change)
-    warn(*(text for text in ready.warnings if is_repeated or text not in shown))
+    render.warn(*(text for text in ready.warnings if is_repeated or text not in shown))
     result = Started(
         impact=ready.impact,
         window=starting.opened or (ready.same if is_repeated else None),
@@ -135,7 +144,7 @@ def start(
         obstacles=starting.refusals,
     )
     lines = () if is_repeated else _outcome(result, with_ha=with_ha)
-    render.show(result, output, lambda: say(*lines))
+    render.show(result, output, lambda: render.say(*lines))
     ctx.exit(min((impact.EXIT[obstacle.answer] for obstacle in result.obstacles), default=0))
 
 
@@ -149,9 +158,9 @@ async def _print_check(ready: Readiness, san: Fabric, peers: Peers, *, details: 
     unnamed = (name for name in found.components if name not in san.own_names)
     if details or not render.terminal_width() or any(name.startswith(_NUMBERED) for name in unnamed):
         covers = f"covers {listed(ready.ports, PORTS_NAMED)}" if ready.ports else "covers no known port"
-        render.print_lines([(line, "")] for line in render.wrapped(covers, render.terminal_width(), 2))
+        render.print_paragraph(covers)
     if ready.moved and not ready.of_ha:
-        say(f"HA will move {listed(ready.moved, len(ready.moved))}.")
+        render.say(f"HA will move {listed(ready.moved, len(ready.moved))}.")
 
 
 def _outcome(result: Started, *, with_ha: bool) -> Sequence[str]:

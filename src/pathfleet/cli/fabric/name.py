@@ -81,6 +81,6 @@ def edit_notes(
 
 def _print(san: Fabric) -> None:
     if names := san.own_names:
-        render.print_table(None, (render.component_head(), "NAME"), [(part, names[part]) for part in in_order(names)])
+        render.print_table(("COMPONENT", "NAME"), [(part, names[part]) for part in in_order(names)])
     else:
         render.print_line("no component has a name")

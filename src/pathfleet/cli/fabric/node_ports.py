@@ -45,14 +45,14 @@ async def _read_here(current: Settings, reported: tuple[NodePort, ...]) -> NodeP
 
 
 def print_ports(answer: NodePorts) -> None:
-    """Print the table on a terminal. A pipe does not get it, because scripts read the rows of the maps there."""
-    width = render.terminal_width()
-    if width is None or not answer.ports:
+    """Print the table, if the node has ports."""
+    if not answer.ports:
         return
+    width = render.terminal_width()
     heads = ["HBA/NIC", "STATE", "FABRIC"]
     if answer.reason is None:
         heads += ["SPEED", "MODEL", "FIRMWARE", "ERRORS"]
-    if answer.reason or width >= _WIDE:
+    if answer.reason or width is None or width >= _WIDE:
         heads.append("ADDRESS")
     rows = []
     for port in answer.ports:

@@ -63,7 +63,7 @@ def _start(text: str, now: int) -> int:
     except BadValue:
         if sys.stdout.isatty():
             raise
-    click.echo("warning: --since is in the future", err=True)
+    render.warn("--since is in the future")
     return start
 
 
@@ -165,8 +165,7 @@ def history(
         render.show(past, output, lambda: incident_rows.print_lines(_incident_lines(past, details=details)))
     else:
         render.show(found, output, lambda: _print(found, since, past))
-    for text in filter(None, (found.trouble, *found.unseen)):
-        render.say(f"warning: {text}", err=True)
+    render.warn(*filter(None, (found.trouble, *found.unseen)))
 
 
 def _check_range(since: int, until: int | None) -> None:
@@ -229,7 +228,7 @@ def _incident_lines(past: Outages, *, details: bool) -> Iterator[Line]:
         yield from row
     if not past.incidents:
         yield [(f"no incident was recorded since {timestamp(past.since)}", "")]
-    elif render.terminal_width() and not details:
+    elif render.terminal_width() and not details:  # a pipe gets only the rows
         yield [("Add -v for the faults and all guests of each incident.", "dim")]
 
 
@@ -239,28 +238,20 @@ def _cut(moment: int) -> Line:
 
 def _print(found: History, since: int, past: Outages) -> None:
     width = render.terminal_width()
-    shown = _lines(found, since, past, is_piped=width is None)
+    shown = _lines(found, since, past)
     render.print_lines(part for line in shown for part in render.hanging(line, width, INDENT))
 
 
-def lines(found: History, since: int) -> Iterator[Line]:
-    """Yield the changes, the latest last, and where the list begins."""
-    return _lines(found, since, Outages(since, since), is_piped=True)
-
-
-def _lines(found: History, since: int, past: Outages, *, is_piped: bool) -> Iterator[Line]:
-    """Yield changes and faults. In a pipe, an entry is one line."""
+def _lines(found: History, since: int, past: Outages) -> Iterator[Line]:
+    """Yield changes and faults, the latest last, and where the list begins."""
     if found.since > since:
         yield [(_earlier_left_out(found), "dim")]
     if past.cut:
         yield _cut(past.cut)
-    rows = sorted(_rows(replace(found, labels={}) if is_piped else found, past), key=lambda row: row[0])
+    rows = sorted(_rows(found, past), key=lambda row: row[0])
     for moment, text, own in rows:
-        head, notes = [(f"{timestamp(moment)}  ", ""), *text], faults.notes(own, past, is_whole=False)
-        if is_piped:
-            yield [*head, *((f"; {note}", style) for note, style in notes)]
-        else:
-            yield from (head, *([(" " * INDENT + note, style)] for note, style in notes))
+        head = [(f"{timestamp(moment)}  ", ""), *text]
+        yield from incident_rows.with_notes(head, faults.notes(own, past, is_whole=False))
     if not rows:
         yield [(f"no change was recorded since {timestamp(max(found.since, since))}", "")]
 
@@ -334,7 +325,7 @@ def _ending(entry: Entry) -> str:
 def _print_csv(found: History, *, with_seconds: bool, may_be_cut: bool) -> None:
     render.put(_csv(found, (*_COLUMNS, "seconds") if with_seconds else _COLUMNS).rstrip("\n"))
     if may_be_cut:
-        render.say(f"warning: {_earlier_left_out(found)}", err=True)
+        render.warn(_earlier_left_out(found))
 
 
 def _csv(found: History, columns: tuple[str, ...]) -> str:

@@ -32,17 +32,23 @@ def timestamp(seconds: int) -> str:
 
 
 def row(incident: Incident, past: Outages | None = None) -> Iterator[Line]:
-    """Yield an incident with its harm, and with its alerts if `past` is given. In a pipe, that is one line."""
+    """Yield an incident with its harm, and with its alerts if `past` is given."""
     faults = [past.outages[place] for place in (*incident.faults, *incident.drops)] if past else []
     head = [(f"{timestamp(incident.start)}  ", ""), (f"{incident.short_id}  ", "bold"), (_title(incident, faults), "")]
     notes = [*_notes(incident)]
     if past and faults:
         notes.append((history_outages.alerts_text(faults[0], faults, past), "dim"))
+    return with_notes(head, notes)
+
+
+def with_notes(head: Line, notes: Iterable[tuple[str, str]]) -> Iterator[Line]:
+    """Yield a row with its notes below it. In a pipe they are on its line, so that a filter keeps all of it."""
     if render.terminal_width() is None:
         yield [*head, *((f"; {note}", style) for note, style in notes)]
-    else:
-        yield head
-        yield from ([(" " * INDENT + note, style)] for note, style in notes)
+        return
+    yield head
+    for note, style in notes:
+        yield [(" " * INDENT + note, style)]
 
 
 def details(incident: Incident, past: Outages) -> Iterator[Line]:

@@ -208,11 +208,10 @@ def show(output: str, control: Path) -> None:
     faulty: dict[str, list[str]] = {}
     for fault in answer.faults:
         faulty.setdefault(fault.component, []).append(f"{fault.fault} {fault.value}".strip())
-    # in a pipe, scripts read the first column
-    shown = {name: f"{name} ({device})" for name, device in answer.devices.items() if render.terminal_width()}
+    shown = {name: f"{name} ({device})" for name, device in answer.devices.items()}
     rows = [(shown.get(name, name), kind, ", ".join(faulty.pop(name, ()))) for name, kind in answer.components.items()]
     rows += [(name, "", ", ".join(those)) for name, those in faulty.items()]
-    render.show(answer, output, lambda: render.print_table(None, (render.component_head(), "KIND", "FAULT"), rows))
+    render.show(answer, output, lambda: render.print_table(("COMPONENT", "KIND", "FAULT"), rows))
 
 
 @lab.command("faults")
@@ -224,7 +223,7 @@ def faults(output: str) -> None:
         for name, fault in FAULTS.items()
     ]
     rows = [(name, ", ".join(fault.applies_to), fault.value, fault.help) for name, fault in FAULTS.items()]
-    render.show(document, output, lambda: render.print_table(None, ("FAULT", "OF", "VALUE", "MEANS"), rows))
+    render.show(document, output, lambda: render.print_table(("FAULT", "OF", "VALUE", "MEANS"), rows))
 
 
 @lab.command("import")

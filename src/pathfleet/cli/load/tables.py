@@ -84,7 +84,7 @@ def _guests(guests: Iterable[GuestLoadRow], labels: Mapping[str, str], head: str
 def _legend(guests: Iterable[GuestLoadRow]) -> Iterator[Line]:
     if any(guest.shared for guest in guests):
         text = "shared: a disk such as a file has no counters, so it has the figures of all I/O on its LUN and node"
-        yield from ([(line, "dim")] for line in render.wrapped(text, render.terminal_width(), 0))
+        yield from render.paragraph(text, "dim", render.terminal_width())
 
 
 def _table(heads: tuple[str, ...], rows: Iterable[Line]) -> list[Line]:

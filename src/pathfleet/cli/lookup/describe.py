@@ -109,7 +109,7 @@ def show(answer: NameMatches, output: str) -> None:
         candidates = "; ".join(f"{shlex.quote(match.name)} ({match.title})" for match in answer.matches)
         raise NotFound(f"several objects have this name; use one of {candidates}{'; …' * answer.more}")
     for node_name, reason in answer.silent.items():
-        render.say(f"warning: no answer from {node_name}: {reason}", err=True)
+        render.warn(f"no answer from {node_name}: {reason}")
     for match in answer.matches:
         if match.kind == UNKNOWN_VOLUME:
             raise NotFound(". ".join((match.title, *match.notes)))

@@ -67,7 +67,7 @@ def show(ctx: click.Context, node: str | None, output: str) -> None:
     paths = {lun.wwid: lun.paths_expected for lun in found}
     render.show({"luns": found, "paths": paths}, output, lambda: _print(found))
     for text in _unread(this_node.settings(ctx), node):
-        render.say(f"pathfleet: {text}", err=True)
+        render.tell(f"pathfleet: {text}")
 
 
 def _unread(current: Settings, node: str | None) -> list[str]:
@@ -123,20 +123,19 @@ def accept(
     if accepts:
         done = _accept(ctx, node, None if everything else [lun.wwid for lun in chosen], warnings)
         chosen = [lun for lun in done if luns or lun.differs]
-    for warning in warnings:
-        render.say(f"warning: {warning}", err=True)
+    render.warn(*warnings)
 
     def print_end() -> None:
         if accepts:
             render.say(f"accepted: {len(chosen)} {plural(len(chosen), 'LUN')}")
             if not warnings and any(lun.is_thinned for lun in chosen):
-                render.say(f"also acknowledged: {FOLLOWS}", err=True)
+                render.tell(f"also acknowledged: {FOLLOWS}")
         elif not chosen:
             unread = "; ".join(_unread(this_node.settings(ctx), node))
             why = f", but {unread}" if unread else ": no expected LUN or path is gone"
-            render.say(f"nothing to accept{why}", err=True)
+            render.tell(f"nothing to accept{why}")
         elif not is_asked:
-            render.say("nothing changed; to accept LUNs, name them or use --all", err=True)
+            render.tell("nothing changed; to accept LUNs, name them or use --all")
 
     render.show(_Answer(accepts, chosen, tuple(warnings)), output, print_end)
 
@@ -226,4 +225,4 @@ def _print(luns: Iterable[ExpectedLun]) -> None:
         )
         for lun in luns
     ]
-    render.print_table(None, ("WWID", "NAME", "MISSING SINCE", "PATHS EXPECTED", "PATHS NOW"), rows)
+    render.print_table(("WWID", "NAME", "MISSING SINCE", "PATHS EXPECTED", "PATHS NOW"), rows)

@@ -135,7 +135,7 @@ def _current(current: Settings) -> tuple[Answer, bool]:
 def warn_unchecked(found: Answer) -> None:
     """Print what can be wrong although no map shows it."""
     for text in found.unchecked:
-        render.say(f"pathfleet: {text}", err=True)
+        render.tell(f"pathfleet: {text}")
 
 
 def _map_of(found: Answer, name: str, current: Settings) -> MapRow:
@@ -207,7 +207,7 @@ def _paths(row: MapRow) -> str:
 def _flags(row: MapRow) -> str:
     countdown = f" ({row.queueing})" if row.queueing != "on" else ""
     words = [flag.value + (countdown if flag is Flag.QUEUEING else "") for flag in row.flags]
-    if row.hold and render.terminal_width():
+    if row.hold:
         words = [str(row.hold), *(flag.value for flag in row.flags if flag is not Flag.QUEUEING)]
     words += io_marks(row)
     return flags_cell((_other_lun(), *words) if row.other_lun else words)
@@ -226,13 +226,12 @@ def print_maps(found: Answer) -> None:
     if not found.maps:
         return
     render.print_table(
-        None,
         ("HEALTH", "PATHS", "LUN", "WWID", "SIZE", "TRANSPORT", "PROBLEMS"),
         [
             (
                 row.health.value,
                 _paths(row),
-                lun_cell(row.wwid, row.label, row.name, row.alias) or "-",
+                lun_cell(row.wwid, row.name, row.alias, row.label) or "-",
                 row.wwid or "?",
                 render.size(row.size),
                 row.transport or "?",
@@ -249,16 +248,16 @@ def print_grouped_maps(maps: list[MapRow]) -> None:
     for row in _in_shown_order(maps):
         names.setdefault((row.health.value, _paths(row), _flags(row)), []).append(_name(row))
     rows = [(health, paths, listed(luns), flags) for (health, paths, flags), luns in names.items()]
-    render.print_table(None, ("HEALTH", "PATHS", "LUNS", "PROBLEMS"), rows)
+    render.print_table(("HEALTH", "PATHS", "LUNS", "PROBLEMS"), rows)
 
 
 def _in_shown_order(maps: list[MapRow]) -> list[MapRow]:
-    """Return maps by health and name. A pipe shows no labels, and keeps the order."""
-    return sorted(maps, key=lambda row: (rank(row.health), natural(_name(row)))) if render.terminal_width() else maps
+    """Return maps by health and name."""
+    return sorted(maps, key=lambda row: (rank(row.health), natural(_name(row))))
 
 
 def _name(row: MapRow) -> str:
-    return lun_cell(row.wwid, row.label, row.name, row.alias) or row.wwid
+    return lun_cell(row.wwid, row.name, row.alias, row.label) or row.wwid
 
 
 def print_map(row: MapRow, node: str | None = None, *, knows_io: bool = True) -> None:
@@ -282,9 +281,9 @@ def print_map(row: MapRow, node: str | None = None, *, knows_io: bool = True) ->
     for place, group in enumerate(row.path_groups, 1):
         render.put("")
         render.print_table(
-            title or f"path group {place}: {group.state}, priority {group.priority}",
             ("", *columns),
             [(" ", *(_cell(path, field) for field in columns.values())) for path in group.paths],
+            title=title or f"path group {place}: {group.state}, priority {group.priority}",
         )
     if advice := list(_advice(row, knows_io=knows_io)):
         render.put("")

@@ -15,7 +15,7 @@ from msgspec import Struct
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
 from pathfleet.cli.config import rollout as _rollout
-from pathfleet.cli.config.change import How, carry_out_step, warn
+from pathfleet.cli.config.change import How, carry_out_step
 from pathfleet.cli.terminal import render
 from pathfleet.cluster.client.node_tasks import Step, Stopped, planned_steps, sentences
 from pathfleet.cluster.config import config_files, namespaces
@@ -81,9 +81,9 @@ def _reported(output: str) -> Iterator[Addition]:
             yield addition
     except PathfleetError as error:
         addition.error = str(error)
-        render.show(addition, output, lambda: None)
+        render.show(addition, output)
         raise
-    render.show(addition, output, lambda: None)
+    render.show(addition, output)
 
 
 def _preview(
@@ -139,13 +139,17 @@ def _scan_and_choose(ctx: click.Context, name: str | None, how: How) -> str:
         scanned = this_node.in_store(ctx, lambda store: discover.rescan(store, nodes, how.consent, lambda _: None))
     except Stopped:
         if name:
-            warn(f"if the nodes already see the LUN, `pathfleet config lun add {quote(name)}` adds it without a scan")
+            render.warn(
+                f"if the nodes already see the LUN, `pathfleet config lun add {quote(name)}` adds it without a scan"
+            )
         raise
     assert scanned is not None  # noqa: S101 - only a dry run has no result
     if scanned.offline:
-        warn(f"not scanned: {listed(scanned.offline, 8)}; run `pathfleet storage rescan` when all nodes are online")
+        render.warn(
+            f"not scanned: {listed(scanned.offline, 8)}; run `pathfleet storage rescan` when all nodes are online"
+        )
     for node, warnings in scanned.warnings.items():
-        warn(f"{node}: {'; '.join(warnings)}")
+        render.warn(f"{node}: {'; '.join(warnings)}")
     if scanned.warnings:
         raise Refused("no LUN was added, because a path may lead to another LUN than its map; run `pathfleet doctor`")
     if name is None:
@@ -174,7 +178,7 @@ def _choose(candidates: list[Found]) -> str:
         matches = [lun.wwid for lun in candidates if lun.wwid.lower().endswith(answer.lower())]
         if len(matches) == 1 and len(answer) >= _LEAST_DIGITS:
             return matches[0]
-        warn("that does not identify one of these LUNs; enter more digits, or nothing to cancel")
+        render.warn("that does not identify one of these LUNs; enter more digits, or nothing to cancel")
 
 
 def _describe(lun: Found) -> None:
@@ -198,7 +202,7 @@ def _ask_name(question: str, check: Callable[[str], object]) -> str | None:
         try:
             check(name)
         except BadRequest as error:
-            warn(str(error))
+            render.warn(str(error))
         else:
             return name
     return None
@@ -279,7 +283,7 @@ def give_storage(ctx: click.Context, new: NewLvm, how: How, without: tuple[str, 
         return None
     for warning in made.warnings:
         if warning not in (*consent.plan.warnings, *consent.plan.objections):
-            warn(warning)
+            render.warn(warning)
     if how.output == "table" and not consent.plan.no_change:
         word = "found" if made.adopted else "created"
         render.say(

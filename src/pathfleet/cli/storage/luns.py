@@ -263,12 +263,11 @@ def _follow(
     except PathfleetError as error:
         if output == "table":
             raise
-        render.show(course(None, str(error)), output, lambda: None)
+        render.show(course(None, str(error)), output)
         ctx.exit(_EXIT_NOT_DONE)
 
     def print_result() -> None:
-        for line in sentences(result) if result else ():
-            render.say(line)
+        render.say(*(sentences(result) if result else ()))
 
     render.show(course(result, None), output, print_result)
     return result

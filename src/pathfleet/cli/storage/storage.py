@@ -88,7 +88,7 @@ def _print(shown: Storages) -> None:
             )
             for row in shown.storages
         ]  # fmt: skip
-        render.print_table(None, ("STORAGE", "TYPE", "ENABLED", "NODES", "BASE", "GROUP", "CONTENT"), rows)
+        render.print_table(("STORAGE", "TYPE", "ENABLED", "NODES", "BASE", "GROUP", "CONTENT"), rows)
     for problem in shown.problems:
         render.say(f"ignored in storage.cfg: {problem}")
 
@@ -151,7 +151,7 @@ def lvm(
     node = this_node.settings(ctx).node
     new = NewLvm(name, base, name if vgname is None else vgname, node, nodes, content or "images,rootdir", saferemove)
     made = add_lun.give_storage(ctx, new, How(consent=consent, output=output, digest=digest), without)
-    render.show(made or planned_steps(consent.plan), output, lambda: None)
+    render.show(made or planned_steps(consent.plan), output)
 
 
 @add.command("lun")
@@ -238,8 +238,8 @@ def _carry_out(
     nodes = Peers(this_node.settings(ctx))
     after = this_node.in_store(ctx, lambda store: change(store, nodes, consent=consent), writing=not consent.dry_run)
     if consent.dry_run:
-        render.show(planned_steps(consent.plan), output, lambda: None)
+        render.show(planned_steps(consent.plan), output)
     elif consent.plan and consent.plan.no_change:
-        render.show(Written(name, after.digest), output, lambda: None)
+        render.show(Written(name, after.digest), output)
     else:
         render.show(Written(name, after.digest), output, lambda: render.say(sentence))

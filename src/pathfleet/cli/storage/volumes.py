@@ -72,7 +72,7 @@ def status(ctx: click.Context, name: str | None, output: str) -> None:
         )
         for row in rows
     ]  # fmt: skip
-    render.show(rows, output, lambda: render.print_table(None, columns, cells))
+    render.show(rows, output, lambda: render.print_table(columns, cells))
     ctx.exit(0 if all(row.active for row in rows) else 1)
 
 
@@ -106,7 +106,7 @@ def content(ctx: click.Context, name: str, output: str) -> None:
 
     rows = this_node.in_store(ctx, find, writing=False)
     columns = ("VOLUME", "NAME", "SIZE", f"STATE ON {current.node}", "STORAGES", "PATH", "FORMAT")
-    render.show(rows, output, lambda: render.print_table(None, columns, map(_cells, rows)))
+    render.show(rows, output, lambda: render.print_table(columns, map(_cells, rows)))
 
 
 def _cells(row: Volume) -> tuple[str, ...]:
@@ -175,14 +175,14 @@ def _progress() -> Tell:
 
     def tell(step: Step) -> None:
         if time.monotonic() >= loud_from:
-            render.say(str(step), err=True)
+            render.tell(str(step))
 
     return tell
 
 
 def _print_size(row: Volume, output: str, *, dry_run: bool) -> None:
     if dry_run:
-        render.show(row, output, lambda: None)
+        render.show(row, output)
         return
     text = f"{row.volid} has {render.size(row.size)}"
     try:
@@ -201,7 +201,7 @@ def free(ctx: click.Context, volume: str, without: tuple[str, ...], output: str,
     """Free a volume that is active on no other node. A storage with saferemove overwrites it with zeros first."""
     tell = Follower(output).tell
     steps = _change(ctx, consent, lambda here: volume_removal.free(here, volume, consent, tell, without=without))
-    render.show(steps, output, lambda: None)
+    render.show(steps, output)
 
 
 @click.command()

@@ -14,7 +14,7 @@ from pathfleet import saved
 from pathfleet.cli import EXIT_UNAVAILABLE
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
-from pathfleet.cli.config.change import no_canary_option, print_step, print_text, warn
+from pathfleet.cli.config.change import no_canary_option, print_step, print_text
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.config.effects import Changed
@@ -77,7 +77,9 @@ def backup_(ctx: click.Context, file: Path, *, force: bool) -> None:
         saved.write(file, backup.encode(taken), private=True)
         render.say(f"saved to {file}: {', '.join(taken.subjects) or 'nothing is configured in this store'}")
     for name in taken.damaged:
-        warn(f"{name} in the cluster store is damaged, so this backup cannot restore it; keep your earlier backups")
+        render.warn(
+            f"{name} in the cluster store is damaged, so this backup cannot restore it; keep your earlier backups"
+        )
     ctx.exit(1 if taken.damaged else 0)
 
 
@@ -200,4 +202,4 @@ def forget_(ctx: click.Context, node: str, *, consent: Asking) -> None:
 
 def _print(url: str, rows: list[tuple[str, str, str, str]]) -> None:
     render.print_line(url)
-    render.print_table(None, ("OUTCOME", "STEP", "TOOK", "SAYS"), rows)
+    render.print_table(("OUTCOME", "STEP", "TOOK", "SAYS"), rows)

@@ -78,7 +78,7 @@ def list_(ctx: click.Context, output: str) -> None:
         for name, each in sorted(found.items())
     ]
     columns = ("NAME", "ROLE", "CREATED", "EXPIRES", "COMMENT")
-    render.show(rows, output, lambda: render.print_table(None, columns, map(_words, rows)))
+    render.show(rows, output, lambda: render.print_table(columns, map(_words, rows)))
 
 
 @token.command("remove")
@@ -131,10 +131,6 @@ Clients of Proxmox VE send it as an API token of any user:
 
 
 def _words(row: Row) -> tuple[str, ...]:
-    expires = "-" if row.expires is None else _date(row.expires)
+    expires = "-" if row.expires is None else render.moment(row.expires)
     expires = f"{expires} (expired)" if row.expired else expires
-    return row.name, row.role, _date(row.created), expires, row.comment or "-"
-
-
-def _date(epoch: int) -> str:
-    return time.strftime("%Y-%m-%d %H:%M", time.localtime(epoch))
+    return row.name, row.role, render.moment(row.created), expires, row.comment or "-"

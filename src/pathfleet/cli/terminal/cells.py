@@ -1,11 +1,9 @@
-"""LUNs and ports in tables. In a pipe they have no labels and no colons, because scripts read the columns."""
+"""LUNs and ports in tables."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
-
-from pathfleet.cli.terminal import render
 
 if TYPE_CHECKING:
     from pathfleet.core.lookup.answer import MatchLun
@@ -15,18 +13,15 @@ IO_ERRORS: Final = "I/O errors"
 
 
 def port_cell(port: str, given: str | None = None, device: str | None = None) -> str:
-    """Return the address of a port with the name that an admin gave to it, or on a terminal with its device."""
+    """Return the address of a port with the name that an admin gave to it, or else with its device."""
     from pathfleet.core.report.notes import labeled, port_name  # noqa: PLC0415 - a list of maps needs neither
 
-    if render.terminal_width() is None:
-        return labeled(port, given)
     return labeled(port_name(port), given or device)
 
 
 def flags_cell(flags: Iterable[str]) -> str:
-    """Return the flags of a map. A terminal gets the meaning of `single-domain`, which reads as a domain of FC."""
-    meanings = {"single-domain": "single point of failure"} if render.terminal_width() else {}
-    return ", ".join(meanings.get(flag, flag) for flag in flags)
+    """Return the flags of a map. `single-domain` is replaced by its meaning, because it reads as a domain of FC."""
+    return ", ".join("single point of failure" if flag == "single-domain" else flag for flag in flags)
 
 
 def io_marks(lun: MapRow | MatchLun) -> list[str]:
@@ -35,12 +30,6 @@ def io_marks(lun: MapRow | MatchLun) -> list[str]:
     return [word for word, applies in marks.items() if applies]
 
 
-def cluster_lun_cell(wwid: str, label: str | None, *names: str | None) -> str | None:
-    """Return `lun_cell` for a text about all nodes. The label comes first, because it stands for only one LUN."""
-    return lun_cell(wwid, None, label if render.terminal_width() else None, *names)
-
-
-def lun_cell(wwid: str, label: str | None, *names: str | None) -> str | None:
-    """Return the first of the names that a node has for a LUN, or else its label. None if it has only its WWID."""
-    shown = names if render.terminal_width() is None else (*names, label)
-    return next((name for name in shown if name and name != wwid), None)
+def lun_cell(wwid: str, *names: str | None) -> str | None:
+    """Return the first of the names that a LUN has, None if it has only its WWID."""
+    return next((name for name in names if name and name != wwid), None)

@@ -49,13 +49,12 @@ class Asking(Consent):
                 render.say(line, err=not is_result)
             if plan.affected:
                 render.say(f"affected: {', '.join(plan.affected)}", err=not is_result)
-        for warning in plan.warnings:
-            render.say(f"warning: {warning}", err=True)
+        render.warn(*plan.warnings)
         if plan.no_change:
-            render.say(f"no change: {plan.no_change}", err=True)
+            render.tell(f"no change: {plan.no_change}")
         elif self.force:
             for objection in plan.objections:
-                render.say(f"forced: {objection}", err=True)
+                render.tell(f"forced: {objection}")
 
     def ask(self, question: str) -> None:
         """Raise Refused unless `--yes` or a person answers with yes."""

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Final, TypeVar
 
-from pathfleet.cli.terminal.render import say
+from pathfleet.cli.terminal.render import tell
 from pathfleet.cluster.config.progress import Progress, collected
 from pathfleet.core.text.typed_names import in_order
 
@@ -29,8 +29,7 @@ def run(change: Callable[[], Awaitable[_T]]) -> _T:
         return asyncio.run(interruptible())
     except (KeyboardInterrupt, asyncio.CancelledError):
         with suppress(OSError):  # the terminal is gone
-            for line in _report(made):
-                say(line, err=True)
+            tell(*_report(made))
         if received:
             signal.raise_signal(received[0])
         raise

@@ -1,5 +1,6 @@
 """Print results: tables for people, JSON and YAML for programs.
 
+A terminal and a pipe get the same page. In a pipe it has no colors, and no line is wrapped.
 All output goes through `put`, which prints `?` for a character that the encoding of the output lacks.
 """
 
@@ -36,15 +37,13 @@ FORMATS = ("table", "json", "yaml")
 #: Texts with their styles. They may contain control characters of a device or another node; see `clean`.
 Line = Sequence[tuple[str, str]]
 
-#: Scripts read these heads as they were released.
-_HEADS_IN_PIPE = {"INITIATOR": "HOST PORT", "COMPONENTS": "PARTS", "IOPS": "IO/S", "REL LATENCY": "PACE"}
 #: The columns between two cells of a table, and the length of a text that is not wrapped.
 _GAP = 2
 _SHORT = 20
 #: Of the cells below a row.
 _INDENT = 4
 #: The heads of columns that are aligned to the right, and of those that are the last to move below their rows.
-_RIGHT = ("SIZE", "AGE", "PRI", "MAPS", "IOPS", "IO/S", "READ MB/S", "WRITE MB/S", "MS")
+_RIGHT = ("SIZE", "AGE", "PRI", "MAPS", "IOPS", "READ MB/S", "WRITE MB/S", "MS")
 _NAMING = (
     "NODE",
     "LUN",
@@ -102,7 +101,7 @@ def output_option(*more: str) -> Callable[[F], F]:
     )
 
 
-def show(document: object, output: str, table: Callable[[], None]) -> None:
+def show(document: object, output: str, table: Callable[[], None] = lambda: None) -> None:
     """Print a document as JSON or YAML, or call `table`."""
     if output == "table":
         table()
@@ -135,16 +134,11 @@ def _escaped_where_needed(line: str) -> str:
     return "".join(char if char.isprintable() else json.dumps(char)[1:-1] for char in line)
 
 
-def component_head() -> str:
-    """Return the head of a column of components. Scripts read it as it was released."""
-    return "COMPONENT" if terminal_width() else "PART"
-
-
-def print_table(title: str | None, columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
+def print_table(columns: Sequence[str], rows: Iterable[Sequence[str]], *, title: str | None = None) -> None:
     """Print a table. Only on a terminal, it has colors and is fitted to the width."""
     cells = [[(cell, STYLES.get(cell.partition(" ")[0], "")) for cell in row] for row in rows]
     if title is not None:
-        print_lines([(line, "italic")] for line in wrapped(title, terminal_width(), 0))
+        print_paragraph(title, "italic")
     print_lines(table(columns, cells, terminal_width()))
 
 
@@ -154,8 +148,6 @@ def table(heads: Sequence[str], rows: Iterable[Line], width: int | None) -> list
     Long texts wrap. If that is not enough, the widest columns move below their rows, where empty and dim cells are
     left out. Words are never cut or folded, because a cut name may be ambiguous.
     """
-    if width is None:
-        heads = [_HEADS_IN_PIPE.get(head, head) for head in heads]
     cells = [[(head, "bold") for head in heads], *([(clean(text), style) for text, style in row] for row in rows)]
     right = [place for place, head in enumerate(heads) if head in _RIGHT]
     lines = columns(cells, right)
@@ -267,6 +259,15 @@ def wrapped(text: str, width: int | None, indent: int) -> list[str]:
     return [clean(text)] if width is None else _wrap(clean(text), width - indent)
 
 
+def paragraph(text: str, style: str, width: int | None, lead: Line = ()) -> Iterator[Line]:
+    """Yield a text that wraps beside its `lead`, such as a label or an indent."""
+    indent = sum(len(word) for word, _ in lead)
+    first, *rest = wrapped(text, width, indent)
+    yield [*lead, (first, style)]
+    for line in rest:
+        yield [(" " * indent + line, style)]
+
+
 def hanging(line: Line, width: int | None, indent: int) -> Iterator[Line]:
     """Yield a line in parts that fit the width and keep their styles. All but the first have an indent."""
     whole = clean("".join(text for text, _ in line))
@@ -281,11 +282,31 @@ def hanging(line: Line, width: int | None, indent: int) -> Iterator[Line]:
         yield [(part.removesuffix(text), ""), *zip(text, styles[start:end], strict=True)]
 
 
-def say(text: str, *, err: bool = False) -> None:
-    """Print a sentence without control characters. Only on a terminal, it wraps."""
-    text, width = clean(text), terminal_width(err=err)
-    for line in [text] if width is None else _wrap(text, width, len(text) - len(text.lstrip(" ")) + _GAP):
-        click.echo(line, err=True) if err else put(line)
+def say(*sentences: str, err: bool = False) -> None:
+    """Print sentences without control characters. Only on a terminal, they wrap."""
+    width = terminal_width(err=err)
+    for text in map(clean, sentences):
+        indent = len(text) - len(text.lstrip(" "))
+        for line in [text] if width is None else _wrap(text, width, indent + _GAP):
+            if err:
+                click.echo(line, err=True)
+            else:
+                put(line)
+
+
+def warn(*texts: str) -> None:
+    """Print warnings on the error output."""
+    say(*(f"warning: {text}" for text in texts), err=True)
+
+
+def tell(*sentences: str) -> None:
+    """Print progress or remarks on the error output, which leaves the standard output to the result."""
+    say(*sentences, err=True)
+
+
+def print_paragraph(text: str, style: str = "") -> None:
+    """Print a `paragraph`."""
+    print_lines(paragraph(text, style, terminal_width()))
 
 
 def print_line(text: str) -> None:

@@ -17,7 +17,7 @@ from pathfleet.cli.client import this_node
 from pathfleet.cli.fabric.impact import complete_component, component_id
 from pathfleet.cli.load import tables
 from pathfleet.cli.terminal import render
-from pathfleet.cli.terminal.cells import cluster_lun_cell, port_cell
+from pathfleet.cli.terminal.cells import lun_cell, port_cell
 from pathfleet.cli.terminal.render import Line
 from pathfleet.core.load.document import SLOW_VERDICTS, ClusterLoad
 from pathfleet.core.load.traffic.document import INTERVAL, ClusterIo, LunIo, Pace, PortIo, Series
@@ -168,7 +168,8 @@ def _page(found: _Document, table: Callable[[_Document], list[Line]]) -> Iterato
     texts = [f"unknown: {node}: {why}" for node, why in [*found.silent.items()][:_SILENT_SHOWN]]
     if more := [*found.silent][_SILENT_SHOWN:]:
         texts.append(f"unknown too: {listed(more)}")
-    yield from ([(line, "magenta")] for text in texts for line in render.wrapped(text, render.terminal_width(), 0))
+    for text in texts:
+        yield from render.paragraph(text, "magenta", render.terminal_width())
     yield from table(found)
 
 
@@ -177,21 +178,21 @@ def _ports(found: ClusterIo) -> list[Line]:
     for port in sorted(found.ports, key=lambda each: _urgency(each.pace, _last(each.series))):
         grown = ", ".join(f"{name} +{count}" for name, count in port.errors.items() if count)
         errors = (grown, "yellow") if grown else ("0" if port.errors else "-", "dim")
-        pace = (port.outage, "red") if port.outage and render.terminal_width() else _pace(port.pace)
+        pace = (port.outage, "red") if port.outage else _pace(port.pace)
         rows.append([(_port_label(port), ""), *_figures(_last(port.series)), pace, errors])
-    return render.table(("PORT", *_RATES, "REL LATENCY", "ERRORS IN 10 MIN"), rows, render.terminal_width())
+    return render.table(("PORT", *_RATES, _pace_head(), "ERRORS IN 10 MIN"), rows, render.terminal_width())
 
 
 def _port_label(port: PortIo) -> str:
-    """Return a port like `pve3 host2`. A pipe gets its given name or its id."""
-    if not render.terminal_width() or port.label is None:
+    """Return a port like `pve3 host2`."""
+    if port.label is None:
         return port.name or port.id
     kind, _, address = port.id.partition(":")
     return port.label if kind == "array-port" else f"{address.partition('/')[0]} {port.label}"
 
 
 def _name(lun: LunIo) -> str:
-    return cluster_lun_cell(lun.wwid, lun.label, lun.given_name, lun.name) or lun.name
+    return lun_cell(lun.wwid, lun.label, lun.given_name, lun.name) or lun.name
 
 
 def _paths(found: ClusterIo) -> list[Line]:
@@ -207,20 +208,17 @@ def _paths(found: ClusterIo) -> list[Line]:
         names = ((name or "-", "") for name in (lun.node, _name(lun), path.device, *ports))
         rows.append([*names, *_figures(path.rates), _pace(path.pace) if path.usable else ("not usable", "red")])
     return render.table(
-        ("NODE", "LUN", "PATH", "INITIATOR", "TARGET", *_RATES, "REL LATENCY"), rows, render.terminal_width()
+        ("NODE", "LUN", "PATH", "INITIATOR", "TARGET", *_RATES, _pace_head()), rows, render.terminal_width()
     )
 
 
 def _stalls(found: ClusterIo) -> list[Line]:
-    single, endless = "no redundancy", "queues indefinitely"
-    if not render.terminal_width():  # scripts read these cells as they were released
-        single, endless = "no spare path", "waits indefinitely"
     nodes: dict[tuple[str, ...], list[str]] = {}
     for lun in found.luns:
         stall = lun.stall
-        one = _time("pauses", stall.pause) if stall.has_spare else single
-        all_ = endless if stall.queues else _time("fails after", stall.fails_after)
-        if stall.hold and render.terminal_width():
+        one = _time("pauses", stall.pause) if stall.has_spare else "no redundancy"
+        all_ = "queues indefinitely" if stall.queues else _time("fails after", stall.fails_after)
+        if stall.hold:
             one, all_ = "no path", str(stall.hold)
         timers = " ".join(f"{name}={value}" for name, value in stall.timers.items())
         nodes.setdefault((_name(lun), one, all_, timers), []).append(lun.node)
@@ -234,7 +232,7 @@ def _stalls(found: ClusterIo) -> list[Line]:
     width = render.terminal_width()
     table = render.table(("LUNS", "NODES", "ONE PATH DROPS", "ALL PATHS DROP", "TIMERS"), rows, width)
     limits = {lun.stall.limit for lun in found.luns if lun.stall.limit}
-    return [*table, *([(line, "dim")] for limit in sorted(limits) for line in render.wrapped(limit, width, 0))]
+    return [*table, *(line for limit in sorted(limits) for line in render.paragraph(limit, "dim", width))]
 
 
 def _time(verb: str, seconds: int | None) -> str:
@@ -247,6 +245,11 @@ def _last(series: Series) -> Rates | None:
 
 def _urgency(pace: Pace, rates: Rates | None) -> tuple[int, float]:
     return _BAD.index(pace) if pace in _BAD else len(_BAD), -rates.iops if rates else 0
+
+
+def _pace_head() -> str:
+    """Return the head of the relative latency. In a pipe it is one word, by which scripts find the column."""
+    return "REL LATENCY" if render.terminal_width() else "PACE"
 
 
 def _pace(pace: Pace) -> tuple[str, str]:

@@ -12,7 +12,7 @@ import msgspec
 
 from pathfleet.cli.client import this_node
 from pathfleet.cli.terminal import render
-from pathfleet.cli.terminal.cells import cluster_lun_cell
+from pathfleet.cli.terminal.cells import lun_cell
 from pathfleet.cli.terminal.render import STYLES, Line
 from pathfleet.cli.view.following import following, until_interrupted
 from pathfleet.cli.view.words import ONLINE, short
@@ -55,7 +55,7 @@ async def _follow(store: Store, output: str, *, since_now: bool) -> None:
                 continue
             news, last = followed.live.journal.since(last), followed.live.journal.latest
             if news is None:
-                render.say("pathfleet: too many changes at once; some are not shown", err=True)
+                render.tell("pathfleet: too many changes at once; some are not shown")
                 printer.learn(followed.document)
             for event in news or ():
                 printer.show(event.change)
@@ -144,7 +144,7 @@ class Printer:
 
     def _label(self, wwid: str) -> str:
         lun = self._luns.get(wwid)
-        return (lun and cluster_lun_cell(wwid, lun.label, lun.name, lun.alias)) or wwid
+        return (lun and lun_cell(wwid, lun.label, lun.name, lun.alias)) or wwid
 
     def _alias(self, wwid: str) -> str | None:
         lun = self._luns.get(wwid)

@@ -11,11 +11,12 @@ from msgspec.structs import replace
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
 from pathfleet.cli.view.equal_rows import Nodes, lun_groups, node_groups
-from pathfleet.cli.view.words import counted, number
+from pathfleet.cli.view.words import counted
 from pathfleet.core.maps.health import Flag, rank
 from pathfleet.core.maps.nvme import is_namespace
 from pathfleet.core.matrix.matrix import WORST_FIRST, Cell, Document, Lun, NodeRow, State
 from pathfleet.core.text.typed_names import natural
+from pathfleet.core.text.words import count
 
 #: On a terminal, a LUN's name is cut to this width, which a WWID fits.
 _NAME_COLUMNS = 34
@@ -48,9 +49,9 @@ class Grid(Struct, frozen=True):
     in_words: bool = False
 
 
-def in_shown_order(luns: Sequence[Lun], width: int | None) -> Sequence[Lun]:
-    """Return LUNs by state and label. A pipe shows no labels, and keeps the order."""
-    return sorted(luns, key=lambda lun: (rank(lun.cluster_state), natural(lun.label))) if width else luns
+def in_shown_order(luns: Sequence[Lun]) -> list[Lun]:
+    """Return LUNs by state and label."""
+    return sorted(luns, key=lambda lun: (rank(lun.cluster_state), natural(lun.label)))
 
 
 def other_flags(flags: Iterable[str]) -> list[str]:
@@ -66,7 +67,7 @@ def with_io_errors(luns: Sequence[Lun], nodes_by_wwid: Mapping[str, Collection[s
 def with_other_sizes(
     luns: Sequence[Lun], nodes_by_wwid: Mapping[str, Collection[str]], width: int | None
 ) -> Sequence[Lun]:
-    """Return LUNs with a flag in the cells of the wrong size. A pipe has none, because scripts read the column."""
+    """Return LUNs with a flag in the cells of the wrong size. A pipe has none; see `_starred`."""
     return _with_flag(luns, nodes_by_wwid, _SIZE_DIFFERS) if width else luns
 
 
@@ -98,7 +99,7 @@ def grid(
             [
                 [(word, "bold") for word in ("LUN", "STATE", *(column.title for column in columns))],
                 *[
-                    [*_head(name, row[0], width), *(_cell(row[0], column, width) for column in columns)]
+                    [*_head(name, row[0]), *(_cell(row[0], column, width) for column in columns)]
                     for name, row in zip(names, rows, strict=True)
                 ],
             ]
@@ -109,9 +110,7 @@ def grid(
             return Grid(
                 _with_facts(lines, rows, names, width), _wwids(rows), _legend(shown, nodes, is_partial, width), grouped
             )
-    words = [
-        [*_head(name, row[0], width), (_in_words(row[0], nodes), "")] for name, row in zip(names, rows, strict=True)
-    ]
+    words = [[*_head(name, row[0]), (_in_words(row[0], nodes), "")] for name, row in zip(names, rows, strict=True)]
     return Grid(render.table(("LUN", "STATE", "NODES"), words, width), _wwids(rows), in_words=True)
 
 
@@ -139,7 +138,7 @@ def _width(lines: Sequence[Line]) -> int:
 
 def _names(rows: Sequence[tuple[Lun, ...]], width: int | None) -> list[str]:
     """Return the name of each row. A LUN has its WWID too if another LUN has the same name."""
-    own = [row[0].known_as if width is None else row[0].label for row in rows]  # scripts read the column
+    own = [row[0].label for row in rows]
     times = Counter(own)
     names = [_name(row, name, is_unique=times[name] == 1) for row, name in zip(rows, own, strict=True)]
     return names if width is None else [_cut(name) for name in names]
@@ -159,15 +158,14 @@ def _cut(name: str) -> str:
 def _name(row: tuple[Lun, ...], name: str, *, is_unique: bool) -> str:
     lun = row[0]
     if len(row) > 1:
-        return number(len(row), "LUN") + (f" of {array}" if (array := lun.array_label or lun.array) else "")
+        return count(len(row), "LUN") + (f" of {array}" if (array := lun.array_label or lun.array) else "")
     return name if is_unique else f"{name} ({lun.wwid})"
 
 
-def _head(name: str, lun: Lun, width: int | None) -> Line:
+def _head(name: str, lun: Lun) -> Line:
     state = lun.cluster_state.value
-    # in a pipe, scripts read the column
     for flag in (_IO_ERRORS, _SIZE_DIFFERS):
-        if width and any(flag in cell.flags for cell in lun.nodes.values()):
+        if any(flag in cell.flags for cell in lun.nodes.values()):
             return [(name, ""), (f"{state}, {flag}", STYLES["failed"])]
     return [(name, ""), (state, STYLES[state])]
 
@@ -193,7 +191,7 @@ def _text(lun: Lun, node: NodeRow) -> str:
 
 
 def _starred(cell: Cell, width: int | None) -> Sequence[str]:
-    """Return the flags that a cell marks. In a pipe these are all, because scripts read the column."""
+    """Return the flags that a cell marks. In a pipe these are those of JSON, so that a script can rely on the sign."""
     has_lost_paths = cell.state in (State.DEGRADED, State.FAILED)
     return other_flags(cell.flags) if width and has_lost_paths else cell.flags
 

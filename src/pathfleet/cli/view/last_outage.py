@@ -16,5 +16,4 @@ def print_last_outage(asker: Asker, guest: str | None = None) -> None:
         return
     command = f"`pathfleet history --guest {argument(guest, 'GUEST')}`" if guest else "`pathfleet history --outages`"
     text = f"Last outage: {last.harm} on {listed(last.nodes)}. It began {render.moment(last.start)}."
-    text += f" See {command}."
-    render.print_lines([(line, "")] for line in render.wrapped(text, render.terminal_width(), 0))
+    render.print_paragraph(f"{text} See {command}.")

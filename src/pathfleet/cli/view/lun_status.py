@@ -13,13 +13,12 @@ from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.cells import port_cell
 from pathfleet.cli.terminal.render import STYLES, Line
 from pathfleet.cli.view.last_outage import print_last_outage
-from pathfleet.cli.view.words import number
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.maps.health import Flag, rank
 from pathfleet.core.matrix.matrix import State
 from pathfleet.core.report.fabric import portal_of
 from pathfleet.core.text.pasted_commands import argument
-from pathfleet.core.text.words import listed
+from pathfleet.core.text.words import count, listed
 from pathfleet.core.view.lun_status import LunOnNode, LunStatus
 from pathfleet.settings import Settings
 
@@ -68,7 +67,7 @@ def show(
         render.show(found, output, partial(_print, found, everything=everything, details=details))
     else:
         render.show(found, output, partial(_print_guests, found, asker, details=details))
-        if output == "table" and render.terminal_width():
+        if output == "table":
             print_last_outage(asker, name)
 
 
@@ -115,7 +114,7 @@ def _print_guests(found: FoundGuests, asker: Asker, *, details: bool) -> None:
             if here and here.paths:
                 _print_paths(lun.nodes, lun.names, details=details)
     if found.more:
-        render.print_lines(_text(f"and {number(found.more, 'more guest')} of that name", width, "dim"))
+        render.print_lines(_text(f"and {count(found.more, 'more guest')} of that name", width, "dim"))
 
 
 def _print(found: LunStatus, *, everything: bool, details: bool) -> None:
@@ -126,7 +125,7 @@ def _print(found: LunStatus, *, everything: bool, details: bool) -> None:
         problems, found.harm, width, impacts=found.impacts, details=details, rest=None if everything else rest
     )
     if found.other_problems:
-        lines += _text(f"{number(found.other_problems, 'problem')} elsewhere: `pathfleet status`", width, "dim")
+        lines += _text(f"{count(found.other_problems, 'problem')} elsewhere: `pathfleet status`", width, "dim")
     lines += unexamined_lines(found.unexamined, width, details=details)
     lines += (line for text in found.unknown for line in labeled("unknown", STYLES["unknown"], text, width))
     render.print_lines(lines)
@@ -143,7 +142,7 @@ def _print(found: LunStatus, *, everything: bool, details: bool) -> None:
             render.put("")
             table(shown)
         if more := len(nodes) - len(shown):
-            render.print_lines(_text(f"to show {what.format(number(more, 'more node'))}: `{rest}`", width, "dim"))
+            render.print_lines(_text(f"to show {what.format(count(more, 'more node'))}: `{rest}`", width, "dim"))
     if found.contents:
         render.put("")
         _print_contents(found, None if everything else _OBJECTS, rest)
@@ -154,18 +153,18 @@ def _print_contents(status: LunStatus, most: int | None, command_for_all: str) -
     for item in status.contents[:most]:
         kind = f"{item.kind}, {item.file_system}" if item.file_system else item.kind
         rows.append((item.name, kind, item.uuid or "-", render.size(item.size) if item.size else "-", item.text))
-    render.print_table(None, ("ON THE LUN", "KIND", "UUID", "SIZE", "STATE"), rows)
+    render.print_table(("ON THE LUN", "KIND", "UUID", "SIZE", "STATE"), rows)
     notes = []
     if more := len(status.contents) - len(rows):
         notes.append(f"to show {more} more: `{command_for_all}`")
     if status.contents_unknown:
         notes.append(f"more may be active on {listed(status.contents_unknown)}")
     for note in notes:
-        render.print_lines(_text(note, render.terminal_width(), "dim"))
+        render.print_paragraph(note, "dim")
 
 
 def _text(text: str, width: int | None, style: str = "", indent: int = 0) -> Iterator[Line]:
-    return ([(" " * indent + line, style)] for line in render.wrapped(text, width, indent))
+    return render.paragraph(text, style, width, [(" " * indent, "")])
 
 
 def _is_failing(problem: Problem) -> bool:
@@ -175,9 +174,9 @@ def _is_failing(problem: Problem) -> bool:
 def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
     counts = Counter(each.state for each in found.nodes) or Counter([found.cluster_state])
     worst_first = sorted(counts, key=rank)
-    told = ", ".join(f"{state.value} on {number(counts[state], 'node')}" for state in worst_first)
+    told = ", ".join(f"{state.value} on {count(counts[state], 'node')}" for state in worst_first)
     style = STYLES[worst_first[0].value].removeprefix("bold ")
-    name = found.label if width else found.known_as
+    name = found.label
     failing = [_FAILING[problem.code] for problem in found.problems if _is_failing(problem)]
     if failing:
         told = f"{', '.join(dict.fromkeys(failing))}; its paths are {told}"
@@ -186,7 +185,7 @@ def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
     if found.namesakes:
         yield from labeled("warning", STYLES["degraded"], found.namesakes, width)
     yield from _fate_of_io([(cell.node, cell) for cell in found.nodes], None if failing else worst_first[0], width)
-    array = found.array_name if width else None
+    array = found.array_name
     facts = (
         name != found.wwid and found.wwid,
         found.alias not in (None, name) and f"alias {found.alias}",
@@ -194,7 +193,7 @@ def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
         found.transport,
         array,
         found.array and found.array not in (array or "") and found.array,
-        width and found.number is not None and f"number {found.number}",
+        found.number is not None and f"number {found.number}",
         found.storages and f"storage {listed(found.storages)}",
     )
     yield from _text(", ".join(each for each in facts if isinstance(each, str)), width, indent=2)
@@ -205,9 +204,7 @@ def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
 
 
 def _fate_of_io(cells: Sequence[tuple[str, LunOnNode]], worst: State | None, width: int | None) -> Iterator[Line]:
-    """Yield on a terminal what the states of these named cells mean for I/O: the shortest wait, or that it goes on."""
-    if not width:
-        return
+    """Yield what the states of these named cells mean for I/O: the shortest wait, or that it goes on."""
     if held := [(name, cell.hold) for name, cell in cells if cell.hold]:
         first = min(
             (hold for _, hold in held), key=lambda hold: (hold.indefinitely, hold.seconds != 0, hold.seconds or 0)
@@ -240,9 +237,9 @@ def _print_nodes(nodes: Sequence[LunOnNode], *, everything: bool) -> None:
             reasons[each.hold_reason or each.reason].append(each.node)
         if each.use_reason:
             reasons[each.use_reason].append(each.node)
-    render.print_table(None, ("NODE", "STATE", "PATHS", "AGE", "USED BY"), rows)
+    render.print_table(("NODE", "STATE", "PATHS", "AGE", "USED BY"), rows)
     for reason, of in reasons.items():
-        render.print_lines(_text(f"{listed(of)}: {reason}", render.terminal_width(), "dim"))
+        render.print_paragraph(f"{listed(of)}: {reason}", "dim")
 
 
 def _users(node: LunOnNode, most: int) -> str:
@@ -258,7 +255,7 @@ def _print_paths(nodes: Sequence[LunOnNode], names: Mapping[str, str], *, detail
 
     def initiator(path: LunPath) -> str:
         name = path.initiator_name or path.initiator_device
-        if name and path.initiator.startswith("0x") and render.terminal_width() and not details:
+        if name and path.initiator.startswith("0x") and not details:
             return name  # two WWPNs do not fit into 80 columns
         return port_cell(path.initiator, path.initiator_name, path.initiator_device)
 
@@ -277,4 +274,4 @@ def _print_paths(nodes: Sequence[LunOnNode], names: Mapping[str, str], *, detail
         for each in node.paths
     ]
     heads = [head for head in rows[0] if any(row[head] for row in rows)]
-    render.print_table(None, heads, ([row[head] or "-" for head in heads] for row in rows))
+    render.print_table(heads, ([row[head] or "-" for head in heads] for row in rows))

@@ -23,7 +23,7 @@ from pathfleet.cli.maps.maps import print_grouped_maps, print_map, print_maps, w
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.cells import IO_ERRORS, flags_cell, lun_cell, port_cell
 from pathfleet.cli.view.grid import other_flags
-from pathfleet.cli.view.words import daemon_of, number, short
+from pathfleet.cli.view.words import daemon_of, short
 from pathfleet.cluster.view.known_node import NodeKnown, ReportedMap, known_of
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.fabric.model.ids import Mode
@@ -37,6 +37,7 @@ from pathfleet.core.matrix.matrix import NodeRow, State
 from pathfleet.core.report.fabric import ReportedConnection
 from pathfleet.core.report.notes import Notes
 from pathfleet.core.text import typed_names
+from pathfleet.core.text.words import count
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
@@ -144,27 +145,25 @@ def _found(current: Settings, name: str, known: NodeKnown, trouble: str | None) 
 
 
 def _print(name: str, found: NodeAnswer, known: NodeKnown, *, paths: bool) -> None:
-    is_brief = bool(render.terminal_width() and found.causes) and not paths
-    if render.terminal_width():
-        _print_states(name, found)
+    is_brief = bool(found.causes) and not paths
+    width = render.terminal_width()
+    _print_states(name, found)
     _print_head(name, found)
     if found.causes:
         render.put("")
-        render.print_lines(cause_lines(found.causes, render.terminal_width(), details=False, impacts=known.impacts))
+        render.print_lines(cause_lines(found.causes, width, details=False, impacts=known.impacts))
     if found.problems:
         render.put("")
         rest = "pathfleet status --problems"
-        render.print_lines(
-            problem_lines(found.problems, (), render.terminal_width(), impacts=known.impacts, rest=rest)
-        )
+        render.print_lines(problem_lines(found.problems, (), width, impacts=known.impacts, rest=rest))
     if is_brief:
-        render.print_lines(advice_in_brief(found.advice, render.terminal_width()))
+        render.print_lines(advice_in_brief(found.advice, width))
     elif found.advice:
         render.put("")
-        render.print_lines(problem_lines(found.advice, (), render.terminal_width(), rest="pathfleet doctor"))
+        render.print_lines(problem_lines(found.advice, (), width, rest="pathfleet doctor"))
     print_ports(found.hardware)
     if found.remark is not None:
-        render.say(f"pathfleet: {found.remark}", err=True)
+        render.tell(f"pathfleet: {found.remark}")
     render.put("")
     if found.answer is None:
         by_proxmox = found.node is not None and found.node.by_proxmox
@@ -198,7 +197,7 @@ def _print_paths(name: str, maps: list[MapRow], causes: list[CauseEntry], *, of_
         if shown:
             render.put("")
         render.say(
-            f"{number(more, 'more map' if shown else 'map')} with problems; to show the paths:"
+            f"{count(more, 'more map' if shown else 'map')} with problems; to show the paths:"
             f" `pathfleet status {shlex.quote(name)} --all`"
         )
 
@@ -214,7 +213,7 @@ def _print_states(name: str, found: NodeAnswer) -> None:
         faults = {cause.id.removeprefix(Mode.UNSTEADY.value) for cause in found.causes if cause.severity != "info"}
         faults.update(problem.id for problem in found.problems if problem.severity != "info" and not problem.mute)
         if faults:  # I/O can stall on optimal maps
-            text += f"; see {number(len(faults), 'problem')} below"
+            text += f"; see {count(len(faults), 'problem')} below"
         render.print_lines([[(f"LUNs on {name}: {text}", "bold")]])
 
 
@@ -254,7 +253,7 @@ def _print_reported(maps: list[ReportedMap]) -> None:
         (
             row.state.value,
             "-" if row.paths_total is None else f"{row.paths_active}/{row.paths_total}",
-            lun_cell(row.wwid, row.label, row.name, row.alias) or "-",
+            lun_cell(row.wwid, row.name, row.alias, row.label) or "-",
             row.wwid,
             render.size(row.size),
             row.transport or "?",
@@ -263,7 +262,7 @@ def _print_reported(maps: list[ReportedMap]) -> None:
         )
         for row in maps
     ]
-    render.print_table(None, ("STATE", "PATHS", "LUN", "WWID", "SIZE", "TRANSPORT", "PROBLEMS", "REASON"), rows)
+    render.print_table(("STATE", "PATHS", "LUN", "WWID", "SIZE", "TRANSPORT", "PROBLEMS", "REASON"), rows)
 
 
 def _print_failed(connections: list[ReportedConnection], node: str, notes: Notes) -> None:
@@ -281,4 +280,4 @@ def _print_failed(connections: list[ReportedConnection], node: str, notes: Notes
             for each in connections
         ]
         render.put("")
-        render.print_table("failed connections", ("INITIATOR", "LINK", "TARGET", "SESSION", "USABLE LUNS"), rows)
+        render.print_table(("INITIATOR", "LINK", "TARGET", "SESSION", "USABLE LUNS"), rows, title="failed connections")

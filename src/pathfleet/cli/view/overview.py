@@ -17,8 +17,9 @@ from pathfleet.cli.doctor.problem_lines import (
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
 from pathfleet.cli.view.grid import grid, in_shown_order, with_io_errors, with_other_sizes
-from pathfleet.cli.view.words import ONLINE, daemon_of, needs_attention, number, short, tally
+from pathfleet.cli.view.words import ONLINE, daemon_of, needs_attention, short, tally
 from pathfleet.core.matrix.matrix import Lun, NodeRow, is_calm
+from pathfleet.core.text.words import count
 from pathfleet.core.view.status import Status
 
 #: With more LUNs or nodes than this, only those with problems are shown, in at most this many rows.
@@ -89,8 +90,8 @@ def _plain(text: str, style: str = "") -> Line:
 def _headline(document: Status) -> Line:
     nodes, luns = document.nodes, document.luns
     online = sum(node.online is True for node in nodes)
-    there = number(online, "node") if online == len(nodes) else f"{online} of {number(len(nodes), 'node')}"
-    text = f"{number(len(luns), 'LUN')}: {tally(luns)}" if luns else "no LUNs"
+    there = count(online, "node") if online == len(nodes) else f"{online} of {count(len(nodes), 'node')}"
+    text = f"{count(len(luns), 'LUN')}: {tally(luns)}" if luns else "no LUNs"
     text = f"{document.name}: {text}" if document.name else text
     style = STYLES[luns[0].cluster_state.value] if luns else ""
     if failed := io_errors(document.problems):
@@ -110,11 +111,11 @@ def _problems(document: Status, choice: Choice, width: int | None) -> Iterator[L
     if found and not choice.details:
         hint = "; ".join(_HINTS)
         for text in _HINTS if width and len(hint) > width else [hint]:
-            yield from (_plain(line, "dim") for line in render.wrapped(text, width, 0))
+            yield from render.paragraph(text, "dim", width)
 
 
 def _matrix(document: Status, choice: Choice, width: int | None) -> Iterator[Line]:
-    luns = with_other_sizes(in_shown_order(document.luns, width), other_sizes(document.problems), width)
+    luns = with_other_sizes(in_shown_order(document.luns), other_sizes(document.problems), width)
     luns = with_io_errors(luns, io_errors(document.problems))
     chosen = _chosen(luns, choice)
     table = grid(chosen, document, width, _most(choice)) if chosen else None
@@ -128,7 +129,7 @@ def _matrix(document: Status, choice: Choice, width: int | None) -> Iterator[Lin
             yield _plain(f"{why}; to show each: `pathfleet status --all | less -S`", "dim")
     if hidden:
         option = "--all" if all(map(is_calm, hidden)) else "--problems"
-        more = number(len(hidden), "more LUN")
+        more = count(len(hidden), "more LUN")
         yield _plain(f"{more}: {tally(hidden)}; to show them: `pathfleet status {option}`", "dim")
     if document.luns:
         yield _plain("")
@@ -155,10 +156,10 @@ def _nodes(document: Status, choice: Choice, width: int | None) -> Iterator[Line
         heads = ("NODE", "ONLINE", "MULTIPATHD", "AGE", "APPLIED", "TOOLS", "PATHFLEET")
         yield from render.table(heads, map(_node_row, shown[:most]), width)
     if most and shown[most:]:
-        more = number(len(shown) - most, "more node")
+        more = count(len(shown) - most, "more node")
         yield _plain(f"{more} with problems; to show them: `pathfleet status --problems`", "dim")
     if rest := len(nodes) - len(shown):
-        yield _plain(f"{number(rest, 'more node' if shown else 'node')} online and reporting", "dim")
+        yield _plain(f"{count(rest, 'more node' if shown else 'node')} online and reporting", "dim")
 
 
 def _node_row(node: NodeRow) -> Line:

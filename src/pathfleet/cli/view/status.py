@@ -140,7 +140,7 @@ def _show_cluster(current: Settings, choice: Choice, output: str, *, watching: b
         _watch(current, choice, found)
         return
     show(found)
-    if output == "table" and render.terminal_width():
+    if output == "table":
         from pathfleet.cli.view.last_outage import print_last_outage
 
         print_last_outage(asker)

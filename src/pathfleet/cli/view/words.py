@@ -6,26 +6,16 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from pathfleet.core.matrix.matrix import WORST_FIRST, Lun, NodeRow
-from pathfleet.core.text.words import SHORT_DIGEST, plural
+from pathfleet.core.text.words import SHORT_DIGEST
 
 _NAMES = 3
 ONLINE = {True: "online", False: "offline", None: "unknown"}
-
-
-def name_of(lun: Lun) -> str:
-    """Return the given name of a LUN, or its alias, or its WWID."""
-    return lun.known_as
 
 
 def counted(names: Iterable[str], what: str) -> str:
     """Return up to three names, else their number (`12 LUNs`)."""
     names = list(names)
     return ", ".join(names) if len(names) <= _NAMES else f"{len(names)} {what}s"
-
-
-def number(count: int, what: str) -> str:
-    """Return a number with its noun (`1 LUN`, `12 LUNs`)."""
-    return f"{count} {plural(count, what)}"
 
 
 def tally(luns: Sequence[Lun]) -> str:
