@@ -84,7 +84,7 @@ async def test_a_stall_marks_its_port_and_nodes_in_the_picture(page, tmp_path, m
 async def test_charts_show_the_latency_of_an_hba_before_it_failed(page, tmp_path, monkeypatch):
     monkeypatch.setattr("pathfleet.agent.report.loop.FIRST_SAMPLES_SECONDS", ())
     monkeypatch.setattr("pathfleet.agent.report.loop.INTERVAL", 0.4)
-    monkeypatch.setattr("pathfleet.api.traffic.history._NODES_LIMIT", 1)
+    monkeypatch.setattr("pathfleet.api.traffic.current._NODES_LIMIT", 1)
     demo = Demo.prepared(san_file.load(ALIASED), tmp_path)
     nexus = demo.san.fabric.through("pve2-hba0")[0]
     rings, now = Rings(), int(time.time())

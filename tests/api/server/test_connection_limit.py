@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pathfleet.api.server.connection_limit import Connections, OpenConnection, client_of
+from pathfleet.api.server.listener import Connections, OpenConnection, client_of
 
 
 class Line(asyncio.Transport):

@@ -1,4 +1,4 @@
-"""Change the cluster configuration. The table of properties defines the fields of the request bodies.
+"""Change the cluster configuration, import it, or undo a change. The table of properties defines the request bodies.
 
 Every change names the digest of its file. Settings that it does not name stay.
 """
@@ -9,26 +9,33 @@ import asyncio
 import logging
 import re
 from collections.abc import Awaitable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
-from msgspec import UNSET, Meta, Struct, UnsetType
-from msgspec.structs import replace
+from msgspec import UNSET, Meta, Struct, UnsetType, field
+from msgspec.structs import asdict, replace
 
 from pathfleet.api.client.tasks import Executors
 from pathfleet.api.server.operation import Call, DryRun, Force, operation
 from pathfleet.api.view.nodes import disks
 from pathfleet.cluster.client.node_tasks import Step
-from pathfleet.cluster.config import config_files, write
+from pathfleet.cluster.config import config_files, importing, write
+from pathfleet.cluster.config import revert as config_revert
 from pathfleet.cluster.config.allowlist import plan_addition
 from pathfleet.cluster.config.author import COMMENT_LIMIT, written_by
 from pathfleet.cluster.config.effects import Changed
 from pathfleet.cluster.config.node_lists import resolved
 from pathfleet.cluster.config.plan import Plan, check
+from pathfleet.cluster.config.revert import Detail
 from pathfleet.cluster.store.tokens import Role
-from pathfleet.core.config import configuration, renames
+from pathfleet.core.config import configuration, record, renames
+from pathfleet.core.config.drift import Difference
+from pathfleet.core.config.importing.proposal import Left, NodeFiles
 from pathfleet.core.config.language.syntax import Diagnostic
 from pathfleet.core.config.properties import BY_NAME, PROPERTIES, Property
+from pathfleet.core.storage.tasks import ReadFiles
+from pathfleet.errors import Conflict, PathfleetError
 from pathfleet.system.process.deadlines import finished
 
 log = logging.getLogger(__name__)
@@ -282,4 +289,91 @@ def _log(step: Step) -> None:
     log.info("config-step node=%s what=%s failed=%s", step.node, step.what, step.failed)
 
 
-OPERATIONS = (set_defaults, add_wwid, set_wwid, remove_wwid, set_alias, set_overrides, lint)
+class Revert(Change, frozen=True, kw_only=True, rename="kebab", forbid_unknown_fields=True):
+    """The options of a revert. `digest` is the combined one."""
+
+
+@operation("GET", "/cluster/multipath/changes", needs=Role.AUDITOR, summary="List recorded changes", tag="config")
+async def changes(call: Call) -> tuple[record.Change, ...]:
+    """Return the latest changes with author, node and comment, the newest first."""
+    return await config_revert.changes(call.service.store)
+
+
+@operation(
+    "GET",
+    "/cluster/multipath/changes/{number}",
+    needs=Role.AUDITOR,
+    summary="Show a change",
+    tag="config",
+)
+async def change(call: Call, number: int) -> Detail:
+    """Return a change with the difference in the files that nodes render."""
+    return await config_revert.detail(call.service.store, number)
+
+
+@operation(
+    "POST", "/cluster/multipath/changes/{number}/revert", needs=Role.ADMIN, summary="Undo a change", tag="config"
+)
+async def revert(call: Call, number: int, body: Revert) -> Changed:
+    """Undo a change and keep later ones. If a later change concerns the same settings, nothing is changed."""
+    planned = config_revert.plan(call.service.store, number, digest=body.digest)
+    return await carried_out(call, planned, body)
+
+
+class NewImport(Change, frozen=True, rename="kebab", kw_only=True, forbid_unknown_fields=True):
+    """The files of a `node`, `without` some LUNs. `digest` is the combined one.
+
+    `previewed`: the `combined-digest` of a dry run. If the import would have another result: 409.
+    """
+
+    node: str
+    without: tuple[str, ...] = ()
+    previewed: str | None = None
+
+
+class ImportedFiles(Changed, frozen=True, rename="kebab"):
+    """An import with its effects. `left` has what cannot be imported.
+
+    `effective`: by node the values that change for its maps, or why they are unknown.
+    """
+
+    left: tuple[Left, ...] = ()
+    effective: dict[str, list[Difference] | str] = field(default_factory=dict)
+
+
+@operation("POST", "/cluster/multipath/import", needs=Role.ADMIN, summary="Import the files of a node", tag="config")
+async def import_files(call: Call, body: NewImport) -> ImportedFiles:
+    """Import multipath.conf, conf.d, wwids and bindings. The files and existing settings of the cluster stay."""
+    store, nodes = call.service.store, Executors(call)
+    files = await _files_of_node(nodes, body.node)
+    made = await importing.plan(store, files, without=body.without, nodes=nodes, digest=body.digest)
+
+    async def checked() -> Plan:
+        if body.previewed not in (None, made.plan.after.combined_digest):
+            raise Conflict(f"the files of {body.node} have changed since the preview; preview the import again")
+        return made.plan
+
+    changed = await carried_out(call, checked(), body)
+    return ImportedFiles(**asdict(changed), left=made.left, effective=changed.review.differences)
+
+
+async def _files_of_node(nodes: Executors, node: str) -> NodeFiles:
+    files = await nodes.do(node, ReadFiles())
+    with suppress(PathfleetError):  # the preview tells that the effective values are unknown
+        files = importing.with_policy(files, (await nodes.effective(node)).text)
+    return files
+
+
+OPERATIONS = (
+    set_defaults,
+    add_wwid,
+    set_wwid,
+    remove_wwid,
+    set_alias,
+    set_overrides,
+    lint,
+    changes,
+    change,
+    revert,
+    import_files,
+)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from pathfleet.api.client.tasks import Executors
-from pathfleet.api.config import change, history, importing, lun_settings
+from pathfleet.api.config import change, lun_settings
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.cluster.config import config_files, drift
 from pathfleet.cluster.config.drift import ClusterDrift
@@ -172,6 +172,4 @@ OPERATIONS = (
     effective,
     *lun_settings.OPERATIONS,
     *change.OPERATIONS,
-    *history.OPERATIONS,
-    *importing.OPERATIONS,
 )

@@ -1,4 +1,4 @@
-"""Findings of the doctor for the cluster and for one node, and mutes."""
+"""Findings of the doctor for the cluster and for one node, and how to mute or accept them."""
 
 from __future__ import annotations
 
@@ -12,16 +12,20 @@ from msgspec.structs import asdict, replace
 
 from pathfleet.api.client.tasks import PEER_SECONDS, Executors
 from pathfleet.api.server.operation import Call, DryRun, operation
+from pathfleet.api.view.expected_luns import accept_on, record
 from pathfleet.api.view.matrix import ready
 from pathfleet.api.view.nodes import forwarded
 from pathfleet.cluster.doctor import diagnosis
-from pathfleet.cluster.doctor.diagnosis import Diagnosis
+from pathfleet.cluster.doctor.accept import Acceptance, Acceptor
+from pathfleet.cluster.doctor.diagnosis import REASON_LIMIT, Diagnosis
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.cluster.view.live import Live
+from pathfleet.core.doctor.accepting import Action
 from pathfleet.core.doctor.mutes import FORMER_CODES, Mute
 from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT
 from pathfleet.core.doctor.rules import BY_CODE, rule_of
 from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.wire.wire import Time
 
 Code = Annotated[
@@ -171,4 +175,46 @@ async def unmute(call: Call, code: str, query: MuteQuery) -> None:
     await diagnosis.unmute(call.service.store, code, query.subject, call.consent)
 
 
-OPERATIONS = (of_cluster, of_node, facts, facts_without_lvm, mutes, mute, unmute)
+class KnownProblem(Struct, frozen=True, rename="kebab", forbid_unknown_fields=True):
+    """A problem or advice, by its id or short id. `undo` ends its acknowledgment.
+
+    The `action` `acknowledge` mutes it, at most `until` a time (epoch seconds), and changes no health. `decommission`
+    stops expecting what is gone for good. The default is `acknowledge`.
+    """
+
+    id: Annotated[str, Meta(min_length=1, max_length=1000)]
+    dry_run: DryRun = False
+    reason: Annotated[str, Meta(max_length=REASON_LIMIT)] | None = None
+    until: Time | None = None
+    undo: bool = False
+    action: Action | None = None
+
+
+@operation(
+    "POST",
+    "/cluster/multipath/problems/accept",
+    needs=Role.OPERATOR,
+    summary="Acknowledge or decommission a problem",
+    tag="cluster",
+)
+async def accept(call: Call, body: KnownProblem) -> Acceptance:
+    """Acknowledge a problem, or decommission what is gone for good. `dry-run` only returns the steps."""
+    if body.undo and body.action:
+        raise Unfit({"action": "`undo` takes no action"})
+    live = call.service.live
+    ready(live)
+
+    async def look() -> Live:
+        await live.refresh()
+        return live
+
+    async def lower(node: str, wwids: tuple[str, ...]) -> None:
+        await record(call, node, await accept_on(call, node, wwids))
+
+    acceptor = Acceptor(call.service.store, look, Executors(call).facts, lower)
+    if body.undo:
+        return await acceptor.withdraw(body.id, call.consent)
+    return await acceptor.accept(body.id, body.until, body.reason, body.action or "acknowledge", call.consent)
+
+
+OPERATIONS = (of_cluster, of_node, facts, facts_without_lvm, mutes, mute, unmute, accept)

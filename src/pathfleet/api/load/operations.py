@@ -11,7 +11,7 @@ from msgspec import Meta, Struct
 
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.server.service import Loads
-from pathfleet.api.traffic.gathering import NODE_SECONDS, of_nodes
+from pathfleet.api.traffic.current import NODE_SECONDS, of_nodes
 from pathfleet.api.view.matrix import ready
 from pathfleet.api.view.nodes import forwarded, own_maps
 from pathfleet.cluster.store.tokens import Role

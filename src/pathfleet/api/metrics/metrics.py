@@ -23,12 +23,11 @@ from prometheus_client.registry import Collector
 from starlette.responses import Response
 
 from pathfleet.__about__ import __version__
-from pathfleet.api.load import metrics as load_metrics
+from pathfleet.api.metrics import io
 from pathfleet.api.metrics.families import Families, gauge, info, label, one_of
+from pathfleet.api.metrics.io import PortTotals
 from pathfleet.api.server.openapi import PREFIX
 from pathfleet.api.server.operation import Call, operation
-from pathfleet.api.traffic import metrics as traffic_metrics
-from pathfleet.api.traffic.metrics import PortTotals
 from pathfleet.api.view.matrix import ready
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.cluster.view.live import Live
@@ -105,7 +104,7 @@ async def metrics(call: Call, query: MetricsQuery) -> Response:
         store_up=(live.ready or rests) and live.outage is None,
         paths=query.paths,
         relayed=relayed,
-        ports=traffic_metrics.totals(call.service.traffic) if call.service.traffic else (),
+        ports=io.port_totals(call.service.traffic) if call.service.traffic else (),
         own_alerts=own.conditions() if own else (),
         loads=await asyncio.to_thread(call.service.loads.totals) if call.service.loads else None,
     )
@@ -222,12 +221,12 @@ class Scrape(Collector):
         maps = self._kept("map", self._answer.maps, lambda row: row.wwid)
         yield from _of_maps(maps)
         if self._ports:
-            yield from traffic_metrics.families(self._kept("port-io", self._ports, lambda of: f"{of.side} {of.name}"))
+            yield from io.of_ports(self._kept("port-io", self._ports, lambda of: f"{of.side} {of.name}"))
         if self._loads.luns:
-            yield from load_metrics.of_luns(self._kept("lun-io", self._loads.luns, lambda lun: lun.wwid))
+            yield from io.of_luns(self._kept("lun-io", self._loads.luns, lambda lun: lun.wwid))
         if self._loads.disks:
             disks = self._kept("disk-io", self._loads.disks, lambda of: f"{of.disk.guest} {of.disk.name}")
-            yield from load_metrics.of_disks(disks)
+            yield from io.of_disks(disks)
         if self._paths:
             paths = [(row.wwid, path) for row in maps for path in _paths_of(row)]
             kept = self._kept("path", paths, lambda of: f"{of[0]} {of[1].path}")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
 from typing import Any, Final
 from urllib.parse import parse_qsl
@@ -13,7 +13,6 @@ from msgspec import inspect
 from starlette.requests import Request
 
 from pathfleet import saved
-from pathfleet.api.server.allowed import allowed, alternatives
 from pathfleet.errors import BadRequest, TooBig
 
 #: The largest body, in bytes.
@@ -29,6 +28,8 @@ _FIELDS_LIMIT: Final = 200
 _AT: Final = re.compile(r"^(?P<why>.*) - at `\$\.?(?P<where>[^`]*)`$", re.DOTALL)
 _INVALID: Final = "the value is invalid; allowed: {}"
 _FIELD: Final = re.compile(r"^Object (?P<what>missing required|contains unknown) field `(?P<name>.*)`$", re.DOTALL)
+_STEP: Final = re.compile(r"[^.\[\]]+")
+_LISTS: Final = (inspect.ListType, inspect.VarTupleType)
 
 
 def of_path(request: Request, types: Mapping[str, Any]) -> dict[str, Any]:
@@ -118,7 +119,7 @@ def _lists(type_: Any) -> Mapping[str, str]:  # noqa: ANN401 - likewise
     """Return the fields of a Struct that can be a list: `list`, or `either` if a single text is also valid."""
     found = {}
     for field in () if type_ is None else inspect.type_info(type_).fields:  # type: ignore[attr-defined]
-        kinds = [type(kind) for kind in alternatives(field.type)]
+        kinds = [type(kind) for kind in _alternatives(field.type)]
         if inspect.ListType in kinds or inspect.VarTupleType in kinds:
             found[field.encode_name] = "either" if inspect.StrType in kinds else "list"
     return found
@@ -127,7 +128,7 @@ def _lists(type_: Any) -> Mapping[str, str]:  # noqa: ANN401 - likewise
 @cache
 def fits_form(type_: Any) -> bool:  # noqa: ANN401 - likewise
     """Return whether a form can represent a Struct: no list of objects, and no list above _FIELDS_LIMIT."""
-    kinds = [kind for field in inspect.type_info(type_).fields for kind in alternatives(field.type)]  # type: ignore[attr-defined]
+    kinds = [kind for field in inspect.type_info(type_).fields for kind in _alternatives(field.type)]  # type: ignore[attr-defined]
     lists = [kind for kind in kinds if isinstance(kind, inspect.ListType | inspect.VarTupleType)]
     return not any(
         isinstance(each.item_type, inspect.StructType) or (each.max_length or 0) > _FIELDS_LIMIT for each in lists
@@ -138,7 +139,7 @@ def _one(name: str, text: str, type_: Any) -> Any:  # noqa: ANN401 - a type of t
     try:
         return msgspec.convert(text, type_, strict=False)
     except msgspec.ValidationError as error:
-        raise BadRequest({name: _INVALID.format(allowed(type_))}) from error
+        raise BadRequest({name: _INVALID.format(_allowed(type_))}) from error
 
 
 def _converted(given: object, type_: Any, whole: str) -> Any:  # noqa: ANN401 - likewise
@@ -155,6 +156,88 @@ def _problem(text: str, type_: Any, whole: str) -> dict[str, str]:  # noqa: ANN4
     why, where = (at["why"], at["where"]) if at else (text, "")
     field = _FIELD.match(why)
     if field is None:
-        return {where or whole: _INVALID.format(allowed(type_, where))}
+        return {where or whole: _INVALID.format(_allowed(type_, where))}
     name = f"{where}.{field['name']}" if where else field["name"]
     return {name: "required" if field["what"] == "missing required" else "unknown parameter"}
+
+
+def _allowed(type_: Any, where: str = "") -> str:  # noqa: ANN401 - any annotation
+    """Return the values of a type, or of its part at a place such as `wwids[2]`, in words.
+
+    A type with a pattern has its words in `Meta(extra=…)`.
+    """
+    parts = [inspect.type_info(type_)]
+    for step in _STEP.findall(where):
+        parts = [inner for part in parts for inner in _inside(part, step)]
+    return _either(map(_in_words, parts)) or "another value"
+
+
+def _alternatives(type_: inspect.Type) -> Iterator[inspect.Type]:
+    """Yield the types of a union, or the one type, without their metadata."""
+    match type_:
+        case inspect.Metadata():
+            yield from _alternatives(type_.type)
+        case inspect.UnionType():
+            for kind in type_.types:
+                yield from _alternatives(kind)
+        case _:
+            yield type_
+
+
+def _inside(type_: inspect.Type, step: str) -> Iterator[inspect.Type]:
+    for kind in _alternatives(type_):
+        if isinstance(kind, _LISTS):
+            yield kind.item_type
+        elif isinstance(kind, inspect.DictType):
+            yield kind.value_type
+        elif isinstance(kind, inspect.StructType):
+            yield from (field.type for field in kind.fields if field.encode_name == step)
+
+
+def _in_words(type_: inspect.Type) -> str:
+    match type_:
+        case inspect.Metadata():
+            return str((type_.extra or {}).get("allowed") or _in_words(type_.type))
+        case inspect.UnionType():
+            return _either(map(_in_words, type_.types))
+        case _:
+            return _of_plain_type(type_)
+
+
+def _of_plain_type(type_: inspect.Type) -> str:
+    match type_:
+        case inspect.LiteralType():
+            return ", ".join(map(str, type_.values))
+        case inspect.EnumType():
+            return ", ".join(str(member.value) for member in type_.cls)
+        case inspect.BoolType():
+            return "1 or 0"
+        case inspect.IntType():
+            highest = type_.le if type_.lt is None else type_.lt - 1
+            return "a whole number" + _bounds(type_.ge, highest)
+        case inspect.FloatType():
+            return "a number" + _bounds(type_.ge, type_.le)
+        case inspect.StrType():
+            return "a text" + _length(type_.min_length, type_.max_length, "characters")
+        case inspect.ListType() | inspect.VarTupleType():
+            return "a list" + _length(type_.min_length, type_.max_length, "values")
+        case inspect.StructType() | inspect.DictType():
+            return "an object"
+        case _:
+            return ""
+
+
+def _either(choices: Iterable[str]) -> str:
+    return ", or ".join(dict.fromkeys(filter(None, choices)))
+
+
+def _bounds(lowest: float | None, highest: float | None) -> str:
+    if lowest is None:
+        return "" if highest is None else f" up to {highest}"
+    return f" from {lowest}" if highest is None else f" from {lowest} to {highest}"
+
+
+def _length(least: int | None, most: int | None, unit: str) -> str:
+    if most is None:
+        return f" of {least} or more {unit}" if least else ""
+    return f" of {least} to {most} {unit}" if least else f" of up to {most} {unit}"

@@ -23,11 +23,11 @@ from pathfleet.api.alerts import operations as alerts
 from pathfleet.api.client import tasks
 from pathfleet.api.client.client import settings_mark
 from pathfleet.api.config import reading
-from pathfleet.api.doctor import accept, findings
+from pathfleet.api.doctor import findings
 from pathfleet.api.fabric import maintenance, san
 from pathfleet.api.history import operations as history
 from pathfleet.api.load import operations as load
-from pathfleet.api.lookup import operations as _lookup
+from pathfleet.api.lookup import operations as lookup
 from pathfleet.api.metrics import metrics
 from pathfleet.api.server import openapi, sign_in
 from pathfleet.api.server.application import application
@@ -38,9 +38,8 @@ from pathfleet.api.server.service import Service
 from pathfleet.api.server.web_ui import Page
 from pathfleet.api.storage import luns, storages, volumes
 from pathfleet.api.traffic import current
-from pathfleet.api.traffic import history as _io_history
 from pathfleet.api.use import unused
-from pathfleet.api.view import answers, events, expected_luns, inventory, matrix, nodes
+from pathfleet.api.view import answers, events, expected_luns, matrix, nodes
 from pathfleet.cluster.store.tokens import Role, digest, secret_for
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.errors import SettingsError
@@ -72,7 +71,6 @@ def _document() -> bytes:
 
 #: All operations of an agent.
 OPERATIONS: tuple[Operation, ...] = (
-    *accept.OPERATIONS,
     *alerts.OPERATIONS,
     *unused.OPERATIONS,
     *answers.OPERATIONS,
@@ -91,10 +89,8 @@ OPERATIONS: tuple[Operation, ...] = (
     *volumes.OPERATIONS,
     *tasks.OPERATIONS,
     *current.OPERATIONS,
-    *_io_history.OPERATIONS,
     *load.OPERATIONS,
-    *_lookup.OPERATIONS,
-    *inventory.OPERATIONS,
+    *lookup.OPERATIONS,
     *metrics.OPERATIONS,
     document,
 )

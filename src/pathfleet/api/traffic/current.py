@@ -1,15 +1,16 @@
-"""The I/O of ports and paths. Each node has its own samples, so the cluster's are queried from all of them."""
+"""The I/O of ports and paths, now and in the past. Each node has its own samples, so all of them are queried."""
 
 from __future__ import annotations
 
 import asyncio
+import time
+from collections.abc import Awaitable, Callable, Iterable
 from typing import Annotated, Final, TypeVar
 
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from pathfleet.api.server.operation import Call, operation
-from pathfleet.api.traffic.gathering import NODE_SECONDS, of_nodes
 from pathfleet.api.view.matrix import ready
 from pathfleet.api.view.nodes import forwarded, own_maps
 from pathfleet.cluster.store.tokens import Role
@@ -17,11 +18,19 @@ from pathfleet.core.config.language import effective
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.load.path_names import named_path
 from pathfleet.core.load.traffic.document import ClusterIo, NodeIo, PortIo, combined
-from pathfleet.core.load.traffic.history import PortIoHistory
+from pathfleet.core.load.traffic.history import SCALES, IoHistory, NodeIoHistory, PortIoHistory, Span, merged, port_ids
+from pathfleet.core.text.typed_names import in_order
 from pathfleet.errors import BadRequest, CannotTell, PathfleetError
 
 #: The paths of a LUN on a node take about 750 bytes of the response.
 _CELLS_LIMIT: Final = 64_000
+T = TypeVar("T")
+
+NODE_SECONDS: Final = 8.0
+#: With more requests at a time, this node would be too slow for their deadline.
+_AT_ONCE: Final = 64
+#: A node returns about 25 kB for each of its ports.
+_NODES_LIMIT: Final = 32
 
 
 class IoQuery(Struct, frozen=True):
@@ -51,14 +60,14 @@ async def io_of_cluster(call: Call, query: IoQuery) -> ClusterIo:
 _Port = TypeVar("_Port", PortIo, PortIoHistory)
 
 
-def with_names(port: _Port, fabric: Fabric) -> _Port:
+def _with_names(port: _Port, fabric: Fabric) -> _Port:
     """Return the I/O of a port with its given name, its device and its label."""
     name, device = fabric.names.own.get(port.id), fabric.port_device(port.id)
     return replace(port, name=name, device=device, label=fabric.short_port_name(port.id))
 
 
 def _described(port: PortIo, fabric: Fabric) -> PortIo:
-    named = with_names(port, fabric)
+    named = _with_names(port, fabric)
     if port.pace != "not-measured" or port.id not in fabric.parts:
         return named
     state, text = fabric.state(fabric.parts[port.id])
@@ -110,4 +119,72 @@ async def polling_interval(call: Call) -> int | None:
     return int(value) if value.isdecimal() else None
 
 
-OPERATIONS = (io_of_cluster, io_of_node, io_of_luns)
+async def of_nodes(nodes: Iterable[str], ask: Callable[[str], Awaitable[T]]) -> tuple[dict[str, T], dict[str, str]]:
+    """Return the responses by node, and why the other nodes gave none."""
+    responses, silent = dict[str, T](), dict[str, str]()
+    gate = asyncio.Semaphore(_AT_ONCE)
+
+    async def ask_one(node: str) -> None:
+        try:
+            async with gate:
+                responses[node] = await ask(node)
+        except PathfleetError as error:
+            silent[node] = str(error)
+
+    await asyncio.gather(*map(ask_one, nodes))
+    return {node: responses[node] for node in in_order(responses)}, {node: silent[node] for node in in_order(silent)}
+
+
+class IoHistoryQuery(Struct, frozen=True):
+    """`component`: only the ports whose I/O all passes these components, named as for `impact`."""
+
+    component: Annotated[list[str], Meta(max_length=100)] = []
+    span: Span = "hour"
+
+
+@operation("GET", "/cluster/multipath/io/history", needs=Role.AUDITOR, summary="The past I/O of ports", tag="cluster")
+async def history_of_cluster(call: Call, query: IoHistoryQuery) -> IoHistory:
+    """Return IOPS, throughput, latency and outages of ports in the last hour or day, from up to 32 nodes."""
+    live = call.service.live
+    ready(live)
+    fabric = live.fabric
+    parts = [part for name in query.component for part in fabric.named(name)] or [*fabric.parts.values()]
+    wanted = fabric.connections(parts)
+    nodes = {connection.node for connection in wanted} | {part.name for part in parts if part.kind == "node"}
+    if len(nodes) > _NODES_LIMIT:
+        why = f"the I/O history covers up to {_NODES_LIMIT} nodes at once; choose a node or one of its ports"
+        raise BadRequest({"component": why}, why)
+    ids = port_ids(wanted, fabric.connections(part for part in fabric.parts.values() if part.node in nodes))
+    scale = SCALES[query.span]
+    start = scale.steps(time.time())[0] * scale.interval
+
+    histories, silent = await of_nodes(nodes, lambda node: _history_of_node(call, node, query.span))
+    ports = await asyncio.to_thread(merged, histories, ids, start, scale)
+    named = (_with_names(port, fabric) for port in ports)
+    warnings = {node: history.warning for node, history in histories.items() if history.warning}
+    is_simulated = any(history.simulated for history in histories.values())
+    return IoHistory(start, scale.interval, tuple(named), silent, warnings, is_simulated)
+
+
+@operation(
+    "GET",
+    "/nodes/{node}/multipath/io/history/{span}",
+    needs=Role.AUDITOR,
+    summary="The past I/O of a node",
+    tag="nodes",
+)
+async def history_of_node(call: Call, node: str, span: Span) -> NodeIoHistory:
+    """Return IOPS, throughput, latency and outages of each port that the node used in the last hour or day."""
+    return await _history_of_node(call, node, span)
+
+
+async def _history_of_node(call: Call, node: str, span: Span) -> NodeIoHistory:
+    service = call.service
+    if node == service.node:
+        if service.io_history is None:
+            raise CannotTell(f"the setting io-sampling is off on {node}")
+        return await asyncio.to_thread(service.io_history, span)
+    return await forwarded(call, node, ("multipath", "io", "history", span), NodeIoHistory)
+
+
+OPERATIONS = (io_of_cluster, io_of_node, io_of_luns, history_of_cluster, history_of_node)

@@ -1,7 +1,8 @@
-"""The nodes of the cluster, the maps of each node with all their paths, and the LUNs that nodes see."""
+"""The nodes of the cluster with their maps, paths, ports and guests, and the LUNs that nodes see."""
 
 from __future__ import annotations
 
+import time
 from typing import TypeVar
 
 from msgspec.structs import asdict
@@ -11,13 +12,16 @@ from pathfleet.api.view.matrix import ready
 from pathfleet.cluster.storage import lun_list
 from pathfleet.cluster.storage.lun_list import LunsSeen
 from pathfleet.cluster.store.tokens import Role
+from pathfleet.cluster.view.known_node import last_ports
 from pathfleet.core.fabric.answers.lookup import by_label
+from pathfleet.core.fabric.node_ports import NodePorts, placed
 from pathfleet.core.facts.node_facts import Disk
 from pathfleet.core.load.path_names import named_map
 from pathfleet.core.maps.listing import MapRow, with_known_commands
 from pathfleet.core.matrix.matrix import NodeRow
 from pathfleet.core.text import typed_names
-from pathfleet.errors import NotFound, PathfleetError, Unreachable
+from pathfleet.core.view.guest_table import GuestFilter, GuestTable, guest_table
+from pathfleet.errors import CannotTell, NotFound, PathfleetError, Unreachable
 
 T = TypeVar("T")
 
@@ -156,4 +160,43 @@ def _entry(row: NodeRow, *, local: bool) -> NodeEntry:
     return NodeEntry(**asdict(row), status=status, local=local)
 
 
-OPERATIONS = (nodes, maps, one_map, luns_of_cluster, luns_of_node)
+@operation(
+    "GET", "/nodes/{node}/multipath/ports", needs=Role.AUDITOR, summary="List the HBA ports and NICs", tag="nodes"
+)
+async def ports_of_node(call: Call, node: str) -> NodePorts:
+    """Return the storage ports of the node. If it does not respond, these are the ports of its last report."""
+    if call.principal.is_node:  # this node may lack the view, which the other one has
+        return await _read_ports(call, node)
+    live = call.service.live
+    columns = live.columns
+    try:
+        answer = await _read_ports(call, node)
+    except PathfleetError as error:
+        if node not in columns:
+            raise
+        reason = f"node {node} needs a newer pathfleet" if isinstance(error, NotFound) else str(error)
+        return NodePorts(last_ports(live, node), reason)
+    return replace(answer, ports=placed(answer.ports, node, live.fabric))
+
+
+async def _read_ports(call: Call, node: str) -> NodePorts:
+    if node != call.service.node:
+        return await forwarded(call, node, ("multipath", "ports"), NodePorts)
+    if call.service.read_ports is None:
+        raise CannotTell("this agent does not read its ports")
+    return await call.service.read_ports()
+
+
+@operation(
+    "GET", "/cluster/multipath/guests/table", needs=Role.AUDITOR, summary="List guests, the worst first", tag="cluster"
+)
+async def table_of_guests(call: Call, query: GuestFilter) -> GuestTable:
+    """Return guests with their LUNs, paths and last I/O error, and the nodes whose guests are not all known."""
+    live = call.service.live
+    ready(live)
+    await live.read_guests()
+    live.review()
+    return guest_table(live.view, query, time.time())
+
+
+OPERATIONS = (nodes, maps, one_map, luns_of_cluster, luns_of_node, ports_of_node, table_of_guests)

@@ -3,29 +3,49 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Final
 
 import click
 from msgspec import Struct
 
+from pathfleet.api.client.client import Client
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
 from pathfleet.cli.config import rollout
+from pathfleet.cli.config.change import (
+    FORCE_HELP,
+    How,
+    carry_out,
+    change_options,
+    clear,
+    lun,
+    print_preview,
+    print_step,
+    print_text,
+    set_,
+    unset,
+)
 from pathfleet.cli.config.change import alias as alias_
-from pathfleet.cli.config.change import clear, lun, print_text, set_, unset
-from pathfleet.cli.config.history import history, revert
 from pathfleet.cli.config.importing import import_
-from pathfleet.cli.config.lun_settings import show_lun
 from pathfleet.cli.config.luns import list_
-from pathfleet.cli.config.migrate import migrate
 from pathfleet.cli.config.overrides import lint, overrides
 from pathfleet.cli.maps.maps import complete_wwid
-from pathfleet.cli.terminal import render
+from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.view.words import short
 from pathfleet.cluster.config import config_files as cluster_config
-from pathfleet.cluster.config import drift
+from pathfleet.cluster.config import drift, migration
+from pathfleet.cluster.config import revert as config_revert
 from pathfleet.cluster.config.drift import ClusterDrift, NodeDrift, Standing
+from pathfleet.cluster.config.migration import Planned
 from pathfleet.core.config import properties
+from pathfleet.core.config.lun_settings import LunSettings, SettingsOnNodes
+from pathfleet.core.config.record import Change
+from pathfleet.core.config.renames import Rename
 from pathfleet.core.config.rollout.map_changes import some
+from pathfleet.core.maps.timers import Stall
+from pathfleet.core.text.words import count, listed
+
+_LUN_SECONDS: Final = 90
 
 
 class _Commands(click.Group):
@@ -50,7 +70,7 @@ def config() -> None:
     """
 
 
-for command in (set_, unset, lun, alias_, overrides, clear, history, revert, lint, import_, migrate):
+for command in (set_, unset, lun, alias_, overrides, clear, lint, import_):
     config.add_command(command)
 lun.add_command(list_)
 
@@ -90,7 +110,7 @@ def show(ctx: click.Context, output: str, name: str | None = None, node: str | N
     Exit code: 0; 3 if the settings of the LUN on a node are unknown.
     """
     if name is not None:
-        show_lun(ctx, name, node, output)
+        _show_lun(ctx, name, node, output)
         return
     if node is not None:
         raise click.UsageError("--node needs a LUN")
@@ -131,6 +151,58 @@ def _print(shown: Shown) -> None:
 
 def _others(values: Mapping[str, str]) -> str:
     return " ".join(f"{name}={value}" for name, value in values.items() if name != "alias")
+
+
+def _show_lun(ctx: click.Context, name: str, node: str | None, output: str) -> None:
+    """Print the settings, and exit with 3 if those of a node are unknown. Raises PathfleetError."""
+    client = Client(this_node.settings(ctx).api_socket_file, deadline_seconds=_LUN_SECONDS)
+    query = {"name": name} | ({"node": node} if node else {})
+    lun = client.get(("cluster", "multipath", "lun", "settings"), LunSettings, query)
+    render.show(lun, output, lambda: _print_lun_settings(lun))
+    ctx.exit(3 if lun.unknown or not lun.groups else 0)
+
+
+def _print_lun_settings(lun: LunSettings) -> None:
+    render.say(f"LUN {lun.wwid}" if lun.label == lun.wwid else f"LUN {lun.label} ({lun.wwid})")
+    for group in lun.groups:
+        render.print_line("")
+        _print_group(group)
+    for node, reason in lun.unknown.items():
+        render.say(f"the settings on {node} are unknown: {reason}")
+    if not (lun.groups or lun.unknown):
+        render.say("no node has a map of it")
+    if lun.unasked:
+        render.say(f"not queried: {count(lun.unasked, 'node')}; choose one with --node")
+
+
+def _print_group(group: SettingsOnNodes) -> None:
+    stall = group.stall
+    render.say(f"on {listed(group.nodes, 8)}")
+    render.say(f"failover: {_failover(stall)}")
+    render.say(f"queueing: {_queueing(stall)}")
+    if stall.timers:
+        render.say("timers:   " + " ".join(f"{name}={value}" for name, value in stall.timers.items()))
+    if stall.limit:
+        render.say(stall.limit)
+    if not group.settings:
+        render.say("NVMe native multipath does not use multipath.conf")
+        return
+    rows = [(row.keyword, row.value or "-", "; ".join((row.source, *row.remarks))) for row in group.settings]
+    render.print_table(("KEYWORD", "VALUE", "SOURCE"), rows)
+
+
+def _failover(stall: Stall) -> str:
+    if not stall.has_spare:
+        return "not possible, because fewer than two paths work"
+    return "unknown" if stall.pause is None else f"if one path drops, I/O pauses for {stall.pause} s"
+
+
+def _queueing(stall: Stall) -> str:
+    if stall.hold:
+        return str(stall.hold)
+    if stall.queues:
+        return "if all paths drop, I/O is queued indefinitely"
+    return "unknown" if stall.fails_after is None else f"if all paths drop, I/O fails after {stall.fails_after} s"
 
 
 @config.command("properties")
@@ -238,3 +310,107 @@ def _exit_code(found: ClusterDrift) -> int:
     if states & {Standing.PENDING, Standing.FAILED, Standing.DRIFTED}:
         return 1
     return 3 if Standing.UNKNOWN in states or not states else 0
+
+
+@config.command()
+@click.argument("number", metavar="[ID]", type=int, required=False)
+@render.output_option()
+@click.pass_context
+def history(ctx: click.Context, number: int | None, output: str) -> None:
+    """Show who changed configuration, storages and tokens. With ID, show the difference of one change."""
+    if number is None:
+        found = this_node.in_store(ctx, config_revert.changes, writing=False)
+        render.show(found, output, lambda: _print_changes(found))
+        return
+    detail = this_node.in_store(ctx, lambda store: config_revert.detail(store, number), writing=False)
+
+    def show() -> None:
+        _print_changes((detail.change,))
+        print_text(["the files of this change are no longer kept"] if detail.diff is None else detail.diff)
+
+    render.show(detail, output, show)
+
+
+def _print_changes(changes: tuple[Change, ...]) -> None:
+    if not changes:
+        render.print_line("no change is recorded yet")
+        return
+    rows = [
+        (
+            str(change.id),
+            render.moment(change.time),
+            change.author or "unknown",
+            change.node or "-",
+            change.summary or "-",
+            _comment(change),
+        )
+        for change in changes
+    ]
+    render.print_table(("ID", "TIME", "AUTHOR", "NODE", "CHANGE", "COMMENT"), rows)
+
+
+def _comment(change: Change) -> str:
+    if change.is_action:
+        return "-"
+    return change.comment or ("-" if change.author else "changed without pathfleet, or by an earlier release")
+
+
+@config.command()
+@click.argument("number", metavar="ID", type=int)
+@change_options
+@click.pass_context
+def revert(ctx: click.Context, number: int, how: How) -> None:
+    """Undo a change of the configuration. Later changes stay.
+
+    If a later change concerns the same settings, nothing is changed: revert that one first. One node applies
+    the result first, as with every change. `--digest` is the one that `pathfleet config status` shows.
+    """
+    carry_out(ctx, lambda store: config_revert.plan(store, number, digest=how.digest), how)
+
+
+class Migrated(Struct, frozen=True):
+    """The migration, or its preview if `done` is false. `ending` are settings that Proxmox VE does not support."""
+
+    done: bool
+    diff: list[str]
+    ending: tuple[str, ...]
+    nodes: tuple[str, ...]
+    staying: dict[str, str]
+    warnings: tuple[str, ...] = ()
+    renames: tuple[Rename, ...] = ()
+
+
+@config.command()
+@confirm.changes(force=FORCE_HELP)
+@render.output_option()
+@click.pass_context
+def migrate(ctx: click.Context, *, consent: confirm.Asking, output: str) -> None:
+    """Move the configuration to Proxmox VE.
+
+    Run it after an upgrade to version 9.3, on one node.
+
+    Proxmox VE gets the settings of all LUNs and the names of their maps. Then each node removes the files of
+    pathfleet. A node on which a map would fail, or get a name that the preview does not list, keeps them. You can
+    run the command again.
+
+    The entry of a LUN goes if no node sees it or it comes on demand, and gets `nodes` if only some nodes see it.
+    """
+    nodes = Peers(this_node.settings(ctx))
+
+    def show(planned: Planned) -> None:
+        if output == "table":
+            print_preview(planned.plan.diff(), planned.change_plan, consent)
+
+    planned, done = this_node.in_store(
+        ctx, lambda store: migration.carry_out(store, nodes, consent, print_step, show), writing=not consent.dry_run
+    )
+    found = Migrated(
+        done=done,
+        diff=planned.plan.diff(),
+        ending=planned.migration.ending,
+        nodes=planned.nodes,
+        staying=planned.staying,
+        warnings=planned.cautions,
+        renames=planned.renames,
+    )
+    render.show(found, output, lambda: render.say(planned.outcome if done else "nothing was changed"))

@@ -1,20 +1,22 @@
-"""The pages of `top` about guests and LUNs."""
+"""The pages of `top` about guests and LUNs, and the sentence about where their time goes."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
-from pathfleet.cli.load.sentence import sentence_lines
+from pathfleet.api.client.ask import Asker
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
-from pathfleet.core.load.document import ClusterLoad, Figures, GuestLoadRow, Trouble
+from pathfleet.core.load.document import SLOW_VERDICTS, ClusterLoad, Figures, GuestLoadRow, LoadDiagnosis, Trouble
 from pathfleet.core.load.node_load import guest_key
 from pathfleet.core.text.words import count, listed
 
 _HEADS: Final = ("IOPS", "READ MB/S", "WRITE MB/S", "READ MS", "WRITE MS")
 #: The page of one guest or LUN lists this number of other guests.
 _NEIGHBORS: Final = 10
+#: The agent waits twice for other nodes.
+_MORE_SECONDS = 2.0
 
 
 def page_of_subject(load: ClusterLoad) -> list[Line]:
@@ -118,3 +120,22 @@ def _queue(figures: Figures | None) -> tuple[str, str]:
 
 def _latency(milliseconds: float | None) -> str:
     return "-" if milliseconds is None else f"{milliseconds:.2f}"
+
+
+def sentence_lines(diagnosis: LoadDiagnosis, *, with_subject: bool = False) -> Iterator[Line]:
+    """Yield a diagnosis, on request after its guest and node."""
+    style = "yellow" if diagnosis.verdict in SLOW_VERDICTS else "magenta" if diagnosis.verdict == "unknown" else ""
+    subject = ""
+    if with_subject and diagnosis.guest:
+        subject = f"{diagnosis.guest} on {diagnosis.node}: "
+    elif with_subject and diagnosis.direction:
+        subject = f"On {diagnosis.node}: "
+    is_problem = diagnosis.doubt == "failed-io" or (diagnosis.verdict == "stalled" and not diagnosis.disk)
+    hint = " `pathfleet status` shows the problem." if is_problem else ""
+    return render.hanging([(subject, "bold"), (diagnosis.text + hint, style)], render.terminal_width(), 0)
+
+
+def diagnoses_of(asker: Asker, guest: str, node: str) -> list[LoadDiagnosis]:
+    """Return where the time of a guest goes. Only an agent has the samples for that."""
+    diagnoses = asker.of_agent("load/diagnosis", list[LoadDiagnosis], {"name": guest}, more_seconds=_MORE_SECONDS)
+    return [diagnosis for diagnosis in diagnoses or () if diagnosis.node == node]

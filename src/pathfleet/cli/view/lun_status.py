@@ -79,7 +79,7 @@ def _guests(asker: Asker, name: str) -> FoundGuests | None:
 
 
 def _print_guests(found: FoundGuests, asker: Asker, *, details: bool) -> None:
-    from pathfleet.cli.load.sentence import diagnoses_of, sentence_lines  # noqa: PLC0415
+    from pathfleet.cli.load.tables import diagnoses_of, sentence_lines  # noqa: PLC0415
 
     width = render.terminal_width()
     for guest in found.guests:

@@ -5,6 +5,9 @@ from __future__ import annotations
 import asyncio
 import shlex
 from collections import Counter
+from functools import partial
+from pathlib import Path
+from typing import Final
 
 import click
 from click.shell_completion import CompletionItem
@@ -18,7 +21,6 @@ from pathfleet.cli.client import this_node
 from pathfleet.cli.doctor.problem_lines import advice_in_brief, problem_lines
 from pathfleet.cli.fabric import connections
 from pathfleet.cli.fabric.causes import lines as cause_lines
-from pathfleet.cli.fabric.node_ports import ask_ports, print_ports
 from pathfleet.cli.maps.maps import print_grouped_maps, print_map, print_maps, warn_unchecked
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.cells import IO_ERRORS, flags_cell, lun_cell, port_cell
@@ -28,24 +30,30 @@ from pathfleet.cluster.view.known_node import NodeKnown, ReportedMap, known_of
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.fabric.model.ids import Mode
 from pathfleet.core.fabric.model.naming import device_of
-from pathfleet.core.fabric.node_ports import NodePorts
+from pathfleet.core.fabric.node_ports import NodePort, NodePorts, PortHardware
 from pathfleet.core.load.path_names import named_map
 from pathfleet.core.maps.health import Health, rank
 from pathfleet.core.maps.listing import Answer, MapRow
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.matrix.matrix import NodeRow, State
 from pathfleet.core.report.fabric import ReportedConnection
-from pathfleet.core.report.notes import Notes
+from pathfleet.core.report.notes import Notes, labeled, port_name
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.words import count
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
+from pathfleet.system.fabric.port_hardware import WAIT_SECONDS, read_ports
+from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.process.deadlines import waited
 
 _COMPLETION_SECONDS = 2.0
 #: The paths of more maps with problems are shown on request.
 _MAPS = 3
 _NO_REPORT = "the cluster store has no report of this node"
+#: A narrower terminal has no room for addresses.
+_WIDE: Final = 120
+_PORT_STYLES: Final = {"up": "usable", "down": "down", "no-login": "down", "unknown": "unknown"}
 
 
 class NodeAnswer(Struct, frozen=True, rename="kebab"):
@@ -112,7 +120,7 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
         trouble = str(error)
     found = replace(_found(current, name, known, trouble), advice=known.advice, problems=known.problems)
     name = found.node.node if found.node else name
-    found = replace(found, hardware=ask_ports(current, name, known, is_reachable=found.source != "store"))
+    found = replace(found, hardware=_ask_ports(current, name, known, is_reachable=found.source != "store"))
     render.show(found, output, lambda: _print(name, found, known, paths=paths))
 
 
@@ -161,7 +169,7 @@ def _print(name: str, found: NodeAnswer, known: NodeKnown, *, paths: bool) -> No
     elif found.advice:
         render.put("")
         render.print_lines(problem_lines(found.advice, (), width, rest="pathfleet doctor"))
-    print_ports(found.hardware)
+    _print_ports(found.hardware)
     if found.remark is not None:
         render.tell(f"pathfleet: {found.remark}")
     render.put("")
@@ -281,3 +289,75 @@ def _print_failed(connections: list[ReportedConnection], node: str, notes: Notes
         ]
         render.put("")
         render.print_table(("INITIATOR", "LINK", "TARGET", "SESSION", "USABLE LUNS"), rows, title="failed connections")
+
+
+def _ask_ports(current: Settings, node: str, known: NodeKnown, *, is_reachable: bool) -> NodePorts:
+    """Return the ports of a node through the agent, or else those of its last report."""
+    if not is_reachable:
+        return NodePorts(known.last_ports, "only the last report is available")
+    try:
+        return Client(current.api_socket_file).get(("nodes", node, "multipath", "ports"), NodePorts)
+    except PathfleetError as error:
+        if node == current.node and known.last_ports:
+            return asyncio.run(_read_ports_here(current, known.last_ports))
+        return NodePorts(known.last_ports, str(error))
+
+
+async def _read_ports_here(current: Settings, reported: tuple[NodePort, ...]) -> NodePorts:
+    """Return the ports of this node without its agent, and so without the growth of error counters."""
+    read = partial(read_ports, Sysfs(Path(current.sysfs)), reported)
+    try:
+        return NodePorts(tuple(await waited("a driver", read, seconds=WAIT_SECONDS)))
+    except PathfleetError as error:
+        return NodePorts(reported, str(error))
+
+
+def _print_ports(answer: NodePorts) -> None:
+    """Print the table, if the node has ports."""
+    if not answer.ports:
+        return
+    width = render.terminal_width()
+    heads = ["HBA/NIC", "STATE", "FABRIC"]
+    if answer.reason is None:
+        heads += ["SPEED", "MODEL", "FIRMWARE", "ERRORS"]
+    if answer.reason or width is None or width >= _WIDE:
+        heads.append("ADDRESS")
+    rows = []
+    for port in answer.ports:
+        cells = _port_cells(port)
+        style = "" if port.unused else render.STYLES[_PORT_STYLES[port.state]]
+        rows.append([(cells[head], style if head == "STATE" else "") for head in heads])
+    render.put("")
+    render.print_lines(render.table(heads, rows, width))
+    if answer.reason:
+        render.say(f"speed, model, firmware and errors are unknown: {answer.reason}")
+
+
+def _port_cells(port: NodePort) -> dict[str, str]:
+    addresses = ", ".join(map(port_name, port.addresses))
+    note = "unused" if port.unused else port.hardware.bond_state
+    return {
+        "HBA/NIC": labeled(port.device or addresses, port.name),
+        "STATE": f"{port.state}, {note}" if note else port.state,
+        "FABRIC": ", ".join(port.fabrics) or "?",
+        "SPEED": "-" if port.state == "down" else _speed(port.hardware),
+        "MODEL": port.hardware.model or "?",
+        "FIRMWARE": port.hardware.firmware or "?",
+        "ERRORS": _errors(port.hardware),
+        "ADDRESS": addresses,
+    }
+
+
+def _speed(hardware: PortHardware) -> str:
+    if hardware.speed_mbit is None:
+        return "?"
+    lanes = f"{hardware.lanes} x " if hardware.lanes > 1 else ""
+    return f"{lanes}{hardware.speed_mbit / 1000:g} Gb/s"
+
+
+def _errors(hardware: PortHardware) -> str:
+    counters = hardware.recent_errors or hardware.errors
+    if not counters:
+        return "?"
+    counts = ", ".join(f"{count:,} {name}" for name, count in counters.items() if count) or "0"
+    return f"{counts} in 10 min" if hardware.recent_errors else f"{counts} in total"

@@ -1,15 +1,18 @@
-"""Metrics of the I/O of this node's LUNs and guests. Only those that have had I/O have series."""
+"""Metrics of this node's I/O by port, LUN and guest. Only LUNs and guests that have had I/O have series."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from msgspec import Struct
 from prometheus_client.metrics_core import CounterMetricFamily, Metric
 
 from pathfleet.api.metrics.families import label
+from pathfleet.api.server.service import Sampled
 from pathfleet.core.load.node_load import guest_key
 from pathfleet.core.load.totals import DiskTotal, LunTotal
-from pathfleet.core.load.traffic.rates import Stat
+from pathfleet.core.load.traffic.rates import Stat, added
 
 
 def of_luns(luns: Sequence[LunTotal]) -> Iterator[Metric]:
@@ -41,3 +44,37 @@ def _counters(
             size.add_metric(all_values, moved)
             seconds.add_metric(all_values, milliseconds / 1000)
     return requests, size, seconds
+
+
+class PortTotals(Struct, frozen=True):
+    """The I/O of this node at a port since the agent started. `side` is `initiator` or `target`."""
+
+    side: str
+    name: str
+    io: Stat
+    errors: Mapping[str, int]
+
+
+def port_totals(traffic: Sampled) -> list[PortTotals]:
+    """Return the totals of all ports, initiator ports first."""
+    over, errors = defaultdict[tuple[str, str], list[Stat]](list), traffic.errors
+    for (near, far), stat in traffic.totals.items():
+        over["initiator", near].append(stat)
+        over["target", far].append(stat)
+    return [
+        PortTotals(side, name, added(stats), errors[name].values if name in errors else {})
+        for (side, name), stats in sorted(over.items())
+    ]
+
+
+def of_ports(ports: Sequence[PortTotals]) -> Iterator[Metric]:
+    """Yield the counters of ports."""
+    rows = (((port.side, port.name), port.io) for port in ports)
+    yield from _counters("pathfleet_port", "at a port", ("side", "port"), rows)
+    errors = CounterMetricFamily(
+        "pathfleet_port_errors", "Error counters of a Fibre Channel port.", labels=("side", "port", "counter")
+    )
+    for port in ports:
+        for counter, value in port.errors.items():
+            errors.add_metric((port.side, label(port.name), counter), value)
+    yield errors
