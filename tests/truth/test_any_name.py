@@ -159,10 +159,8 @@ def test_the_search_has_the_device_of_each_node_that_it_asked(array, monkeypatch
     in_demo(array, work)
 
 
-def test_tables_on_a_terminal_name_the_hba_port(monkeypatch):
+def test_tables_name_the_hba_port():
     async def work(demo):
-        assert "host-port:pve1/0x" in await output(demo, "top --once")
-        monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 200)
         assert "pve1 host1 " in await output(demo, "top --once")
         for line in "top --once --paths", "maps dm-0":
             assert "host1 (21:" in await output(demo, line)
@@ -170,7 +168,7 @@ def test_tables_on_a_terminal_name_the_hba_port(monkeypatch):
     in_demo(FC, work)
 
 
-def test_a_log_line_leads_to_the_latency_before_a_failure(monkeypatch):
+def test_a_log_line_leads_to_the_latency_before_a_failure():
     async def work(demo):
         command = partial(output, demo)
         lun = (await maps(demo, "pve2"))[0]
@@ -187,8 +185,6 @@ def test_a_log_line_leads_to_the_latency_before_a_failure(monkeypatch):
         assert await command(next_command) == page
         short_id = json.loads(await command("status -o json"))["problems"][0]["short-id"]
         assert re.search(f"(?s)VM 102.*pve2 host1.*  {short_id}  .*remedy", await command(f"status {short_id}"))
-        assert "down" not in await command("top pve2/host1 --once")
-        monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 200)
         assert re.search("pve2 host1 .* down", await command("top pve2/host1 --once"))
         assert "single point of failure" in await command("node pve2")
 

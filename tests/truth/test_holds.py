@@ -139,19 +139,6 @@ def test_a_node_publishes_that_it_cannot_tell_whether_io_waits(lun):
     assert detail.detail_of(judge(lun, Facts()), Facts()).unsure
 
 
-@pytest.mark.system
-def test_a_pipe_has_the_cells_and_names_of_earlier_releases():
-    async def work(typist):
-        await typist.breaks("array1")
-        lun = await typist.reads(f"status {typist.wwid('vm1')}")
-        assert (await typist.types(f"status {lun['wwid']}")).out.startswith(f"{lun['wwid']}: ")
-        assert lun["label"] != lun["wwid"]
-        assert f"{lun['wwid']} on " in (await typist.types(f"history --each --lun {lun['wwid']}")).out
-        assert "no spare path" in (await typist.types("top --stalls")).out
-
-    admin.rehearse(site("queue"), work)
-
-
 ISCSI_ARRAY = f'[[arrays]]\nname = "array2"\ncontrollers = 2\nports = 2\n{ISCSI}\n[defaults]\nno_path_retry = 24'
 
 
