@@ -8,9 +8,9 @@ from tests.manual.contents import DOCS, commands
 #: The number or the pattern that enforces each limit. Other rows name an option.
 SOURCES = {
     "settings file": "settings.SIZE_LIMIT",
-    "file for `inspect`": "cli.audit.inspect.SIZE_LIMIT",
-    "maps for `inspect`": "cli.audit.inspect.MAPS_LIMIT",
-    "maps, path groups and paths together for `inspect`": "cli.audit.inspect.OBJECTS_LIMIT",
+    "file for `inspect`": "capture.bundle.model.SIZE_LIMIT",
+    "maps for `inspect`": "capture.bundle.model.MAPS_LIMIT",
+    "maps, path groups and paths together for `inspect`": "capture.bundle.model.OBJECTS_LIMIT",
     "text, file of a report, answer of a host or capture for `audit`": "capture.bundle.model.SIZE_LIMIT",
     "lines of a text for `inspect` or `audit`": "capture.bundle.model.LINES_LIMIT",
     "log for `audit`, without compression; its lines do not count as text": "capture.logs.pasted.blocks.LOG_LIMIT",

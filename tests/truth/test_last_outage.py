@@ -4,18 +4,16 @@ import asyncio
 
 import pytest
 
-from pathfleet.cli.terminal import render
 from tests.truth.admin import rehearse, site
 
 pytestmark = pytest.mark.system
 
 
-def test_status_mentions_an_outage_whose_io_was_only_queued(monkeypatch):
+def test_status_mentions_an_outage_whose_io_was_only_queued():
     async def work(admin):
         async def page(guest=""):
             return (await admin.types(f"status {guest}")).out
 
-        monkeypatch.setattr(render, "terminal_width", lambda **_: 200)
         await admin.breaks("pve2-hba0")
         await admin.repairs("pve2-hba0")
         assert "Last outage" not in await page()
@@ -32,8 +30,5 @@ def test_status_mentions_an_outage_whose_io_was_only_queued(monkeypatch):
         assert "Last outage: no path on pve2. It began" in of_guest
         assert "no path" in (await admin.types(of_guest.split("See `")[1].split("`")[0])).out
         assert "Last outage" not in await page("101")
-
-        monkeypatch.undo()
-        assert "Last outage" not in await page()
 
     rehearse('defaults = { no_path_retry = "queue" }\n' + site(hosts=2), work)

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.view.matrix import ready
 from pathfleet.api.view.nodes import forwarded, own_maps
+from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.config.language import effective
 from pathfleet.core.fabric.san import Fabric
@@ -38,6 +39,13 @@ class IoQuery(Struct, frozen=True):
 
     component: Annotated[list[str], Meta(max_length=100)] = []
     luns: bool = False
+
+
+class IoHistoryQuery(Struct, frozen=True):
+    """`component`: only the ports whose I/O all passes these components, named as for `impact`."""
+
+    component: Annotated[list[str], Meta(max_length=100)] = []
+    span: Span = "hour"
 
 
 @operation("GET", "/cluster/multipath/io", needs=Role.AUDITOR, summary="The I/O of ports and paths", tag="cluster")
@@ -121,25 +129,8 @@ async def polling_interval(call: Call) -> int | None:
 
 async def of_nodes(nodes: Iterable[str], ask: Callable[[str], Awaitable[T]]) -> tuple[dict[str, T], dict[str, str]]:
     """Return the responses by node, and why the other nodes gave none."""
-    responses, silent = dict[str, T](), dict[str, str]()
-    gate = asyncio.Semaphore(_AT_ONCE)
-
-    async def ask_one(node: str) -> None:
-        try:
-            async with gate:
-                responses[node] = await ask(node)
-        except PathfleetError as error:
-            silent[node] = str(error)
-
-    await asyncio.gather(*map(ask_one, nodes))
-    return {node: responses[node] for node in in_order(responses)}, {node: silent[node] for node in in_order(silent)}
-
-
-class IoHistoryQuery(Struct, frozen=True):
-    """`component`: only the ports whose I/O all passes these components, named as for `impact`."""
-
-    component: Annotated[list[str], Meta(max_length=100)] = []
-    span: Span = "hour"
+    responses, errors = await asked(in_order(nodes), ask, at_once=_AT_ONCE)
+    return responses, {node: str(errors[node]) for node in in_order(errors)}
 
 
 @operation("GET", "/cluster/multipath/io/history", needs=Role.AUDITOR, summary="The past I/O of ports", tag="cluster")

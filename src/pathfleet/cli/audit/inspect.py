@@ -10,14 +10,12 @@ from msgspec.structs import replace
 from pathfleet import saved
 from pathfleet.agent.maps.collector import Snapshot
 from pathfleet.capture.audit import replay
-from pathfleet.capture.bundle.model import LACKS, MAPS_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture
+from pathfleet.capture.bundle.model import LACKS, SIZE_LIMIT, Capture
 from pathfleet.capture.outputs import recognition
 from pathfleet.cli.maps.maps import exit_code, print_maps, warn_unchecked
 from pathfleet.cli.terminal import render
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report import report
-
-__all__ = ["MAPS_LIMIT", "OBJECTS_LIMIT", "SIZE_LIMIT", "inspect"]
 
 #: The lacks that can make a broken path count as usable.
 _SHOWN = ("checker", "ana")

@@ -131,10 +131,10 @@ async def ask(nodes: Nodes, where: Iterable[str], task: Task[R]) -> tuple[dict[s
 
 
 async def asked(
-    where: Iterable[str], question: Callable[[str], Awaitable[R]]
+    where: Iterable[str], question: Callable[[str], Awaitable[R]], *, at_once: int = _AT_ONCE
 ) -> tuple[dict[str, R], dict[str, PathfleetError]]:
     """Query several nodes in parallel. Return the replies and the errors by node."""
-    gate = asyncio.Semaphore(_AT_ONCE)
+    gate = asyncio.Semaphore(at_once)
     answers: dict[str, R] = {}
     errors: dict[str, PathfleetError] = {}
 
