@@ -113,8 +113,9 @@ async def test_no_command_reassures_about_a_lun_whose_io_fails_or_stalls(tmp_pat
             page = await output(fleet, f"maps {wwid}")
             assert f"paths usable; {mark}\n" in page
             assert "I/O continues" not in page
-            for command in ("maps", "node pve1"):
+            for command in ("maps", "node pve1 --paths"):
                 assert re.search(f"{wwid} .* fc +{mark}\n", await output(fleet, command))
+            assert re.search(f" {lun} +{mark}\n", await output(fleet, "node pve1"))
         assert "I/O continues" in await output(fleet, f"maps {fleet.admin.wwid('vm2')}")
 
 

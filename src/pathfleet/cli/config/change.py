@@ -21,10 +21,9 @@ from pathfleet.cluster.client.node_tasks import Step
 from pathfleet.cluster.config import config_files, drift, write
 from pathfleet.cluster.config.allowlist import plan_addition
 from pathfleet.cluster.config.author import written_by
-from pathfleet.cluster.config.config_files import Edit
 from pathfleet.cluster.config.effects import Changed, Choose
 from pathfleet.cluster.config.node_lists import resolved
-from pathfleet.cluster.config.plan import Plan
+from pathfleet.cluster.config.plan import Edit, Plan
 from pathfleet.core.config import configuration, editing, properties
 from pathfleet.core.config.rollout.map_changes import some
 from pathfleet.core.text import typed_names
