@@ -68,7 +68,7 @@ async def test_a_full_pool_pages_once_beside_a_flapping_cable(tmp_path, array, s
             assert f"{NO_SPACE}, ongoing" in await output(fleet, f"history --outages --since 1s {filters}")
         assert NO_SPACE not in await output(fleet, "history --outages --since 1s --node pve2")
         assert (await output(fleet, "maps")).count("I/O errors") == 1
-        assert (await output(fleet, "node pve1")).count("I/O errors") == 2  # the problem and the map
+        assert (await output(fleet, "node pve1")).count("I/O errors") == 3  # the first line, the problem and the map
         assert "I/O errors" not in await output(fleet, "node pve2")
         assert "log      pve1: " in status
         assert "log      pve1: " in await output(fleet, f"status --details {fleet.admin.wwid('db')}")
@@ -115,7 +115,7 @@ async def test_no_command_reassures_about_a_lun_whose_io_fails_or_stalls(tmp_pat
             assert "I/O continues" not in page
             for command in ("maps", "node pve1 --paths"):
                 assert re.search(f"{wwid} .* fc +{mark}\n", await output(fleet, command))
-            assert re.search(f" {lun} +{mark}\n", await output(fleet, "node pve1"))
+            assert re.search(f"degraded .* {mark}\n", await output(fleet, "node pve1"))
         assert "I/O continues" in await output(fleet, f"maps {fleet.admin.wwid('vm2')}")
 
 

@@ -122,6 +122,8 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
     name = found.node.node if found.node else name
     found = replace(found, hardware=_ask_ports(current, name, known, is_reachable=found.source != "store"))
     render.show(found, output, lambda: _print(name, found, known, paths=paths))
+    if known.names_trouble:
+        render.warn(known.names_trouble)
 
 
 def _found(current: Settings, name: str, known: NodeKnown, trouble: str | None) -> NodeAnswer:

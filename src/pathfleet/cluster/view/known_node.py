@@ -54,6 +54,8 @@ class NodeKnown(Struct, frozen=True, rename="kebab"):
     impacts: tuple[ProblemImpact, ...] = ()
     #: Its problems that are none of the `causes`.
     problems: list[Problem] = []
+    #: Why the names and fabric letters that admins gave are unknown.
+    names_trouble: str | None = None
 
     @property
     def notes(self) -> Notes:
@@ -128,4 +130,5 @@ def known_of(found: Live, name: str, own: str) -> NodeKnown:
         io_errors=io_errors,
         impacts=document.impacts,
         problems=[problem for problem in document.problems if name in problem.nodes and not problem.cause],
+        names_trouble=found.fabric.trouble,
     )
