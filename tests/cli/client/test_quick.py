@@ -265,6 +265,10 @@ async def same(demo, command, *, reads_maps=False):
             quick.out = quick.out.replace("; I/O continues on the others", "")
             found[2].out = re.sub(r',\s*"unchecked": \[\s*"stalls and I/O errors[^"]*"\s*]', "", found[2].out)
             quick.out = re.sub(r'"label": ".*"', '"label": null', quick.out)
+        if command == "maps -o table":  # the rows are in the order of their labels
+            for ran in found[1:]:
+                rows = (re.sub(r"EXAMPLE#\d+|\bvm2\b", "-", row).split() for row in ran.out.splitlines())
+                ran.out = "\n".join(sorted(map(" ".join, rows)))
         if command.startswith("node"):  # only an agent has samples of the error counters
             quick.out = re.sub(r'"recent-errors": {[^}]*}', '"recent-errors": null', quick.out)
         return is_quick and ageless(quick) == ageless(found[2])

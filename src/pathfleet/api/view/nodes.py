@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import TypeVar
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.view.matrix import ready
@@ -174,8 +174,7 @@ async def ports_of_node(call: Call, node: str) -> NodePorts:
     except PathfleetError as error:
         if node not in columns:
             raise
-        reason = f"node {node} needs a newer pathfleet" if isinstance(error, NotFound) else str(error)
-        return NodePorts(last_ports(live, node), reason)
+        return NodePorts(last_ports(live, node), str(error))
     return replace(answer, ports=placed(answer.ports, node, live.fabric))
 
 

@@ -12,7 +12,7 @@ from pathfleet.cli.doctor.problem_lines import labeled, problem_lines, unexamine
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.cells import port_cell
 from pathfleet.cli.terminal.render import STYLES, Line
-from pathfleet.cli.view.last_outage import print_last_outage
+from pathfleet.cli.view.words import print_last_outage
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.maps.health import Flag, rank
 from pathfleet.core.matrix.matrix import State

@@ -117,6 +117,7 @@ def status(
 def _show_cluster(current: Settings, choice: Choice, output: str, *, watching: bool) -> None:
     """Print the status. Raises StoreError, after printing the lost LUNs of this node."""
     from pathfleet.cli.view.overview import for_screen, overview
+    from pathfleet.cli.view.words import print_last_outage
     from pathfleet.core.view.status import Status
 
     asker = Asker(current)
@@ -141,8 +142,6 @@ def _show_cluster(current: Settings, choice: Choice, output: str, *, watching: b
         return
     show(found)
     if output == "table":
-        from pathfleet.cli.view.last_outage import print_last_outage
-
         print_last_outage(asker)
 
 
