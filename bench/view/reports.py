@@ -93,7 +93,7 @@ def with_outages(recording: Recording, flapped: Recording, states: Sequence[str]
     for state in states:
         history = fabric.decode(flapped.states[state][fabric.KEY])
         content = msgspec.json.decode(recording.states[state][fabric.KEY])
-        content |= {"outages": history.outages, "unsteady": history.unsteady, "watched": history.watched}
+        content |= {"outages": history.outages, "watched": history.watched}
         del content["time"]
         joined[state] = recording.states[state] | {fabric.KEY: wire.stamp(content, flapped.time)}
     return Recording(joined, recording.host, recording.ports, recording.wwids, flapped.time)

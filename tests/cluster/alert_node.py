@@ -48,7 +48,7 @@ def values(now, lost=(), failures=0, **info):
         node_report.KEY: {"multipathd": "running", "start": 1, "versions": {}, **info},
     }
     if not lost:  # a repair counts only with the connections, and a loss has no cause without them
-        contents[report.FABRIC_KEY] = _CONNECTED.content({}, limit=wire.VALUE_LIMIT)
+        contents[report.FABRIC_KEY] = _CONNECTED.content(limit=wire.VALUE_LIMIT)
     if failures:
         failed = failed_io.FailedIo(NOW - 5, NOW, failures, GUESTS[:1], until=NOW + 900)
         contents[failed_io.KEY] = failed_io.content(failed)

@@ -20,7 +20,7 @@ from pathfleet.core.report.fabric import Initiator, PhysicalPort
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.storage.log_task import NewEvents
-from pathfleet.errors import Malformed, Unreachable
+from pathfleet.errors import Unreachable
 from pathfleet.system.maps.sysfs import Sysfs
 from tests.fakes import MemoryStore
 from tests.truth.timelapse import in_simulated_time
@@ -188,15 +188,14 @@ async def test_a_session_that_keeps_dropping_has_its_logins_and_few_writes(sysfs
         assert len(node.store.writes) <= 18
 
 
-@pytest.mark.parametrize(("error", "reason"), [(Unreachable(""), "no executor"), (Malformed(""), "too old")])
 @in_simulated_time
-async def test_only_a_lasting_lack_of_the_executor_is_published(sysfs, error, reason):
+async def test_only_a_lasting_lack_of_the_executor_is_published(sysfs):
     async with Node(sysfs).running() as node:
-        node.error = error
+        node.error = Unreachable("")
         await asyncio.sleep(15)
         assert node.log is None
         await asyncio.sleep(10)
-        assert reason in node.log.unread
+        assert "no executor" in node.log.unread
         node.error = None
         await node.logs()
         await asyncio.sleep(5)
@@ -224,16 +223,6 @@ async def test_a_journal_that_the_executor_cannot_read_is_a_fault(sysfs):
     async with Node(sysfs).running() as node:
         node.replies.put_nowait(NewEvents("", unread="journalctl hangs"))
         await asyncio.sleep(25)
-        assert node.log.fault_since
-
-
-@in_simulated_time
-async def test_an_old_executor_is_no_fault_during_an_upgrade(sysfs):
-    async with Node(sysfs).running() as node:
-        node.error = Malformed("")
-        await asyncio.sleep(120)
-        assert node.log.fault_since is None
-        await asyncio.sleep(120)
         assert node.log.fault_since
 
 

@@ -104,7 +104,7 @@ class San:
         """Yield what each host publishes, as it is read back."""
         for host, healthy in self._healthy.items():
             found = self._observed(host, healthy.known)
-            report = decode(stamp(found.content({}, limit=1 << 20), 1))
+            report = decode(stamp(found.content(limit=1 << 20), 1))
             yield Testimony(host, report, tuple(sorted(found.luns)))
 
     def values(self, host: str, now: int) -> dict[str, bytes]:
@@ -119,7 +119,7 @@ class San:
         return {
             **{key: stamp(content, now) for key, content in report.contents(maps, limit=VALUE_LIMIT).items()},
             node.KEY: stamp(info, now),
-            KEY: stamp(found.content({}, limit=VALUE_LIMIT), now),
+            KEY: stamp(found.content(limit=VALUE_LIMIT), now),
         }
 
     def _observed(self, host: str, before: Known) -> Observation:

@@ -36,7 +36,6 @@ def drawn(name, random):
         {wwid: "".join(one(*"uuusmdgrb--") for _ in places) for wwid in some("klm")},
         down=some(places),
         watched=one(0, 0, None),
-        unsteady=some(places),
         outages=tuple(
             Outage(some(places), NOW - 50 * n, one(None, 0, NOW - 49 * n), one(True, False)) for n in range(8)
         ),

@@ -57,13 +57,9 @@ def test_what_is_kept_over_a_restart_is_what_was_known() -> None:
     assert observation.remembered(observation.memory(known)) == known
 
 
-def test_an_unsteady_connection_is_marked() -> None:
-    assert seen(BOTH, HEALTHY).content({AX}, limit=10_000)["unsteady"] == [0]
-
-
 def test_connections_without_room_are_counted_in_a_value_that_fits() -> None:
     sessions = [Session(A, Target(f"{number:0200}"), UP) for number in range(300)]
-    value = stamp(seen(sessions, {}).content((), limit=10_000), 1)
+    value = stamp(seen(sessions, {}).content(limit=10_000), 1)
     found = decode(value)
     assert len(value) < 10_000
     assert found.omitted == (Omission(NO_ROOM, 300 - len(found.nexuses)),)

@@ -49,7 +49,6 @@ def test_luns_of_the_rarest_profiles_are_cut_where_room_is_short() -> None:
         {"profiles": ["u"]},
         {"luns": [[7, 1]]},
         {"luns": [[0, -1]]},
-        {"unsteady": [99]},
         {"initiators": [{"name": "a", "transport": "fc"}] * 65},
         {"initiators": "none"},
     ],

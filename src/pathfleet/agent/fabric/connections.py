@@ -370,7 +370,7 @@ class Connections:
             self._log = self._log.after(self._connected, failing, now, complete=complete)
             if self._by_host:
                 self._log = self._log.excused(self._by_host.latest, now)
-            self._content = found.content((), self._returned, limit=VALUE_LIMIT, log=self._log)
+            self._content = found.content(self._returned, limit=VALUE_LIMIT, log=self._log)
             self._add_decommissioned()
             for field, wwids in self._unusable.items():
                 self._add_marks(field, wwids)

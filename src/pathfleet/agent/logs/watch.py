@@ -26,7 +26,7 @@ from pathfleet.core.report.log import NodeLog
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.storage.log_task import NewEvents, ReadLog
-from pathfleet.errors import Malformed, PathfleetError, StoreError
+from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.store import Store
 from pathfleet.system.process import deadlines
 from pathfleet.system.services import executor
@@ -35,8 +35,6 @@ log = logging.getLogger(__name__)
 
 #: A start or restart of a service is over after this time. Until then, an unread journal is not reported.
 _GRACE_SECONDS: Final = 20.0
-#: An upgrade restarts the agent first, and the old executor finishes its work before it stops.
-_UPGRADE_SECONDS: Final = 180.0
 _SPACING_SECONDS: Final = 0.5
 #: In a storm, the pause is this many times as long as the work, so that reports do not compete with it.
 _REST: Final = 10
@@ -46,7 +44,6 @@ _JUDGED_SECONDS: Final = 2.0
 _RETRY_SECONDS: Final = 5.0
 _VALUE_BYTES: Final = 16 * 1024
 _NO_EXECUTOR: Final = "no executor responds; see `systemctl status pathfleet-executor`"
-_OLD_EXECUTOR: Final = "the executor is too old for it; run `systemctl restart pathfleet-executor`"
 _EMPTY: Final = NodeLog(_log.VERSION)
 
 
@@ -90,13 +87,11 @@ class LogWatch:
     async def follow(self) -> None:
         """Ask for new events until cancelled. The journal keeps those from before the first snapshot."""
         await self._has_snapshot.wait()
-        clock = asyncio.get_running_loop().time
-        upgrade_end = clock() + _UPGRADE_SECONDS
         while True:
             try:
                 news = await self._ask(ReadLog(self._cursor))
-            except PathfleetError as error:
-                await self._note_failed_task(error, may_be_upgrade=clock() < upgrade_end)
+            except PathfleetError:
+                await self._note_lack_of_executor()
                 await self._hear(())
                 await asyncio.sleep(_RETRY_SECONDS)
                 continue
@@ -108,10 +103,7 @@ class LogWatch:
             await self._hear([event for event in news.events if event.kind not in selection.IN_REPORT])
             await asyncio.sleep(min(_SPACING_SECONDS + _REST * (time.monotonic() - began), _STORM_SPACING_SECONDS))
 
-    async def _note_failed_task(self, error: PathfleetError, *, may_be_upgrade: bool) -> None:
-        if isinstance(error, Malformed):
-            self._note_unread(_OLD_EXECUTOR, is_fault=not may_be_upgrade)
-            return
+    async def _note_lack_of_executor(self) -> None:
         is_enabled = await deadlines.begun(partial(executor.is_enabled, self._collector.sysfs.root.parent))
         self._note_unread(_NO_EXECUTOR, lacks_executor=True, is_fault=is_enabled)
 

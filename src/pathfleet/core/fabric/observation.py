@@ -166,14 +166,12 @@ class Observation(Struct, frozen=True):
                 (working if letter in USABLE else failed).add(pair)
         return failed - working
 
-    def content(
-        self, unsteady: Collection[Pair], returned: Collection[Pair | str] = (), *, limit: int, log: Log | None = None
-    ) -> Content:
+    def content(self, returned: Collection[Pair | str] = (), *, limit: int, log: Log | None = None) -> Content:
         """Return the content of `pathfleet-fabric`. `returned`: connections and WWIDs whose paths are returning."""
         room = report.NEXUSES
         while True:
             pairs = _within_bounds(self.states, room)
-            body = self._content(pairs, unsteady, returned, limit, log)
+            body = self._content(pairs, returned, limit, log)
             if not pairs or report.fits(body, limit):
                 return body
             room = len(pairs) * 3 // 4
@@ -207,14 +205,7 @@ class Observation(Struct, frozen=True):
         lists["alua"] = sorted(_alua_places(self.alua, places))[:_ALUA_STATES]
         return {**({"watched": log.watched} if log else {}), **{key: each for key, each in lists.items() if each}}
 
-    def _content(
-        self,
-        pairs: list[Pair],
-        unsteady: Collection[Pair],
-        returned: Collection[Pair | str],
-        limit: int,
-        log: Log | None,
-    ) -> Content:
+    def _content(self, pairs: list[Pair], returned: Collection[Pair | str], limit: int, log: Log | None) -> Content:
         initiators, targets = ([*dict.fromkeys(pair[end] for pair in pairs)] for end in (0, 1))
         luns = by_object(lambda letters: _profile(letters, pairs, returned), self.luns)
         back = {wwid: letters for wwid, letters in self.luns.items() if wwid in returned} if returned else {}
@@ -224,7 +215,6 @@ class Observation(Struct, frozen=True):
             [self.known.targets[name] for name in targets],
             [(initiators.index(pair[0]), targets.index(pair[1]), self.states[pair]) for pair in pairs],
             luns,
-            unsteady=[place for place, pair in enumerate(pairs) if pair in unsteady],
             limit=limit,
             further=self._further({pair: place for place, pair in enumerate(pairs)}, log) | self._last(pairs, limit),
         )

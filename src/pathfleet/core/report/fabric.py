@@ -10,7 +10,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, groupby
 from typing import Annotated, Final
 
@@ -214,7 +214,8 @@ class StuckLun(Struct, frozen=True):
 class FabricReport(Struct, frozen=True, omit_defaults=True):
     """The value. A nexus is the place of its initiator, of its target, and the state of its session.
 
-    `unsteady`: places of connections that were lost again and again. `of`: digest of the WWIDs that `luns` counts.
+    `unsteady`: a stored report can have it, but `outages` has replaced it.
+    `of`: digest of the WWIDs that `luns` counts.
     `cut`: LUNs without a profile, for want of room. `watched`: `outages` is complete from this time on. It is None
     from an agent that reports neither `outages` nor `bare` nor `omitted`.
 
@@ -299,7 +300,6 @@ def content(
     nexuses: Sequence[tuple[int, int, str]],
     luns: Mapping[str, str],
     *,
-    unsteady: Collection[int] = (),
     limit: int,
     further: Content | None = None,
 ) -> Content:
@@ -317,8 +317,6 @@ def content(
         body |= {"luns": runs, "of": digest(wwids), **(further or {})}
         if cut := sum(count for place, count in runs if place == _CUT):
             body["cut"] = cut
-        if unsteady:
-            body["unsteady"] = sorted(unsteady)
         if not kept or fits(body, limit):
             return body
         kept = kept[: len(kept) * 3 // 4]
@@ -365,7 +363,7 @@ def decode(value: bytes) -> FabricReport:
         raise Malformed(f"`{KEY}` has a profile that does not fit its connections")
     if any(not _CUT <= place < len(found.profiles) for place, _ in found.luns):
         raise Malformed(f"`{KEY}` names a profile that it does not have")
-    places = [*found.unsteady, *found.stalled, *found.silent, *found.replaced, *(disk.over for disk in found.bare)]
+    places = [*found.stalled, *found.silent, *found.replaced, *(disk.over for disk in found.bare)]
     places += (place for outage in (*found.outages, *found.stalls) for place in outage.over)
     places += (place for lun in found.stuck for place in lun.over)
     places += (place for place, _ in found.resumed)

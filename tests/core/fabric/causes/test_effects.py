@@ -4,9 +4,9 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.building import build
-from pathfleet.core.report.fabric import BareDisk, Omission
+from pathfleet.core.report.fabric import BareDisk, Omission, Outage
 from tests.core.fabric.failures import NAMES, PORT, san, shown, table, with_ports
-from tests.core.fabric.reports import fc, node, told
+from tests.core.fabric.reports import NOW, fc, node, told
 
 
 @pytest.mark.parametrize(
@@ -80,7 +80,11 @@ def without_luns(**fields):
         ),
         "disk elsewhere": (without_luns(bare=(BareDisk("sda", 2),)), "info", UNUSED),
         "disk at a flapping port": (
-            san("--uu", bare=MOUNTED, watched=None, unsteady=(0, 1)),
+            san(
+                "--uu",
+                bare=MOUNTED,
+                outages=tuple(Outage((0, 1), NOW - ago, NOW - ago + 5) for ago in (300, 200, 100)),
+            ),
             "warning",
             "Without a map, /mnt on n1 uses only sda: I/O fails each time.",
         ),

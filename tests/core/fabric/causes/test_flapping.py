@@ -103,10 +103,6 @@ def test_the_commands_of_a_remedy_can_be_pasted():
     ]
 
 
-def test_a_node_of_an_earlier_release_counts_its_losses_itself():
-    assert [*told([node("n1", fc(), watched=None, unsteady=SIDE_A), node("n2", fc())])] == [PORT]
-
-
 @table(
     "ago, severities",
     {

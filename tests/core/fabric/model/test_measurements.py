@@ -24,9 +24,3 @@ def test_latency_needs_known_paths_and_error_counters_do_not(state, impaired, la
     graph = build([FIRST_NODE, replace(node("n1", fc(), {"lun": "u---"}, impaired=verdicts, even=(3,)), **state)])
     assert [verdict.over for verdict in graph.impaired] == impaired
     assert ([*members(graph.last_slow)], [*members(graph.even)]) == (last_slow, fast)
-
-
-@pytest.mark.parametrize(("watched", "flapping"), [(None, [1]), (0, [])], ids=["old agent", "with outages"])
-def test_only_an_old_agent_decides_itself_what_flaps(watched, flapping):
-    graph = build([FIRST_NODE, node("n1", fc(), unsteady=(0,), watched=watched)])
-    assert [*members(graph.unsteady)] == flapping

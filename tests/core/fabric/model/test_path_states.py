@@ -47,7 +47,6 @@ STATES = {
     "sound": Path("u"),
     "standby": Path("s"),
     "slow": Path("u", is_slow=True),
-    "flapping": Path("u", watched=None, unsteady=(0,)),
     "marginal": Path("m"),
     "stalled": Path("u", stalled=(0,)),
     "silent": Path("u", silent=(0,)),
@@ -67,7 +66,6 @@ ANSWERS = [
     ("sound",           "usable",    "single",   True,        HALF,    "last-path"),
     ("standby",         "standby",   "standby",  True,        STANDBY, "standby"),
     ("slow",            "unsteady",  "unsteady", True,        HALF,    "unsteady"),
-    ("flapping",        "unsteady",  "unsteady", True,        HALF,    "unsteady"),
     ("marginal",        "unsteady",  "unsteady", False,       HALF,    "unsteady"),
     ("stalled",         "unsteady",  "unsteady", False,       UNFIT,   "stalled"),
     ("silent",          "unsteady",  "unsteady", False,       UNFIT,   "stalled"),
@@ -144,7 +142,7 @@ def test_a_window_excuses_a_rejecting_path_only_for_its_own_lun():
 
 
 UNPLUGGED = {"just unplugged", "unplugged again", "never plugged"}
-ACTIVE = {"sound", "slow", "flapping", "marginal", "stalled", "silent", "rejecting"}
+ACTIVE = {"sound", "slow", "marginal", "stalled", "silent", "rejecting"}
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ from pathfleet.core.doctor.io_errors.unchecked_users import (
     without,
 )
 from pathfleet.core.doctor.io_errors.unchecked_users import IO_FAILED as IO_FAILED  # noqa: PLC0414 - also a name of this module
-from pathfleet.core.doctor.mutes import FOREVER, Mute
+from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.problems.outputs import Concerned, concerned
 from pathfleet.core.logs.kinds import ABOVE_LUN, MOST_EVENTS, as_evidence, is_answer
 from pathfleet.core.matrix.column import Column
@@ -140,11 +140,6 @@ def _is_counted_in(recent: FailedIo, unchecked: FailedIo) -> bool:
 def _marks(examined: Examined) -> tuple[str, ...]:
     """Return the marks of all open failures."""
     return tuple(sorted({sign for track in _tracks(examined.io_incidents) for sign in track.marks}))
-
-
-def is_acknowledged(node: str, serial: str, mutes: Iterable[Mute]) -> bool:
-    """Return whether the failures of a node are acknowledged for good. With a date, they return at that date."""
-    return is_accepted(node, serial, (mute for mute in mutes if mute.until == FOREVER))
 
 
 def is_accepted(node: str, serial: str, mutes: Iterable[Mute]) -> bool:

@@ -65,7 +65,7 @@ def _unreliable_paths(san: Snapshot, window: MaintenanceWindow) -> tuple[str, ..
     graph = san.graph
     through_parts = union(graph.parts[part_id].through for part_id in window.components if part_id in graph.parts)
     slow = union(cause.through for cause in san.seen.causes if cause.slowness)
-    flapping = union(cause.through for cause in san.seen.causes if cause.flapping) | graph.unsteady
+    flapping = union(cause.through for cause in san.seen.causes if cause.flapping)
     nodes_by_fault = defaultdict[str, set[str]](set)
     for group in graph.luns:
         paths_by_fault = {

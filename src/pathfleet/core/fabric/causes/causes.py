@@ -211,7 +211,7 @@ def _flapping_cause(flaps: Flapping) -> Cause:
 def _marginal_causes(graph: Graph, flapping_parts: Sequence[Flapping]) -> Iterator[Cause]:
     """Yield the parts that explain unsteady connections, beyond those that `flapping_parts` explain already."""
     has_marginal_paths = any(group.marginal for group in graph.luns)
-    if not has_marginal_paths and not graph.unsteady:
+    if not has_marginal_paths:
         return
     with_normal_path = union(path_states.passing_normally(group) for group in graph.luns)
     unsteady = _unsteady_connections(graph, with_normal_path)
@@ -230,13 +230,10 @@ def _marginal_causes(graph: Graph, flapping_parts: Sequence[Flapping]) -> Iterat
 
 
 def _unsteady_connections(graph: Graph, with_normal_path: ConnectionSet) -> ConnectionSet:
-    """Return the connections of reporting nodes on which every path that passes its check is marginal.
-
-    Nodes can also list unsteady connections themselves, in `graph.unsteady`. These count too.
-    """
+    """Return the connections of reporting nodes on which every path that passes its check is marginal."""
     with_marginal_path = union(group.marginal for group in graph.luns)
     only_marginal = with_marginal_path & ~with_normal_path & ~graph.down
-    return (only_marginal | graph.unsteady) & graph.current
+    return only_marginal & graph.current
 
 
 def _slow_causes(graph: Graph) -> Iterator[Cause]:

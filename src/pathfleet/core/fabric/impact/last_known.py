@@ -104,7 +104,7 @@ def _as_last_reported(refusal: Impact) -> str:
 def _last_unsteady(graph: Graph, now: float) -> ConnectionSet:
     """Return the connections that flap, or were slow when they were last measured."""
     through_flapping_parts = union(part.through for part in flapping(graph, now))
-    return through_flapping_parts | graph.unsteady | graph.last_slow
+    return through_flapping_parts | graph.last_slow
 
 
 def _only_in_use(groups: Iterable[LunGroup], host: Host) -> Iterable[LunGroup]:

@@ -21,7 +21,7 @@ from pathfleet.core.fabric.model.parts import Connection, ConnectionSet
 from pathfleet.core.fabric.model.timeline import Timeline, node_outages, watched_spans
 from pathfleet.core.report.cause_users import UsedDisk
 from pathfleet.core.report.examination import mark, split
-from pathfleet.core.report.fabric import FabricReport, Impaired
+from pathfleet.core.report.fabric import Impaired
 from pathfleet.core.report.notes import NO_NOTES, Notes
 
 _Item = TypeVar("_Item")
@@ -34,7 +34,6 @@ class _Measurements(Struct, frozen=True):
     impaired: tuple[Impaired, ...] = ()
     last_slow: ConnectionSet = 0
     even: ConnectionSet = 0
-    unsteady: ConnectionSet = 0
     stalled: ConnectionSet = 0
     silent: ConnectionSet = 0
     stuck: tuple[tuple[str, ConnectionSet], ...] = ()
@@ -151,7 +150,6 @@ def _assemble(pieces: _Pieces) -> Graph:
         impaired=_concatenate(node.impaired for node in measured),
         last_slow=union(node.last_slow for node in measured),
         even=union(node.even for node in measured),
-        unsteady=union(node.unsteady for node in measured),
         stalled=union(node.stalled for node in measured),
         silent=union(node.silent for node in measured),
         stuck=_concatenate(node.stuck for node in measured),
@@ -194,7 +192,6 @@ def _measurements(testimony: Testimony, groups: Iterable[LunGroup], start: int) 
         impaired=tuple(valid_verdicts),
         last_slow=slow & ~with_known_paths,
         even=as_fast_as_siblings & with_known_paths,
-        unsteady=_flapping(report) << start,
         stalled=set_of(report.stalled) << start,
         silent=set_of(report.silent) << start,
         stuck=tuple((lun.wwid, set_of(lun.over) << start) for lun in report.stuck if lun.wwid in testimony.stalled),
@@ -203,11 +200,3 @@ def _measurements(testimony: Testimony, groups: Iterable[LunGroup], start: int) 
         resumed=tuple((start + place, age) for place, age in report.resumed),
         replaced=set_of(report.replaced) << start,
     )
-
-
-def _flapping(report: FabricReport) -> ConnectionSet:
-    """Return the connections that a node lists as flapping, numbered as in its report."""
-    reports_outages = report.watched is not None
-    if reports_outages:  # these show more exactly what flaps, so the list is ignored
-        return 0
-    return set_of(report.unsteady)

@@ -127,7 +127,6 @@ class Graph(Struct, frozen=True, dict=True):
     parts: Mapping[str, Part]
     luns: tuple[LunGroup, ...]
     current: ConnectionSet
-    unsteady: ConnectionSet
     initiators: Mapping[tuple[str, str], Initiator]
     targets: Mapping[str, Target]
     #: The letter of each port's fabric; the name of each target port's array.
@@ -174,6 +173,8 @@ class Graph(Struct, frozen=True, dict=True):
     resumed: Mapping[int, int] = {}
     #: The connections whose failed or gone paths have all been replaced by newer ones.
     replaced: ConnectionSet = 0
+    #: In a graph of the last reports of silent nodes, the connections that flapped or were slow. No cause shows them.
+    unsteady: ConnectionSet = 0
 
     def of_node(self, node: str) -> ConnectionSet:
         """Return the connections of a node."""
