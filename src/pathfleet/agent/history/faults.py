@@ -54,7 +54,10 @@ def exchange(db: Connection, old: Collection[Episode], new: Collection[Episode])
 
 
 def add(db: Connection, episodes: Iterable[Episode], watched: Iterable[Span]) -> None:
-    """Add episodes in the order of time. Each continues the open one of its problem."""
+    """Add episodes in the order of time, and the times in which they were `watched`.
+
+    Each continues the open one of its problem. Failed I/O, which alone has `over`, joins that of the same time.
+    """
     for episode in episodes:
         old = _earlier(db, episode)
         new = reduce(Episode.with_failure if episode.over else Episode.continued, (*old, episode))

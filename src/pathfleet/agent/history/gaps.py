@@ -47,7 +47,7 @@ def fill(db: Connection, gap: Gap, copy: Copy, written_until: int) -> bool:
             return False
         _shorten_gaps(db, window)
         _replace_changes(db, copy, window)
-        _merge_episodes(db, merge.seen_episodes(copy, covered, window), window, copy.until, resumed=gap.end)
+        _merge_episodes(db, merge.seen_episodes(copy, covered, window), window, copy.until, gap.end)
         faults.add_watched(db, window)
         if gap.kind == "without-store":
             db.execute("DELETE FROM copied_1 WHERE end < ?", (written_until - tables.KEPT_SECONDS,))
@@ -56,23 +56,28 @@ def fill(db: Connection, gap: Gap, copy: Copy, written_until: int) -> bool:
 
 
 def add_witnessed(db: Connection, gap: Gap, copy: Copy, peer: str, written_until: int) -> bool:
-    """Take what a peer saw of itself while neither node had the store. Return False as `fill` does."""
-    failure = merge.shared_failure(copy, gap)
-    if failure is None:
+    """Take what a peer saw of itself while neither node had the store. Return False as `fill` does.
+
+    `fill` takes nothing from that time, because the peer did not see the cluster either. But it knows the faults of
+    its own parts, and its harm is added to this node's episode about the store.
+    """
+    peer_failure = merge.shared_failure(copy, gap)
+    if peer_failure is None:
         return True
     # nodes notice the return of the store at different times
-    peer_resumed = min(failure.end or copy.until, gap.end + MARGIN_SECONDS // 2)
-    unseen = Gap(gap.start, max(gap.end, peer_resumed), "not-recorded")
+    peer_resumed = min(peer_failure.end or copy.until, gap.end + MARGIN_SECONDS // 2)
+    unseen = replace(gap, end=max(gap.end, peer_resumed))
     witnessed = merge.witnessed(copy, peer)
     own = tables.entries_between(db, unseen.start - MARGIN_SECONDS, unseen.end + 2 * MARGIN_SECONDS)
     entry_times = {entry.time for entry in (*own.values(), *witnessed.entries)}
+    # `covered_by` would leave out the times of the peer's episodes about the store, which are the ones wanted here
     for covered in merge.covered_by(replace(copy, episodes=[]), unseen):
         window = merge.window_for(unseen, covered, entry_times, written_until)
         if window is None:
             return False
-        _merge_episodes(db, merge.seen_episodes(witnessed, covered, window), window, copy.until, resumed=gap.end)
+        _merge_episodes(db, merge.seen_episodes(witnessed, covered, window), window, copy.until, gap.end)
     own_failures = faults.during(db, STORE, gap.start, gap.end)
-    faults.exchange(db, own_failures, [merge.with_harm_of(episode, failure) for episode in own_failures])
+    faults.exchange(db, own_failures, [merge.with_harm_of(episode, peer_failure) for episode in own_failures])
     return True
 
 
@@ -102,15 +107,18 @@ def _replace_changes(db: Connection, copy: Copy, window: Span) -> None:
     node_events.add_reboots(db, [entry for entry in of_peer if entry.change.tag == REBOOT])
 
 
-def _merge_episodes(db: Connection, inside: list[Episode], window: Span, now: int, *, resumed: int) -> None:
-    # the tables join failures of I/O by their times
-    faults.add(db, [episode for episode in inside if episode.over], ())
+def _merge_episodes(db: Connection, copied: list[Episode], window: Span, copied_until: int, gap_end: int) -> None:
+    """Join a peer's episodes in a window with this node's of the same problems, so that no fault is listed twice."""
+    failed_io = []
     by_problem = defaultdict[str, list[Episode]](list)
-    for episode in inside:
-        if not episode.over:
+    for episode in copied:
+        if episode.over:
+            failed_io.append(episode)
+        else:
             by_problem[episode.id].append(episode)
+    faults.add(db, failed_io, ())  # which joins them by their times
     for problem, of_peer in by_problem.items():
         start = min(episode.start for episode in of_peer)
-        end = max(episode.end or now for episode in of_peer)
+        end = max(episode.end or copied_until for episode in of_peer)
         own = faults.during(db, problem, start, end)
-        faults.exchange(db, own, merge.merged_episodes(own, of_peer, window, resumed))
+        faults.exchange(db, own, merge.merged_episodes(own, of_peer, window, resumed=gap_end))
