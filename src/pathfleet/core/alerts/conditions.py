@@ -246,30 +246,33 @@ def makes_luns_unusable(condition: Condition | Item) -> bool:
 
 
 def expected_of(item: Item, examined: Examined) -> Expected:
-    """Return what is expected of the LUNs of an alert about paths. It falls if they are accepted or retired."""
+    """Return what the nodes of an alert about paths expect of each of its LUNs, or nothing if that is unknown.
+
+    If it has fallen when the alert ends, the loss was accepted or the LUN was retired, and so nothing was repaired.
+    """
     columns = [examined.columns[node] for node in item.nodes if node in examined.columns]
-    if any(each.doubt or each.proxmox_reports for each in columns):
+    if any(column.doubt or column.proxmox_reports for column in columns):  # only an agent reports what it expects
         return ()
     if item.kind == NVME_GONE:
         return _expected_connections(columns)
     if not is_of_paths(item):
         return ()
+    return tuple(_expected_of_lun(wwid, columns, examined) for wwid in item.luns)
 
-    def of_lun(wwid: str) -> tuple[int, int, int]:
-        by_file = examined.expectations.get(wwid)
-        nodes = [
-            each
-            for each in columns
-            if wwid in each.maps or wwid in each.had or (by_file and by_file.is_declared_on(each.node))
-        ]
-        counted = [
-            max(each.maps[wwid].paths_total, each.details[wwid].expected if wwid in each.details else 0)
-            for each in nodes
-            if wwid in each.maps
-        ]
-        return len(nodes), len(counted), sum(counted)
 
-    return tuple(map(of_lun, item.luns))
+def _expected_of_lun(wwid: str, columns: Iterable[Column], examined: Examined) -> tuple[int, int, int]:
+    """Return how many nodes expect a LUN, how many have its map, and how many paths these expect in all."""
+    configured = examined.expectations.get(wwid)
+    nodes_expecting = nodes_with_map = paths = 0
+    for column in columns:
+        if wwid in column.maps:
+            nodes_expecting += 1
+            nodes_with_map += 1
+            baseline = column.details[wwid].expected if wwid in column.details else 0
+            paths += max(column.maps[wwid].paths_total, baseline)
+        elif wwid in column.had or (configured and configured.is_declared_on(column.node)):
+            nodes_expecting += 1
+    return nodes_expecting, nodes_with_map, paths
 
 
 def _expected_connections(columns: Collection[Column]) -> Expected:

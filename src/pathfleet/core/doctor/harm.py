@@ -239,12 +239,16 @@ def _guests_in_short(victims: Victims, silent: Victims | None) -> str:
 
 
 def _headline_of_failed_io(problems: Iterable[Problem], examined: Examined) -> Headline | None:
-    """Return the headline of the error. Only the title of a single loss of paths lacks the users."""
+    """Return the headline of recent failed I/O, None without any.
+
+    A subject adds its `guests` to the title of the problem, so it has none if that title names the users already.
+    """
     line = next((line for line in _failed_io_lines(problems, examined, None) if line.severity == "error"), None)
     if line is None:
         return None
     is_logged = any(failure.is_recent and failure.io.events for failure in open_failures(examined))
-    if is_logged or len(examined.io_incidents) > 1:
+    title_names_users = is_logged or len(examined.io_incidents) > 1
+    if title_names_users:
         return Headline(len(_RANKS), IO_FAILED, line.text)
     guests = count(len(line.guests) + line.more, "guest") if line.more else listed(line.guests)
     return Headline(len(_RANKS), IO_FAILED, line.text, shortened(guests, 80))
