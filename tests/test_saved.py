@@ -92,6 +92,17 @@ def test_a_fifo_and_standard_output_are_written_into(tmp_path, capfd):
     assert capfd.readouterr().out == "shown"
 
 
+@pytest.mark.parametrize("output", ["stdout", "stderr"])
+@pytest.mark.parametrize("mode", ["wb", "ab"])
+def test_a_log_that_takes_the_output_keeps_its_earlier_and_later_lines(tmp_path, output, mode):
+    code = f"import pathlib; from pathfleet import saved; saved.write(pathlib.Path('/dev/{output}'), b'report ')"
+    with (tmp_path / "log").open(mode, buffering=0) as log:
+        log.write(b"before ")
+        subprocess.run([sys.executable, "-c", code], check=True, **{output: log})
+        log.write(b"after")
+    assert (tmp_path / "log").read_bytes() == b"before report after"
+
+
 def test_a_new_file_is_private_and_replaces_none(tmp_path):
     saved.write(file := tmp_path / "file", b"first", new=True)
     with pytest.raises(PathfleetError, match="File exists"):

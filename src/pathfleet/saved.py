@@ -6,6 +6,7 @@ import json
 import os
 import stat
 import sys
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -72,12 +73,24 @@ def write(file: Path, content: bytes, *, private: bool = False, new: bool = Fals
     try:
         if private or new:
             replace_file(file, content, mode=0o600)
+        elif descriptor := _output_at(file):
+            with os.fdopen(descriptor, "wb", closefd=False) as stream:
+                stream.write(content)
         elif exists:
             _write_over(file, content)
         else:
             replace_file(file, content, mode=None)
     except OSError as error:
         raise PathfleetError(f"cannot write {file}: {error.strerror}") from error
+
+
+def _output_at(file: Path) -> int | None:
+    """Return standard output or standard error if a path leads there. A script's log must not be replaced."""
+    for descriptor in (1, 2):
+        with suppress(OSError):
+            if os.path.samestat(file.stat(), os.fstat(descriptor)):
+                return descriptor
+    return None
 
 
 def _write_over(file: Path, content: bytes) -> None:
