@@ -9,7 +9,7 @@ import pytest
 from msgspec import inspect
 
 from pathfleet.capture.audit.audit import Audited
-from pathfleet.capture.bundle import bundle
+from pathfleet.capture.bundle import anonymize, bundle
 from pathfleet.capture.bundle.anonymize import Anonymizer
 from pathfleet.capture.bundle.model import Capture
 from pathfleet.capture.sources import contents
@@ -80,11 +80,30 @@ def filled(kind, text):
         "{}", "/{}", "sda {}", "{}=x", "0x{}", "iqn.{}@{}:3260", "eui.{}", "nvme.subsystem:{}", "LVM-{}", "line 1: {}",
         "{}, line 1: {}", "/etc/multipath/conf.d/pve-{}.conf", "path_selector {}", 'wwid "^{}"', "vendor {}",
         "the path {} has another WWID than its map", "{} of /etc/fstab", "/dev/disk/by-{}/a", "NETAPP,LUN <-- {}",
+        "{}-vm--{}--disk--0", "{}-{}-tpool",
     ],
 )  # fmt: skip
 def test_no_field_of_a_capture_keeps_a_name(form, secret):
     capture = filled(inspect.type_info(Capture), form.replace("{}", secret))
     assert secret not in msgspec.json.encode(Anonymizer().capture(capture)).decode()
+
+
+def field_names(value):
+    """Yield the name of each field below a value, with and without its class."""
+    match value:
+        case msgspec.Struct():
+            for name in value.__struct_fields__:
+                yield from (name, f"{type(value).__name__}.{name}")
+                yield from field_names(getattr(value, name))
+        case dict():
+            yield from field_names((*value, *value.values()))
+        case tuple():
+            for item in value:
+                yield from field_names(item)
+
+
+def test_each_rule_is_for_a_field_that_exists():
+    assert anonymize._FIELDS.keys() - field_names(filled(inspect.type_info(Capture), MARKER)) == set()
 
 
 @pytest.mark.parametrize("field", ["nvme_targets", "without_nvme"])
