@@ -239,7 +239,8 @@ def test_advice_about_several_nodes_has_one_id_and_counts_once() -> None:
     rule = BY_CODE["recheck-wwid-off"]
     found = [(rule, replace(on_node(node, "it is off"), key="nodes")) for node in "ab"]
     (problem,) = of_matches(found, Examined(0), in_doctor=True)
-    diagnosis = Diagnosis([rule.finding(match, Examined(0)) for _, match in found], [], [], ["a", "b"], (problem,))
+    findings = [rule.finding(match, Examined(0)) for _, match in found]
+    diagnosis = Diagnosis(findings, [], [], ["a", "b"], (problem,), problem_ids=(problem.id, problem.id))
     lines = ["".join(text for text, _ in line) for line in _lines(diagnosis)]
     assert lines[2:5] == [f"advice  {rule.code}", *(f"  {problem.short_id}  node {node}: it is off" for node in "ab")]
     assert lines[-1] == "1 suggestion; 2 nodes examined"
