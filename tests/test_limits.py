@@ -15,7 +15,7 @@ SOURCES = {
     "lines of a text for `inspect` or `audit`": "capture.bundle.model.LINES_LIMIT",
     "log for `audit`, without compression; its lines do not count as text": "capture.logs.pasted.blocks.LOG_LIMIT",
     "separate logs in a text": "capture.logs.pasted.sieve._EXCERPTS_LIMIT",
-    "commands in a pasted text": "capture.outputs.recognition.COMMANDS_LIMIT",
+    "commands in a pasted text": "capture.outputs.pieces.COMMANDS_LIMIT",
     "headings and answers of hosts in a text": "capture.outputs.pieces._ANSWERS_LIMIT",
     "archive for `audit` with those in it, without compression": "capture.sources.streams.ARCHIVE_LIMIT",
     "zeros and blanks after the archives in one file": "capture.sources.streams._PADDING_LIMIT",
