@@ -41,7 +41,7 @@ class StorageNetwork(Struct, frozen=True):
     interfaces: Annotated[tuple[NetworkInterface, ...], Meta(max_length=MOST)]
 
 
-class Links(Struct, frozen=True, omit_defaults=True):
+class Links(Struct, frozen=True, rename="kebab", omit_defaults=True):
     """How a node reaches its arrays. A port or portal of which that is unknown is left out.
 
     `speeds_mbit`: by the name of a NIC, or the WWPN of an HBA port. `direct`: the addresses of the portals that it
