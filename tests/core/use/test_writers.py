@@ -15,13 +15,16 @@ from pathfleet.core.wire.wire import VALUE_LIMIT
 from pathfleet.errors import Malformed
 
 
-def mounted(since, until, wwid="36001"):
-    return LunContents(1, until, (LunObject(LUN, "data", (wwid,), file_system="ext4", since=since),))
+def mounted(since, until, wwid="36001", rivals=()):
+    return LunContents(1, until, (LunObject(LUN, "data", (wwid,), file_system="ext4", since=since, rivals=rivals),))
 
 
 @pytest.mark.parametrize(
     ("first", "second", "is_proven"),
     [
+        (mounted(100, 0, rivals=(50,)), mounted(50, 0, rivals=(100,)), True),
+        (mounted(900, 0), mounted(50, 0, rivals=(900,)), False),  # the first node was killed, whatever its clock
+        (mounted(100, 0, rivals=(40,)), mounted(50, 0, rivals=(100,)), False),  # it has seen an earlier claim
         (mounted(100, 510), mounted(500, 500), True),
         (mounted(100, 100), mounted(500, 900), False),  # the first node was killed
         (mounted(100, 501), mounted(500, 900), False),  # and its clock was a little ahead

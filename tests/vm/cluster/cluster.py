@@ -196,6 +196,7 @@ def restore(node: Node) -> None:
 def configure(node: Node) -> None:
     """Add the settings and the programs of the tests."""
     guest = node.guest
+    guest.run(f"date --set @{time.time():.0f}")  # a slow start loses time, and certificates are valid only from now
     installation.install_programs(guest, *(HERE / "guest").glob("*.py"))
     guest.run("mkdir -p /etc/systemd/system/etcd.service.d")
     guest.put(PATIENCE.encode(), "/etc/systemd/system/etcd.service.d/patience.conf")

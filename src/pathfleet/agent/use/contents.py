@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report import lun_contents
-from pathfleet.core.report.lun_contents import LunContents, LunObject
-from pathfleet.core.use.writers import MARGIN_SECONDS, current_contents, latest_rival
+from pathfleet.core.report.lun_contents import Identity, LunContents, LunObject
+from pathfleet.core.use.writers import current_contents, rivals_of
 from pathfleet.core.wire import wire
 from pathfleet.store import Store
 
@@ -26,19 +26,30 @@ class ContentsPublisher:
     def __init__(self, node: str, columns: Callable[[], Iterable[Column] | None]) -> None:
         self._node = node
         self._columns = columns
-        self._reading: tuple[LunObject, ...] = ()
         self._contents = LunContents()
         self._value = b""
+        #: The rivals and the time, as they were before the current reading. Only one of the two is used.
+        self._rivals: Mapping[Identity, tuple[int, ...]] = {}
+        self._time = 0
         self._has_claims = asyncio.Event()
 
+    def begin_reading(self) -> None:
+        """Note what the next reading confirms. A node that cannot know its rivals repeats its claims now and then."""
+        self._rivals = self._current_rivals()
+        now = int(time.time())
+        if self._columns() is not None or not self._contents.claims:
+            self._time = 0
+        elif abs(now - self._time) >= wire.REFRESH:
+            self._time = now
+
     async def publish(
-        self, store: Store, stored: Mapping[str, bytes], start: int, objects: tuple[LunObject, ...], began: float
+        self, store: Store, stored: Mapping[str, bytes], start: int, objects: tuple[LunObject, ...]
     ) -> None:
-        """Write the objects of a reading that `began` then, unless the store needs no news. Raises PathfleetError."""
-        if objects != self._reading or start != self._contents.start or self._needs_confirmation(began):
-            self._reading = objects
-            self._contents = LunContents(start, int(began), tuple(map(self._dated, objects)))
-            self._value = lun_contents.encode(self._contents)
+        """Write the objects of a reading, unless the store needs no news. Raises PathfleetError."""
+        contents = LunContents(start, self._time, tuple(map(self._as_claimed, objects)))
+        if contents != self._contents:
+            self._contents = contents
+            self._value = lun_contents.encode(contents)
         if self._contents.claims:
             self._has_claims.set()
         else:
@@ -46,29 +57,25 @@ class ContentsPublisher:
         if stored.get(lun_contents.KEY) != self._value:
             await store.put(lun_contents.KEY, self._value)
 
-    def _dated(self, item: LunObject) -> LunObject:
-        """Return a claim with the time since which the node has it."""
+    def _as_claimed(self, item: LunObject) -> LunObject:
+        """Return a claim with the time since which the node has it, and with the rivals that it has outlasted."""
         if not item.is_claim:
             return item
         earlier = self._contents.claims.get(item.identity)
-        is_same = earlier and (earlier.instance, earlier.is_read_only) == (item.instance, item.is_read_only)
-        return replace(item, since=earlier.since if earlier and is_same else math.ceil(time.time()))
+        if earlier is None or (earlier.instance, earlier.is_read_only) != (item.instance, item.is_read_only):
+            return replace(item, since=math.ceil(time.time()))
+        return replace(item, since=earlier.since, rivals=self._rivals.get(item.identity, ()))
 
-    def _needs_confirmation(self, now: float) -> bool:
-        """Return whether a rival has come since the published reading. A node that cannot tell repeats its claims."""
+    def _current_rivals(self) -> Mapping[Identity, tuple[int, ...]]:
         if not self._contents.claims:
-            return False
-        columns = self._columns()
-        if columns is None:
-            return abs(now - self._contents.time) >= wire.REFRESH
-        others = current_contents(column for column in columns if column.node != self._node)
-        rival_since = latest_rival(self._contents, others.values())
-        return rival_since is not None and self._contents.time < rival_since + MARGIN_SECONDS <= now
+            return {}
+        others = current_contents(column for column in self._columns() or () if column.node != self._node)
+        return rivals_of(self._contents, others.values())
 
     async def watch_rivals(self, read_again: Callable[[], None]) -> None:
-        """Call `read_again` whenever another node waits for a confirmation, until cancelled."""
+        """Call `read_again` whenever the rivals change, until cancelled."""
         while True:
             await self._has_claims.wait()
             await asyncio.sleep(_LOOK_SECONDS)
-            if self._needs_confirmation(time.time()):
+            if self._current_rivals() != self._rivals:
                 read_again()

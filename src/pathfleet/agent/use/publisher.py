@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from functools import partial
@@ -48,7 +47,8 @@ async def publish_users(
         if current := snapshot():
             # the kernel keeps the maps and their users while multipathd does not work
             devices = {**devices, **current.kernel_devices, **current.devices} if current.failing else current.devices
-            began = time.time()
+            if contents:
+                contents.begin_reading()
             found = await deadlines.begun(partial(read, devices))
             if complete:
                 found = await complete(found, current)
@@ -56,7 +56,7 @@ async def publish_users(
                 stored = await store.values(store.node or "")
                 await _publish(store, stored, found, unusable_luns(snapshot() or current))
                 if contents and node.KEY in stored:
-                    await contents.publish(store, stored, node.decode(stored[node.KEY]).start, found.contents, began)
+                    await contents.publish(store, stored, node.decode(stored[node.KEY]).start, found.contents)
 
 
 async def read_last_users(snapshot: Snapshot, read: Reader) -> Users:

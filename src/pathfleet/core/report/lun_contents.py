@@ -65,6 +65,8 @@ class LunObject(Struct, frozen=True, rename="kebab", omit_defaults=True):
     number: str = ""
     #: For a claim, when the agent first saw it.
     since: int = 0
+    #: The `since` of the conflicting claims of other nodes that the agent knew before it saw this one again.
+    rivals: tuple[int, ...] = ()
     #: It changes when the file system is mounted anew, and is not published.
     instance: str = ""
 
@@ -80,7 +82,10 @@ class LunObject(Struct, frozen=True, rename="kebab", omit_defaults=True):
 
 
 class LunContents(Struct, frozen=True, dict=True):  # cached_property needs `dict`
-    """The objects of a node, from a reading that began at `time`. `cut`: the number of those without room."""
+    """The objects of a node. `cut`: the number of those without room.
+
+    `time`: when the reading began, if the node cannot know its rivals. Otherwise it is 0.
+    """
 
     start: int = 0
     time: int = 0
@@ -121,6 +126,7 @@ class _Columns(Struct, frozen=True):
     guest: list[_Text]
     number: list[_Text]
     since: list[Time]
+    rivals: list[tuple[Time, ...]]
 
 
 def encode(contents: LunContents, limit: int = wire.VALUE_LIMIT) -> bytes:

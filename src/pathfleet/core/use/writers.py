@@ -1,7 +1,8 @@
 """Find the file systems and pools that are made for one node, and that several nodes have at the same time.
 
 After a failover, the last report of the old node still has its claim. So two reports prove an overlap only if each
-node has seen its own claim again after the other first saw its one. An agent reads again when it finds a rival.
+node has seen its own claim again after the other first saw its one. An agent reads again when it finds a rival,
+and names it. That needs no common clock. Only a node without the view of a large cluster gives the time instead.
 """
 
 from __future__ import annotations
@@ -16,12 +17,12 @@ from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.lun_contents import Identity, LunContents, LunObject
 from pathfleet.core.use.reports import is_current
 
-#: The clocks of two nodes may differ by this much.
-MARGIN_SECONDS: Final = 3
+#: Where times are compared, the clocks of two nodes may differ by this much.
+_MARGIN_SECONDS: Final = 10
 
 
 class Claim(Struct, frozen=True):
-    """An object that a node had from `item.since` until at least `seen_at`."""
+    """An object on a node. `seen_at` is the `time` of its contents."""
 
     node: str
     item: LunObject
@@ -38,7 +39,7 @@ def current_contents(columns: Iterable[Column]) -> dict[str, LunContents]:
 
 
 def _is_confirmed_after(claim: Claim, rival: LunObject) -> bool:
-    return claim.seen_at >= rival.since + MARGIN_SECONDS
+    return rival.since in claim.item.rivals or claim.seen_at >= rival.since + _MARGIN_SECONDS
 
 
 def _conflict(one: LunObject, other: LunObject) -> bool:
@@ -63,12 +64,12 @@ def conflicts(contents: Mapping[str, LunContents]) -> Iterator[list[Claim]]:
             yield sorted(proven, key=lambda claim: claim.item.since)
 
 
-def latest_rival(own: LunContents, others: Iterable[LunContents]) -> int | None:
-    """Return the last time at which another node began a claim that conflicts with one of `own`, None without any."""
-    starts = []
+def rivals_of(own: LunContents, others: Iterable[LunContents]) -> dict[Identity, tuple[int, ...]]:
+    """Return for each claim of a node when the conflicting claims of other nodes began, by their own clocks."""
+    starts = defaultdict[Identity, set[int]](set)
     for other in others:
         for identity in own.claims.keys() & other.claims.keys():
             rival = other.claims[identity]
             if _conflict(own.claims[identity], rival):
-                starts.append(rival.since)
-    return max(starts, default=None)
+                starts[identity].add(rival.since)
+    return {identity: tuple(sorted(times)) for identity, times in starts.items()}
