@@ -435,7 +435,8 @@ KINDS: Final = (
         "reason",
         "the kernel cannot attach the hardware handler of a map",
         "Compare `hardware_handler` in `multipath -t` with the host mode on the array, such as ALUA or RDAC, and "
-        "check that the kernel has its module, such as scsi_dh_alua. Then run `multipathd reconfigure`.",
+        "check that the kernel has its module, such as scsi_dh_alua. "
+        "When all maps have a path, run `multipathd reconfigure`.",
         kernel=(r"device-mapper: table: \d+:\d+: multipath: error attaching hardware handler",),
         action="compare the hardware handler with the array's host mode",
     ),
