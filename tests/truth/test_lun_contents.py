@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from tests.truth.admin import rehearse, site
-from tests.truth.receivers import add_pager
+from tests.truth.receivers import CHAT, add_pager
 
 
 async def ends(admin, code):
@@ -85,3 +85,34 @@ def test_a_full_pool_is_named_until_it_has_space(receivers):
         await ends(admin, "thin-pool-full")
 
     rehearse(site(hosts=2), work)
+
+
+def subjects_of_ends(receivers, kind):
+    ends = (sent for sent in receivers.accepted[CHAT] if sent.event == "end" and sent.alerts[0].kind == kind)
+    return [sent.title for sent in ends]
+
+
+def test_a_writer_that_falls_silent_is_no_repair(receivers):
+    async def work(admin):
+        await admin.types(f"alerts routes add chat {CHAT}")
+        await admin.breaks("vm1", "mount", "pve2", wait=0)
+        await admin.breaks("vm1", "mount", "pve3", wait=60)
+        await admin.breaks("pve3", "agent", wait=400)
+        assert not subjects_of_ends(receivers, "two-writers")
+        await admin.repairs("vm1", "mount", "pve3", wait=0)
+        await admin.repairs("pve3", "agent", wait=150)
+        (subject,) = subjects_of_ends(receivers, "two-writers")
+        assert "Resolved" in subject
+
+    rehearse(site(), work)
+
+
+def test_a_stale_device_whose_evidence_is_gone_is_not_called_resolved(receivers):
+    async def work(admin):
+        await admin.types(f"alerts routes add chat {CHAT}")
+        await admin.breaks("vm1", "stale", "pve2", wait=200)
+        await admin.breaks("pve1", "agent", wait=400)
+        (subject,) = subjects_of_ends(receivers, "stale-device")
+        assert "Closed" in subject
+
+    rehearse(site(), work)

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import deadline, failed_io_timing, grouping
 from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming, makes_luns_unusable
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item
-from pathfleet.core.alerts.situation import Now, given_up, item_of, unknown_for
+from pathfleet.core.alerts.situation import OF_COMPARISON, Now, given_up, item_of, unknown_for
 from pathfleet.core.alerts.state import CLOSING, Sighting, State, entered, in_state, moved, state_of
 from pathfleet.core.alerts.text import outcome
 from pathfleet.core.doctor.rules import BY_CODE
@@ -143,7 +143,7 @@ def _is_kept_unannounced(name: str, row: Alert, now: Now) -> bool:
 
 def _sighting_of_absent(name: str, row: Alert, now: Now) -> Sighting:
     """Return what it means that the problem of a row is not found."""
-    if _has_only_silent_nodes(row, now):
+    if _is_hidden_by_silence(row, now):
         return Sighting.UNKNOWN
     if _problem_with_same_harm(name, row, now):  # its users still suffer, whatever became of its cause
         return Sighting.UNKNOWN
@@ -156,10 +156,14 @@ def _sighting_of_absent(name: str, row: Alert, now: Now) -> Sighting:
     return Sighting.HARMLESS if _has_lost_its_harm(name, row, now) else Sighting.UNKNOWN
 
 
-def _has_only_silent_nodes(row: Alert, now: Now) -> bool:
+def _is_hidden_by_silence(row: Alert, now: Now) -> bool:
+    """Return whether the problem of a row would be out of sight, because nodes do not report."""
     if row.kind in _ENDING_WITH_TIME or not row.nodes:
         return False
-    return unknown_for(row.kind, now).issuperset(row.nodes)
+    silent = unknown_for(row.kind, now)
+    if row.kind in OF_COMPARISON:
+        return not silent.isdisjoint(row.nodes)
+    return silent.issuperset(row.nodes)
 
 
 def _is_given_up(row: Alert, now: Now) -> bool:

@@ -14,14 +14,17 @@ from pathfleet.core.alerts.aftermath import Aftermath
 from pathfleet.core.alerts.conditions import NVME_GONE, Condition, makes_luns_unusable
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Expected, Interruption, Item
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.doctor.findings import SILENCE
+from pathfleet.core.doctor.findings import COMPARED, SILENCE
 from pathfleet.core.doctor.harm import Harm, ProblemImpact
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
+from pathfleet.core.doctor.rules.lun_contents import STALE_DEVICE
 from pathfleet.core.fabric.model.ids import LOGIN, CauseId, Mode, PartId, mode_of
 
 #: The kinds of problems that each node finds by itself.
 LOCAL: Final = frozenset(rule.code for rule in RULES if rule.is_local)
+#: The kinds that a single silent node takes out of sight.
+OF_COMPARISON: Final = frozenset(rule.code for rule in RULES if COMPARED in rule.groups)
 _OF_SILENCE: Final = ("report", *(rule.code for rule in RULES if SILENCE in rule.groups))
 #: The alert about a cause has the kind of the cause. These kinds have one rule.
 _CODES: Final = {"lun": "lun-not-served", "path": "lun-not-served", LOGIN: "not-logged-in"}
@@ -84,6 +87,7 @@ class Ending(Enum):
     REPLACED = auto()
     PARTLY = auto()
     UPGRADED = auto()
+    UNCONTRADICTED = auto()
 
 
 def item_of(name: str, alert: Alert, now: Now) -> Item:
@@ -118,7 +122,7 @@ def _may_end_by_removal(alert: Alert, now: Now) -> bool:
     """Return whether the removal of nodes, and not a repair, may have ended an alert."""
     if not any(map(now.is_removed, alert.nodes)):
         return False
-    if alert.kind in (*_OF_SILENCE, "daemon", "last-report-failed") or alert.kind in LOCAL:
+    if alert.kind in (*_OF_SILENCE, *OF_COMPARISON, "daemon", "last-report-failed") or alert.kind in LOCAL:
         return True
     return all(map(now.is_removed, alert.nodes))  # any other node has seen the repair
 
@@ -153,6 +157,8 @@ def ending_of(alert: Alert, now: Now) -> Ending:
         return Ending.NOT_REPEATED
     if alert.kind == POOL_NEARLY_FULL:
         return Ending.NO_NOTICE
+    if alert.kind == STALE_DEVICE:
+        return Ending.UNCONTRADICTED
     if alert.is_inherited:
         return Ending.UPGRADED
     if _may_end_by_removal(alert, now):

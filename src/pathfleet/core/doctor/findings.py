@@ -60,6 +60,7 @@ PARTS = "parts"  # its evidence lists disks or portals, and an acceptance covers
 ITEMS = "items"  # its evidence lists settings, and an acceptance covers no further one
 USERS = "users"  # its detail names the users of its LUNs
 ON_DEMAND = "on-demand"  # a plug-in that detaches LUNs can be the reason
+COMPARED = "compared"  # only the reports of all its nodes together show it
 AGENT = "agent"  # it is about the agent, so an audit leaves it out for a host whose capture has a trouble
 #: The key of a match whose LUNs are being retired. Its remedy is the same in every cluster.
 RETIRING: Final = "retiring"

@@ -59,6 +59,10 @@ _ENDINGS: Final = {
         "Closed: ",
         "{title}.\nThis alert is from before an upgrade. `pathfleet status` shows whether its problem goes on",
     ),
+    Ending.UNCONTRADICTED: (
+        "Closed: ",
+        "{title}.\nNo other node shows this now. Unless you have removed the device, it may still be stale",
+    ),
     Ending.NO_NOTICE: (
         failed_io_timing.PREFIX,
         "{title}.\nUnless you have added space, the pool is still nearly full",

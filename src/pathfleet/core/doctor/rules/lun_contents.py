@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from pathfleet.core.doctor.findings import Examined, Match, rule
+from pathfleet.core.doctor.findings import COMPARED, Examined, Match, rule
 from pathfleet.core.doctor.rules.captures import apart
 from pathfleet.core.logs.kinds import THIN_POOL_FULL, as_evidence
 from pathfleet.core.report.lun_contents import THIN_POOL, ZFS_POOL, LunObject
@@ -20,6 +20,7 @@ from pathfleet.core.use.contents import described, full_pools
 from pathfleet.core.use.stale_devices import Device, Stale, leftovers
 from pathfleet.core.use.writers import Claim, conflicts, current_contents
 
+STALE_DEVICE: Final = "stale-device"
 #: A command names no more devices. The problem then lasts, with the next ones.
 _MOST_IN_COMMAND: Final = 8
 #: dmeventd can extend a pool within this time, and writes wait twice as long before they fail.
@@ -31,9 +32,9 @@ _CHECK_FILE_SYSTEM: Final = (
 )
 _STOP_CONTAINER: Final = "On NODE, stop the container or service that has mounted it."
 _DEACTIVATE_POOL: Final = (
-    "On NODE, stop the guests in the pool, and run `lvchange -an --select 'lv_name=POOL || pool_lv=POOL' GROUP`. Back "
-    "up its volumes from the node that keeps it. Restrict its storage to that node. If the pool belongs to a guest, "
-    "hide the LUN from LVM on all nodes."
+    "On NODE, stop the guests in the pool. Restrict its storage to the node that keeps it, or it is activated again. "
+    "Then run `lvchange -an --select 'lv_name=POOL || pool_lv=POOL' GROUP` on NODE, and back up its volumes from the "
+    "other node. If the pool belongs to a guest, hide the LUN from LVM on all nodes."
 )
 _EXPORT_POOL: Final = (
     "On NODE, stop what uses the pool, and run `zpool export POOL`. Back up its data from the node that keeps it, and "
@@ -48,6 +49,7 @@ _EXPORT_POOL: Final = (
     "On NODE, stop what uses it, and unmount, deactivate or export it. Then check its data on one node.",
     action="stop using it on NODE",
     delay=0,
+    groups=(COMPARED,),
     error_if="data-at-risk",
 )
 def two_writers(examined: Examined) -> Iterator[Match]:
@@ -63,6 +65,7 @@ def two_writers(examined: Examined) -> Iterator[Match]:
     "XFS replay their journal even for such a mount.",
     "Unmount it on NODE. To read it there, mount a snapshot.",
     action="unmount it on NODE",
+    groups=(COMPARED,),
 )
 def mounted_beside_writer(examined: Examined) -> Iterator[Match]:
     for claims in conflicts(current_contents(examined.columns.values())):
@@ -144,7 +147,7 @@ def _steps_to_leave(item: LunObject) -> Iterator[Step]:
 
 
 @rule(
-    "stale-device",
+    STALE_DEVICE,
     "warning",
     "The node keeps the device of a volume that was deleted or replaced on another node. A migration or a new disk "
     "with that name fails there, and the device can point at the data of another guest.",
