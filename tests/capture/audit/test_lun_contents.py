@@ -49,6 +49,18 @@ LOCAL_POOL = volume(6, "pve-data-tpool", "p", "-tpool", below=9)
 RUNNING = volume(5, DISK, "a") | linear(DISK, 2048, True)
 READER = mounted(1, modes=("ro", "ro"))
 IN_CONTAINER = volume(5, DISK, "a") | {"sys/fs/ext4/dm-5/x": "", "proc/fs/ext4/dm-5/options": "rw\nbsddf"}
+SNAPSHOT = volume(6, "san-snap", "a") | volume(5, DISK, "b") | {"info": "5:1\n6:1"}
+
+
+def opened_disk(letter):
+    """Return the disk of a guest, whose first partition an admin has mapped and mounted."""
+    uuid = f"part1-LVM-{'G' * 32}{letter * 32}"
+    return volume(5, f"san-{letter}", letter) | device(6, f"san-{letter}1", uuid, below=5) | mounted(6)
+
+
+INNER_GROUP = opened_disk("b") | volume(7, "guest-root", "c", below=6)
+INNER_GROUP["table"] = "san-b: 0 8192 linear 252:1 90000\nsan-b1: 0 6000 linear 252:5 2048\n"
+INNER_GROUP["table"] += "guest-root: 0 2048 linear 252:6 2048"
 #: The files of two hosts, and what is found.
 CASES = {
     "ext4": (mounted(1), mounted(1), "two-writers"),
@@ -70,6 +82,10 @@ CASES = {
     "a reader": (READER, mounted(1), "mounted-beside-writer"),
     "made again": (RUNNING, volume(5, DISK, "b") | linear(DISK, 90000, False), "stale-device"),
     "the same sectors": (RUNNING, volume(5, "san-old", "b") | linear("san-old", 10239, False), "stale-device"),
+    "a snapshot took its name": (SNAPSHOT, volume(5, DISK, "a") | {"info": "5:0"}, "stale-device"),
+    "a group inside a volume": (RUNNING, INNER_GROUP, None),
+    "partitions of two volumes": (opened_disk("a"), opened_disk("b"), None),
+    "one partition of a volume": (opened_disk("a"), opened_disk("a"), "two-writers"),
     "active without its guest": (RUNNING, RUNNING | {"info": "5:0"}, "volume-active-elsewhere"),
     "neighbors": (RUNNING, volume(5, "san-next", "b") | linear("san-next", 10240, False), None),
     "renamed": (RUNNING, volume(5, "san-snap", "a") | linear("san-snap", 2048, False), None),
@@ -97,7 +113,7 @@ def test_the_script_on_two_hosts(tmp_path, case):
     assert found_in(audit).keys() & CODES == ({code} if code else set())
     assert not any(name in hidden for name in ("san-", "tank", "/srv", "aaaaaa"))
     if code in ("stale-device", "volume-active-elsewhere"):
-        assert found_in(audit)[code].nodes == ("b",)
+        assert [problem.nodes for problem in (*audit.problems, *audit.advice) if problem.code == code] == [("b",)]
     if code == "mounted-beside-writer":
         assert found_in(audit)[code].remedy == "On a, stop what uses it, and run `umount --all-targets /srv`."
 

@@ -233,3 +233,12 @@ async def test_a_path_that_accepts_writes_must_still_identify_its_lun(host, answ
     host.array.answers = {"sdb": answer}
     with pytest.raises(Refused, match="no longer identifies") if is_refused else nullcontext():
         assert await host.maps.resize_disk(WWID) == Sizes(0, 0)
+
+
+@simulated
+async def test_a_volume_that_vanishes_does_not_hide_the_tables_of_others(host):
+    table = "san-a: 0 8 linear 252:0 2048\n"
+    host.tools.ends["dmsetup"] = [Ended(1, table, "No such device or address"), Ended(1, "", "Permission denied")]
+    assert await host.maps.linear_tables() == table
+    with pytest.raises(CannotTell):
+        await host.maps.linear_tables()

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import permutations
 from typing import Final
@@ -59,19 +59,34 @@ def _leftovers(contents: tuple[tuple[str, LunContents], ...]) -> Leftovers:
         devices += [Device(node, item) for item in own.objects if item.kind == VOLUME and item.uuid]
     in_use = {device.item.identity: device for device in devices if device.item.is_open}
     stale: dict[tuple[str, str], Stale] = {}
-    for one, other in (*_namesakes(devices), *_overlaps(devices)):
-        is_current = one[0].item.identity in in_use
-        rival = in_use.get(other[0].item.identity)
-        if is_current and rival is None:
-            continue
-        for device in one:
-            stale.setdefault((device.node, device.item.name), Stale(device, rival or other[0]))
+    for one, other in _namesakes(devices):
+        # a snapshot keeps the old volume open under a new name, so only these devices tell who has the name now
+        stale |= _unless_current(one, _opened(one), other, _opened(other))
+    for one, other in _overlaps(devices):
+        own_user = in_use.get(one[0].item.identity)
+        other_user = in_use.get(other[0].item.identity)
+        for place, overlap in _unless_current(one, own_user, other, other_user).items():
+            stale.setdefault(place, overlap)
     idle = []
     for device in devices:
         is_closed_only_here = device.item.is_open is False and device.item.identity in in_use
-        if is_closed_only_here and _OF_PROXMOX_GUEST.search(device.item.name):
+        is_stale = (device.node, device.item.name) in stale
+        if is_closed_only_here and not is_stale and _OF_PROXMOX_GUEST.search(device.item.name):
             idle.append(device)
     return Leftovers(tuple(stale.values()), tuple(idle))
+
+
+def _opened(devices: Iterable[Device]) -> Device | None:
+    return next((device for device in devices if device.item.is_open), None)
+
+
+def _unless_current(
+    devices: Iterable[Device], own_user: Device | None, rivals: Sequence[Device], rival_user: Device | None
+) -> dict[tuple[str, str], Stale]:
+    """Return by node and name the devices of one of two volumes, unless only that one is open somewhere."""
+    if own_user and not rival_user:
+        return {}
+    return {(device.node, device.item.name): Stale(device, rival_user or rivals[0]) for device in devices}
 
 
 #: The devices of two volumes that cannot both be current. Each pair comes in both orders.

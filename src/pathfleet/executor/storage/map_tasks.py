@@ -295,7 +295,7 @@ class MapWork:
     async def linear_tables(self) -> str:
         """Return where volumes and partitions lie. Unlike a status, a table waits for no I/O. Raises CannotTell."""
         tables = await run_tool(self._run, "dmsetup", "table", "--target", "linear", seconds=_LOOK_SECONDS)
-        if tables.code != 0:
+        if tables.code != 0 and not tables.out:  # if a device vanishes meanwhile, it fails but prints all others
             raise CannotTell(f"cannot read the tables of volumes; dmsetup printed {tables.said}")
         return tables.out
 

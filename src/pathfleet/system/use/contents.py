@@ -27,7 +27,7 @@ log = logging.getLogger(__name__)
 _RETRY_SECONDS: Final = 600.0
 #: LVM joins the UUIDs of group and volume, and adds a suffix for an inner device (its `build_dm_uuid`).
 _OF_LVM: Final = re.compile(r"LVM-.{32}(?P<volume>.{32})(?:-(?P<suffix>\w+))?")
-_OF_PARTITION: Final = re.compile(r"part([0-9]+)-")
+_OF_PARTITION: Final = re.compile(r"part(?P<number>[0-9]+)-(?P<parent>.*)")
 #: The rest is the name, which each node chooses.
 _OF_LUKS: Final = re.compile(r"CRYPT-LUKS[12]-([0-9a-f]{32})")
 _LINEAR: Final = re.compile(r"^(.+): [0-9]+ ([0-9]{1,19}) linear ([0-9]+:[0-9]+) ([0-9]{1,19}) *$", re.MULTILINE)
@@ -82,7 +82,10 @@ def _kind_and_uuid(device: Placed) -> tuple[str, str]:
     if layer.is_partition:
         return lun_contents.PARTITION, layer.name.rpartition("p")[2]
     if partition := _OF_PARTITION.match(layer.uuid or ""):
-        return lun_contents.PARTITION, partition[1]
+        # each volume on a LUN can have a first partition
+        parent = _OF_LVM.fullmatch(partition["parent"])
+        volume_uuid = parent["volume"][:UUID_LENGTH] if parent else ""
+        return lun_contents.PARTITION, volume_uuid + partition["number"]
     if volume := _OF_LVM.fullmatch(layer.uuid or ""):
         is_pool = volume["suffix"] in ("tpool", "pool")
         return lun_contents.THIN_POOL if is_pool else lun_contents.VOLUME, volume["volume"][:UUID_LENGTH]
@@ -106,18 +109,19 @@ def _with_one_device_per_pool(sysfs: Sysfs, objects: Mapping[str, LunObject]) ->
             yield replace(item, is_open=any(objects[holder].is_open for holder in holders if holder in objects))
 
 
-def _ranges(devices: Iterable[Placed], tables: str) -> Mapping[str, list[Range]]:
+def _ranges(devices: Sequence[Placed], tables: str) -> Mapping[str, list[Range]]:
     """Return by name the ranges of the devices that lie directly on a LUN, or on a partition of a map."""
     segments = defaultdict[str, list[tuple[str, int, int]]](list)
     for name, sectors, number, start in _LINEAR.findall(tables):
         segments[name].append((number, int(start), int(sectors)))
-    offsets = {}
+    wwids = {device.number: device.luns[0] for device in devices if device.is_lun}
+    offsets = {number: (wwid, 0) for number, wwid in wwids.items()}
     for device in devices:
         own = segments.get(device.layer.mapped or "")
-        if device.is_lun:
-            offsets[device.number] = device.luns[0], 0
-        elif own and _OF_PARTITION.match(device.layer.uuid or ""):
-            offsets[device.number] = device.luns[0], own[0][1]
+        if own and _OF_PARTITION.match(device.layer.uuid or ""):
+            below, start, _ = own[0]
+            if below in wwids:
+                offsets[device.number] = wwids[below], start
     ranges = defaultdict[str, list[Range]](list)
     for name, own in segments.items():
         for number, start, sectors in own:
