@@ -83,7 +83,7 @@ def never_queues(examined: Examined) -> Iterator[Match]:
     "A line in the section `defaults` of a local file has no effect on any map, because the built-in entry of the "
     "array outranks it.",
     "If the built-in value suits you, remove the line on NODE. Otherwise run `pathfleet config set --overrides "
-    "KEYWORD=VALUE`, because the section `overrides` outranks built-in entries.",
+    "KEYWORD=VALUE`, because the section `overrides` outranks built-in entries. It also applies to boot LUNs.",
     title="A setting in `defaults` has no effect on {nodes}",
     action="move it to `overrides`, or remove it",
     groups=(ITEMS,),
@@ -91,7 +91,7 @@ def never_queues(examined: Examined) -> Iterator[Match]:
     is_local=True,
     needs=("maps", "files", "effective"),
     without_agent="If the built-in value suits you, remove the line on NODE. Otherwise move it to the section "
-    "`overrides`, which outranks built-in entries, and run `multipathd reconfigure`.",
+    "`overrides`, which outranks built-in entries, and run `multipathd reconfigure`. It also applies to boot LUNs.",
 )
 def default_outranked(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
