@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from pathfleet.cli.load import sentence
+from pathfleet.cli.load import tables
 from pathfleet.cli.terminal import render
 from pathfleet.core.doctor.impacts import impacts, queue_of
 from pathfleet.core.load.document import LoadDiagnosis
@@ -49,7 +49,7 @@ def _terminal(monkeypatch):
 @pytest.mark.usefixtures("_terminal")
 def test_a_guest_with_stalled_samples_is_not_told_that_its_io_continues(monkeypatch):
     stalled = LoadDiagnosis("stalled", "pve1", text="Its I/O is stalled.")
-    monkeypatch.setattr(sentence, "diagnoses_of", lambda *_: [stalled])
+    monkeypatch.setattr(tables, "diagnoses_of", lambda *_: [stalled])
 
     async def work(typist):
         await typist.breaks("switch-a")

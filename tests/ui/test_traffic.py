@@ -37,7 +37,9 @@ async def test_a_slow_port_shows_everywhere(page, tmp_path, monkeypatch):
         assert re.match(rf"{port_name(port)} .* slow ", top.out.splitlines()[1])
         paths = (await command("top", "pve2", "--paths")).out.splitlines()[1:]
         assert [line.split()[0] for line in paths] == ["pve2"] * 12
-        assert re.search(r"data +pve1 and pve2 +pauses 5 s +fails after 36 s", (await command("top", "--stalls")).out)
+        assert re.search(
+            r"data, vm2 +pve1 and pve2 +pauses 5 s +fails after 36 s", (await command("top", "--stalls")).out
+        )
         assert "pauses for up to about 5 s" in (await command("impact", port)).out
         assert "part-slow" in (await command("doctor")).out
         assert "nosuch" in (await command("top", "nosuch")).err
