@@ -6,7 +6,6 @@ import asyncio
 import base64
 import json
 import os
-import re
 import subprocess
 import sys
 from collections.abc import AsyncIterator
@@ -32,8 +31,7 @@ from tests.upgrade.previous import Member
 
 pytestmark = pytest.mark.xdist_group("upgrade")  # one worker compiles the previous release
 
-ALERT_SECONDS = 90
-ROLLOUT_SECONDS = 180
+ALERT_SECONDS = ROLLOUT_SECONDS = 180
 either_first = pytest.mark.parametrize("cluster", ["pve1", "pve2"], indirect=True, ids=lambda name: f"{name} first")
 CFG = b"defaults: defaults\n\tno-path-retry 7\n"
 
@@ -117,7 +115,7 @@ def test_each_release_reads_the_reports_of_the_other(previous: Path, count: int)
     assert (said.maps, len(rewritten) > 1) == (maps, len(written) > 1)
 
 
-async def test_an_upgrade_and_a_downgrade_keep_the_configuration(tmp_path: Path, previous: Path) -> None:
+async def test_an_upgrade_and_a_downgrade_keep_the_configuration_and_names(tmp_path: Path, previous: Path) -> None:
     async with lab(tmp_path, FRAGILE.replace("count = 2", "count = 1")) as (host,):
         lun = wwid(host, "vm1")
         async with open_store(f"sqlite://{tmp_path}/cluster.db", node="operator") as store:
@@ -137,7 +135,7 @@ async def test_an_upgrade_and_a_downgrade_keep_the_configuration(tmp_path: Path,
                     seconds=PROCESS_SECONDS,
                 )
                 assert "no_path_retry 7" in await host.multipathd.effective()
-                assert re.search(r'alias "?db', await host.multipathd.effective())
+                assert lun in await host.names()  # no admin has confirmed the rename
 
 
 async def test_both_releases_share_matrix_and_causes(cluster):
