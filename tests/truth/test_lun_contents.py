@@ -25,6 +25,7 @@ def test_two_writers_page_within_45_seconds(fault, head_start, receivers):
         (problem,) = await admin.problems("two-writers")
         assert (problem["severity"], problem["nodes"]) == ("error", ["pve2", "pve3"])
         assert not head_start or problem["remedy"].startswith("On pve3, ")
+        assert problem["title"] in (await admin.types("doctor", code=None)).out
         page = (await admin.types("status vm1", code=None)).out
         assert "has two writers" in page
         assert "on pve2 and pve3" in page.partition("ON THE LUN")[2]

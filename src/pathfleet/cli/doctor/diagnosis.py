@@ -91,10 +91,8 @@ def _of_code(rows: list[_Row]) -> Iterator[Line]:
     yield [*_title("advice", first.code), *counts] if first.advice else _title(first.severity, first.code)
     last_findings = {problem.id: finding for finding, problem in rows[:_SUBJECTS] if problem}
     for finding, problem in rows[:_SUBJECTS]:
-        kind = "LUN" if finding.kind == "lun" else finding.kind
-        subject = "" if finding.subject == finding.kind else f" {finding.subject}"
-        subject += f" ({name})" if (name := finding.label or finding.name or finding.alias) else ""
-        yield [(f"  {problem.short_id if problem else '-':3}  ", "bold"), (f"{kind}{subject}: {finding.seen}", "")]
+        text = f"{_subject(finding, problem)}: {finding.seen}"
+        yield [(f"  {problem.short_id if problem else '-':3}  ", "bold"), (text, "")]
         if problem and finding is last_findings[problem.id]:
             yield from ([("  log      ", "dim"), (event_text(event), "")] for event in problem.events)
         if problem and problem.note:
@@ -105,6 +103,17 @@ def _of_code(rows: list[_Row]) -> Iterator[Line]:
     rule = BY_CODE.get(first.code)
     if rule and rule.milder and not first.advice and (shown := rule.shown(first.severity)) != first.severity:
         yield [("  note     ", "dim"), (f"In `status`, this is only a {_NOUNS[shown]}, because {rule.milder}.", "")]
+
+
+def _subject(finding: Finding, problem: Problem | None) -> str:
+    """Return what a finding is about. Only its title names an object on a LUN."""
+    if problem and problem.luns and finding.kind == "cluster" and finding.subject != "cluster":
+        return problem.title
+    text: str = "LUN" if finding.kind == "lun" else finding.kind
+    if finding.subject != finding.kind:
+        text += f" {finding.subject}"
+    name = finding.label or finding.name or finding.alias
+    return f"{text} ({name})" if name else text
 
 
 def _remedies(rows: list[_Row]) -> list[str]:
