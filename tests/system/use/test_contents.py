@@ -2,6 +2,8 @@
 
 import shutil
 
+import pytest
+
 from pathfleet.core.report.lun_contents import Range
 from pathfleet.core.storage.tasks import LinearTables
 from pathfleet.system.use.users import LunUsers
@@ -25,3 +27,20 @@ def test_volumes_partitions_and_mounts_are_read_and_tables_only_after_a_uevent(t
     assert (closed.is_open, closed.ranges) == (None, volume.ranges)
     (tmp_path / "sys/kernel/uevent_seqnum").write_text("2")
     assert not reader.read(LUNS).contents[0].ranges
+
+
+@pytest.mark.parametrize(
+    ("bus", "vendor", "model", "is_local"),
+    [
+        ("usb1", "DELL", "IDSDM", True),
+        ("pci0", "QEMU    ", "QEMU HARDDISK   ", True),
+        ("session1", "QEMU    ", "QEMU HARDDISK   ", False),
+        ("pci0", "ACME", "Box", False),
+    ],
+)
+def test_a_local_disk_in_a_map_has_no_contents(tmp_path, bus, vendor, model, is_local):
+    disk = f"devices/{bus}/0:0:0:0/block/sda"
+    files = {f"sys/{disk}/device/vendor": vendor, f"sys/{disk}/device/model": model, "sys/block/dm-0/slaves/sda": ""}
+    reader = host(tmp_path, ("/bin/true",), FILES | files)
+    (tmp_path / "sys/block/sda").symlink_to(f"../{disk}")
+    assert any(MAP in item.luns for item in reader.read(LUNS).contents) != is_local

@@ -16,7 +16,7 @@ from pathfleet.capture.sysfs.tree import Tree
 from pathfleet.core.maps.maps import Map
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.storage.stack import READ_ONLY, MountEntry, Mounts
-from pathfleet.system.use.contents import Placed, read_objects
+from pathfleet.system.use.contents import Placed, is_local_map, read_objects
 
 _MOUNT: Final = re.compile(r"(?P<source>/dev/\S+) on (?P<place>/.*) type (?P<type>\S+) \((?P<mode>r[ow])\b.*")
 _FINDMNT: Final = re.compile(r"[^/]*(?P<place>/.*?) (?P<source>/dev/[^\s\[]+)\S* (?P<type>\S+) (?P<mode>r[ow])\b.*")
@@ -46,9 +46,15 @@ def with_listed_contents(capture: Capture, outputs: Mapping[str, Sequence[Output
     return replace(capture, contents=tuple(read_objects(tree, list(_devices(named.luns, tree, {})), entries, "")))
 
 
+def _is_local(lun: Map, sysfs: Sysfs) -> bool:
+    paths = [path.dev for group in lun.path_groups for path in group.paths]
+    return is_local_map(sysfs, paths, (lun.vendor, lun.product))
+
+
 def _devices(luns: Sequence[Map], sysfs: Sysfs, counts: Mapping[str, int]) -> Iterator[Placed]:
     whole = {lun.sysfs for lun in luns}
-    for layer, wwids in luns_by_layer(luns, sysfs).items():
+    shared = [lun for lun in luns if not _is_local(lun, sysfs)]
+    for layer, wwids in luns_by_layer(shared, sysfs).items():
         is_open = counts[layer.name] > 0 if layer.name in counts else None
         number = sysfs.text(f"{layer.directory}/dev") or ""
         yield Placed(layer, number, tuple(sorted(wwids)), layer.name in whole, is_open)

@@ -12,6 +12,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.maps.local import is_local
 from pathfleet.core.report import lun_contents
 from pathfleet.core.report.lun_contents import UUID_LENGTH, LunObject, Range
 from pathfleet.core.storage.tasks import LinearTables, ReadLinearTables
@@ -42,6 +43,18 @@ class Placed(Struct, frozen=True, gc=False):
     is_lun: bool
     is_open: bool | None = None
     guest: str = ""
+
+
+def is_local_map(sysfs: Sysfs, paths: Sequence[str], model: Sequence[str | None] = ()) -> bool:
+    """Return whether the only path of a map is a local disk. Without `model`, sysfs tells its vendor and product.
+
+    Such a disk can have one WWID on many nodes, as in cloned virtual machines, so its contents are not compared.
+    """
+    if len(paths) != 1:
+        return False
+    transport, _ = sysfs.parent_of(paths[0]) or (None, "")
+    vendor, product = model or [sysfs.text(f"block/{paths[0]}/device/{name}") for name in ("vendor", "model")]
+    return is_local(transport, vendor, product)
 
 
 def read_objects(

@@ -50,7 +50,7 @@ from pathfleet.system.storage.stack import (
 )
 from pathfleet.system.storage.zfs import Pools
 from pathfleet.system.use import openers
-from pathfleet.system.use.contents import ContentsReader, Placed
+from pathfleet.system.use.contents import ContentsReader, Placed, is_local_map
 from pathfleet.system.use.guests import Guest, guests, used_devices
 from pathfleet.system.use.mount_changes import superblock
 from pathfleet.system.use.openers import DiskNames
@@ -204,9 +204,11 @@ class LunUsers:
         in_use = (UsedDevice(name, devices[name].volume, users) for name, users in self._on_devices)
         self._guest_disks = guest_disks(in_use, luns.values())
         whole = set(luns.values())
+        local = {wwid for wwid, name in luns.items() if is_local_map(self._sysfs, self._sysfs.map_slaves(name) or ())}
         self._placed = [
             _placed(devices[name], users, is_lun=name in whole, knows_openers=knows_openers)
             for name, users in by_device_name.items()
+            if not devices[name].luns <= local
         ]
         self._candidates = [_candidate(name, devices[name], users) for name, users in by_device_name.items()]
         self._found = self._with_last(found, lost, of_guests) if lost else found
