@@ -4,9 +4,10 @@ import pytest
 
 from pathfleet.capture.audit.audit import Audited
 from tests.capture.facts import MAP, found_in, host, kept
-from tests.capture.hosts import captured, wwid
+from tests.capture.hosts import UP, captured, listing, wwid
 
-CODES = {"two-writers", "mounted-beside-writer", "stale-device", "volume-active-elsewhere", "thin-pool-full"}
+CODES = {"two-writers", "mounted-beside-writer", "moved-while-open"}
+CODES |= {"stale-device", "volume-active-elsewhere", "thin-pool-full"}
 DISK = "san-vm--101--disk--0"
 
 
@@ -61,6 +62,10 @@ def opened_disk(letter):
 INNER_GROUP = opened_disk("b") | volume(7, "guest-root", "c", below=6)
 INNER_GROUP["table"] = "san-b: 0 8192 linear 252:1 90000\nsan-b1: 0 6000 linear 252:5 2048\n"
 INNER_GROUP["table"] += "guest-root: 0 2048 linear 252:6 2048"
+#: pvmove puts a device of its own below the volume. A segment that waits for its turn is linear.
+PVMOVE = volume(6, "san-pvmove0", "m") | {"table": "san-pvmove0: 0 8192 linear 252:1 2048"}
+MOVING = PVMOVE | volume(5, DISK, "a", below=6) | {"info": "5:1\n6:1"}
+MOVING["table"] += f"\n{DISK}: 0 8192 linear 252:6 0"
 #: The files of two hosts, and what is found.
 CASES = {
     "ext4": (mounted(1), mounted(1), "two-writers"),
@@ -87,6 +92,8 @@ CASES = {
     "partitions of two volumes": (opened_disk("a"), opened_disk("b"), None),
     "one partition of a volume": (opened_disk("a"), opened_disk("a"), "two-writers"),
     "active without its guest": (RUNNING, RUNNING | {"info": "5:0"}, "volume-active-elsewhere"),
+    "pvmove": (MOVING, RUNNING | {"info": "5:0"}, "volume-active-elsewhere"),
+    "pvmove below a guest of another node": (PVMOVE, RUNNING, "moved-while-open"),
     "neighbors": (RUNNING, volume(5, "san-next", "b") | linear("san-next", 10240, False), None),
     "renamed": (RUNNING, volume(5, "san-snap", "a") | linear("san-snap", 2048, False), None),
     "a live migration": (RUNNING, RUNNING, None),
@@ -135,6 +142,15 @@ def test_pasted_mounts(details, time, severity):
     line = f"/dev/mapper/db on /srv type {details}"
     problem = found_in(Audited(captured(a=pasted(line), b=pasted(line, time))).document()).get("two-writers")
     assert (problem and problem.severity) == severity
+
+
+@pytest.mark.parametrize(
+    ("model", "paths", "is_shared"),
+    [("QEMU,QEMU HARDDISK", 1, False), ("QEMU,QEMU HARDDISK", 2, True), ("ACME,Box", 1, True)],
+)
+def test_local_disks_with_one_wwid_are_not_one_lun(model, paths, is_shared):
+    text = pasted("/dev/mapper/db on / type ext4 (rw)").replace(MAP, listing(*[UP] * paths).replace("ACME,Box", model))
+    assert ("two-writers" in found_in(Audited(captured(a=text, b=text)).document())) == is_shared
 
 
 @pytest.mark.parametrize(("last_mode", "is_full"), [("out-of-data-space (error IO)", True), ("write", False)])

@@ -26,6 +26,7 @@ from pathfleet.core.facts.boot.facts import ip_of, part_of
 from pathfleet.core.maps.maps import known
 from pathfleet.core.maps.nvme import is_namespace
 from pathfleet.core.storage.volumes import volume_of_dm
+from pathfleet.core.use.stale_devices import OF_PVMOVE
 from pathfleet.system.fabric.ports import ip_address, pci_function
 
 #: Reserved for benchmarks (RFC 2544).
@@ -219,10 +220,12 @@ class Anonymizer:
         return name if KERNEL_NAME.fullmatch(name) else self._name("device", name)
 
     def _mapped(self, name: str) -> str:
-        """Replace the parts of a name in device-mapper, and keep what tells a pool or the volume of a guest."""
+        """Replace the parts of a name in device-mapper, and keep what tells a pool, pvmove or a guest's volume."""
         group, _, volume = volume_of_dm(name.removesuffix("-tpool")).partition("/")
         if not volume:
             return self._device(name)
+        if OF_PVMOVE.fullmatch(volume):
+            return f"{self._name('group', group)}-{volume}"
         owner = "vm--100--" if volume.startswith("vm-") else ""
         suffix = "-tpool" if name.endswith("-tpool") else ""
         return f"{self._name('group', group)}-{owner}{self._name('volume', volume)}{suffix}"

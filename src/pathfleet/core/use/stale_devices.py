@@ -16,9 +16,12 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.core.report.lun_contents import VOLUME, LunContents, LunObject, Range
+from pathfleet.core.storage.volumes import volume_of_dm
 
 #: Proxmox VE activates such a volume wherever its guest starts. Other platforms may need it active on all nodes.
 _OF_PROXMOX_GUEST: Final = re.compile(r"[^-]-vm--[0-9]+--")
+#: While pvmove runs, such a volume on its node has the sectors of those that it moves. LVM reserves the name.
+OF_PVMOVE: Final = re.compile(r"pvmove[0-9]+(_mimage_[0-9]+)?")
 
 
 class Device(Struct, frozen=True):
@@ -41,10 +44,14 @@ class Stale(Struct, frozen=True):
 
 
 class Leftovers(Struct, frozen=True):
-    """The `stale` devices, and those that are `idle` while their guest runs on another node."""
+    """The `stale` devices, and those that are `idle` while their guest runs on another node.
+
+    `moved` has the open devices whose sectors pvmove is moving on another node. Their rival is its device.
+    """
 
     stale: tuple[Stale, ...]
     idle: tuple[Device, ...]
+    moved: tuple[Stale, ...]
 
 
 def leftovers(contents: Mapping[str, LunContents]) -> Leftovers:
@@ -62,7 +69,13 @@ def _leftovers(contents: tuple[tuple[str, LunContents], ...]) -> Leftovers:
     for one, other in _namesakes(devices):
         # a snapshot keeps the old volume open under a new name, so only these devices tell who has the name now
         stale |= _unless_current(one, _opened(one), other, _opened(other))
+    moved: dict[Device, Stale] = {}
     for one, other in _overlaps(devices):
+        if _is_of_pvmove(other):
+            mover = other[0]
+            moved |= {each: Stale(each, mover) for each in one if each.item.is_open and each.node != mover.node}
+        if _is_of_pvmove(one) or _is_of_pvmove(other):
+            continue
         own_user = in_use.get(one[0].item.identity)
         other_user = in_use.get(other[0].item.identity)
         for place, overlap in _unless_current(one, own_user, other, other_user).items():
@@ -73,7 +86,12 @@ def _leftovers(contents: tuple[tuple[str, LunContents], ...]) -> Leftovers:
         is_stale = (device.node, device.item.name) in stale
         if is_closed_only_here and not is_stale and _OF_PROXMOX_GUEST.search(device.item.name):
             idle.append(device)
-    return Leftovers(tuple(stale.values()), tuple(idle))
+    return Leftovers(tuple(stale.values()), tuple(idle), tuple(moved.values()))
+
+
+def _is_of_pvmove(devices: Sequence[Device]) -> bool:
+    _, _, volume = volume_of_dm(devices[0].item.name).partition("/")
+    return bool(OF_PVMOVE.fullmatch(volume))
 
 
 def _opened(devices: Iterable[Device]) -> Device | None:

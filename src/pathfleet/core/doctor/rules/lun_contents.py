@@ -25,6 +25,8 @@ STALE_DEVICE: Final = "stale-device"
 _MOST_IN_COMMAND: Final = 8
 #: dmeventd can extend a pool within this time, and writes wait twice as long before they fail.
 _EXTENSION_SECONDS: Final = 30
+#: Within this time, a node reports that a guest has left it.
+_DEPARTURE_SECONDS: Final = 45
 
 _CHECK_FILE_SYSTEM: Final = (
     "Then unmount it on the other nodes too, check it with its repair tool, and mount it on one node only. To share "
@@ -192,6 +194,35 @@ def _steps_to_remove(items: Sequence[LunObject], *, is_certain: bool) -> Iterato
     yield step("On NODE, run")
     yield verbatim(f"`dmsetup remove {shlex.join(names or ['VOLUME'])}`.")
     yield step("That changes nothing on the LUN, and refuses a device that is open.")
+
+
+@rule(
+    "moved-while-open",
+    "error",
+    "pvmove on one node is moving a volume that another node has open. That node goes on writing to the old place, so "
+    "its writes are lost.",
+    "On NODE, run `pvmove --abort`. A part may have moved already, so back up the volume on the node that has it open "
+    "before you stop or migrate its guest. Move a volume only on that node, with `pvmove --name VOLUME`.",
+    action="abort pvmove on NODE",
+    delay=_DEPARTURE_SECONDS,
+    groups=(COMPARED,),
+    error_if="data-at-risk",
+)
+def moved_while_open(examined: Examined) -> Iterator[Match]:
+    devices_by_mover = defaultdict[str, list[Device]](list)
+    for moved in leftovers(current_contents(examined.columns.values())).moved:
+        devices_by_mover[moved.rival.node].append(moved.device)
+    for mover, devices in devices_by_mover.items():
+        users = in_order({device.node for device in devices})
+        yield Match(
+            "node",
+            mover,
+            listed(f"{volume_of_dm(device.item.name)} is open on {device.node}" for device in devices),
+            tuple(in_order({mover, *users})),
+            {"NODE": mover},
+            title=f"pvmove on {mover} is moving data that is in use on {listed(users)}",
+            luns=tuple(sorted({wwid for device in devices for wwid in device.item.luns})),
+        )
 
 
 @rule(
