@@ -45,6 +45,19 @@ def row(page: Page, text: str) -> Locator:
     return page.get_by_role("table", name="Incidents").get_by_role("row").filter(has_text=text)
 
 
+async def test_a_problem_that_is_only_out_of_sight_has_not_ended(morning, page):
+    async def out_of_sight(route):
+        reply = await (await route.fetch()).json()
+        for outage in reply["data"]["outages"]:
+            outage["unresolved"] = "unseen"
+        await route.fulfill(json=reply)
+
+    await page.route(re.compile("history/outages"), out_of_sight)
+    await signed_in(page, morning)
+    lately = page.get_by_role("region", name="Last 7 days").get_by_role("link", name="hba1 of pve3")
+    await expect(lately).to_contain_text("End unknown:")
+
+
 async def test_the_morning_shows_what_broke_before_midnight_its_guests_and_who_was_told(morning, page):
     await signed_in(page, morning)
     lately = page.get_by_role("region", name="Last 7 days").get_by_role("link", name="hba1 of pve3")

@@ -41,6 +41,11 @@
     return all.filter((lane) => kept.includes(lane));
   });
 
+  function outcome(fault: Outage): string {
+    if (isLoggedFailure(fault)) return texts.overview.quiet;
+    return fault.unresolved === "unseen" ? texts.overview.unseen : texts.overview.ended;
+  }
+
   function address(more: Record<string, string> = {}): string {
     const { cause, ...others } = of;
     return link(["history"], { range: "7d", ...others, ...(cause && { part: cause }), ...more });
@@ -56,7 +61,7 @@
           <Glyph state={sortOf(worst)} /><span class="hidden">{t.sorts[sortOf(worst)]}</span>
           <span class="dim number">{when(worst.start)}</span>
           <a href={address({ id: worst.id, at: `${worst.start}`, ...(isRecent(worst) && { range: "24h" }) })} title={worst.title}>
-            {isLoggedFailure(worst) ? texts.overview.quiet : texts.overview.ended}
+            {outcome(worst)}
             {worst.title}
           </a>
           <span class="dim number">{all.length > 1 ? t.repeated(all.length) : length(worst.start, worst.end)}</span>

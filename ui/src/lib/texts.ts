@@ -577,6 +577,7 @@ export const texts = {
       `${Math.round(iops).toLocaleString("en")} IOPS${ms === null ? "" : `, latency ${ms.toFixed(1)} ms`}`,
     without: (nodes: string) => `(without ${nodes})`,
     ended: "Ended:",
+    unseen: "End unknown:",
     quiet: "No new errors:",
     moreGuests: (count: number) => `and ${count} more`,
     harms: {
