@@ -196,7 +196,6 @@ def restore(node: Node) -> None:
 def configure(node: Node) -> None:
     """Add the settings and the programs of the tests."""
     guest = node.guest
-    guest.run(f"date --set @{time.time():.0f}")  # a slow start loses time, and certificates are valid only from now
     installation.install_programs(guest, *(HERE / "guest").glob("*.py"))
     guest.run("mkdir -p /etc/systemd/system/etcd.service.d")
     guest.put(PATIENCE.encode(), "/etc/systemd/system/etcd.service.d/patience.conf")
@@ -212,14 +211,20 @@ def _found(nodes: tuple[Node, ...]) -> None:
         first.pathfleet(f"cluster init {first.address}", deadline=240)
     for other in others:
         with _timed(f"{other.name} joins"):
-            _join(first, other)
+            _join(first, other, nodes)
     with _timed("the first nodes update their settings"):
         each(nodes[:-1], lambda node: node.pathfleet("cluster settings"))
 
 
-def _join(first: Node, other: Node) -> None:
+def _join(first: Node, other: Node, nodes: tuple[Node, ...]) -> None:
     token = first.guest.run(f"pathfleet cluster token {other.name} {other.address}", deadline=120).stdout
+    each(nodes, _set_clock)
     other.guest.run("pathfleet cluster join -", stdin=token, deadline=240)
+
+
+def _set_clock(node: Node) -> None:
+    """A guest on a busy machine loses time, and would find new certificates not yet valid."""
+    node.guest.run(f"date --set @{time.time() + 5:.0f}")
 
 
 def start(node: Node) -> None:
