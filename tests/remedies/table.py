@@ -291,6 +291,7 @@ TABLE = {
         "etcdctl role grant-permission … readwrite --prefix …/",
     ],
     NotRun("the guest for remedies has no ZFS", "zpool-clear(8)"): ["zpool clear …"],
+    NotRun(_NO_CASE, "pvmove(8)"): ["pvmove --abort"],
 }
 # fmt: on
 
