@@ -271,6 +271,8 @@ async def same(demo, command, *, reads_maps=False):
                 ran.out = "\n".join(sorted(map(" ".join, rows)))
         if command.startswith("node"):  # only an agent has samples of the error counters
             quick.out = re.sub(r'"recent-errors": {[^}]*}', '"recent-errors": null', quick.out)
+            for ran in found[1:]:
+                ran.out = re.sub(r" +", " ", re.sub(r"\d+ in 10 min", "?", ran.out))
         return is_quick and ageless(quick) == ageless(found[2])
 
     try:
