@@ -10,6 +10,7 @@ from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 import pytest
 from msgspec.structs import replace
 
+from pathfleet import __version__
 from pathfleet.cluster.doctor import diagnosis
 from pathfleet.cluster.etcd import upkeep as etcd_upkeep
 from pathfleet.cluster.etcd.upkeep import Upkeep
@@ -80,7 +81,7 @@ async def keeping(url, name, directory, *, is_on_duty=False):
 async def writer(url, name="writer"):
     async with EtcdStore(parse(url), node=name, online_seconds=600, deadline_seconds=20) as store:
         await store.alive()
-        info = node.NodeInfo("running", 1, node.Versions("0.4", None), None)
+        info = node.NodeInfo("running", 1, node.Versions(__version__, None), None)
         await store.put(node.KEY, wire.stamp(node.content(info), int(time.time())))
         yield store
 
