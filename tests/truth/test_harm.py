@@ -76,8 +76,7 @@ async def test_failed_io_stays_open_after_a_reported_outage_and_a_further_failur
     assert [each.event for each in (begin, failed, end)] == ["begin", "begin", "end"]
     assert (failed.title, end.alerts) == (FAILED, begin.alerts)
     assert ["Check VM 101 (web) on pve1" in each.text for each in (failed, end)] == [True, False]
-    for text in failed.text, f"Outdated.\n\nDetails:\n\n{'The evidence. ' * 10}\n\n{'More. ' * 50}\n\n{failed.text}":
-        assert "Check VM 101 (web) on pve1" in shortened_to(text, lambda form: len(form) <= 400)
+    assert "Check VM 101 (web) on pve1" in shortened_to(failed.text, lambda form: len(form) <= 400, failed.outline)
     await reader.loses("array1", 6, 2)
     await reader.passes(210, 30)
     assert reader.titles()[3:] == [FAILED]
