@@ -201,7 +201,7 @@ def _steps_to_remove(items: Sequence[LunObject], *, is_certain: bool) -> Iterato
     "error",
     "pvmove on one node is moving a volume that another node has open. That node goes on writing to the old place, so "
     "its writes are lost.",
-    "On NODE, run `pvmove --abort`. A part may have moved already, so back up the volume on the node that has it open "
+    "On NODE, run `pvmove --abort`. Data may have moved already, so back up the volume on the node that has it open "
     "before you stop or migrate its guest. Move only volumes that no other node has open.",
     action="abort pvmove on NODE",
     delay=_DEPARTURE_SECONDS,
