@@ -45,7 +45,7 @@ def test_an_unused_lun_is_one_warning_until_it_gets_a_user(receivers):
         assert len(receivers.pages()) == 1
         assert await admin.verdict() == "CRITICAL"
 
-    rehearse(site(hosts=2), work)
+    rehearse(site(hosts=2) + '[defaults]\nno_path_retry = "fail"', work)
 
 
 @pytest.mark.parametrize("array", [FC, NVME], ids=["fc", "nvme"])
