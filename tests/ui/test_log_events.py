@@ -29,7 +29,7 @@ async def test_failed_requests_are_not_green_and_their_messages_stay_text(page):
         for name, luns in (("Problems", " [mail]"), ("History", "")):
             await page.evaluate("name => { location.hash = `#/${name}` }", name.lower())
             await expect(page.get_by_role("heading", name=name, level=1)).to_be_attached()
-            await page.get_by_role("main").get_by_text("in use failed on pve1").first.click()
+            await page.get_by_role("main").get_by_text("failed on pve1").first.click()
             log = page.get_by_role("list", name="Log")
             await expect(log).to_contain_text(
                 f"pve1 sdb: the array answers with an error ({CODE}){luns} at least 12 times"
