@@ -29,6 +29,7 @@ from pathfleet.api.history import operations as history
 from pathfleet.api.load import operations as load
 from pathfleet.api.lookup import operations as lookup
 from pathfleet.api.metrics import metrics
+from pathfleet.api.review import operations as review
 from pathfleet.api.server import openapi, sign_in
 from pathfleet.api.server.application import application
 from pathfleet.api.server.envelope import JSONResponse
@@ -82,6 +83,7 @@ OPERATIONS: tuple[Operation, ...] = (
     *san.OPERATIONS,
     *maintenance.OPERATIONS,
     *history.OPERATIONS,
+    *review.OPERATIONS,
     *luns.OPERATIONS,
     *nodes.OPERATIONS,
     *sign_in.OPERATIONS,

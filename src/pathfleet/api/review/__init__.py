@@ -1,0 +1,1 @@
+"""The report on the SAN for a time range."""

@@ -1,0 +1,1 @@
+"""`pathfleet report`."""

@@ -1,0 +1,79 @@
+"""`pathfleet report`: redundancy, availability, trends and capacity for a time range."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from typing import Final
+
+import click
+
+from pathfleet.api.client.client import Client
+from pathfleet.cli.client import this_node
+from pathfleet.cli.fabric.impact import complete_component, component_id
+from pathfleet.cli.history.history import Moment
+from pathfleet.cli.terminal import render
+from pathfleet.cli.terminal.render import STYLES, Line
+from pathfleet.core.review.document import Review
+from pathfleet.core.review.outline import Table
+from pathfleet.core.review.sections import outline
+from pathfleet.errors import NotFound, PathfleetError
+
+_PATH: Final = ("cluster", "multipath", "report")
+#: The agent may read 13 months, and ask other nodes.
+_DEADLINE_SECONDS: Final = 120.0
+_ROWS: Final = 10
+_INDENT: Final = ("  ", "")
+
+
+@click.command()
+@click.argument("component", required=False, shell_complete=complete_component)
+@click.option("--since", type=Moment(), is_eager=True, help="Start at a time, or 90d ago. By default, cover 30 days.")
+@click.option("--until", type=Moment(), help="End at a time, or 7d ago.")
+@render.output_option()
+@click.pass_context
+def report(ctx: click.Context, *, component: str | None, since: int | None, until: int | None, output: str) -> None:
+    """Report on redundancy, availability, trends and capacity.
+
+    With COMPONENT, such as an array, a fabric or a node, cover only it and what belongs to it. Time that was not
+    recorded is stated, and never counts as available. A date means its start.
+
+    Exit code: 0; 69 if the agent does not respond, or if the component is unknown.
+    """
+    if since is not None and since >= min(time.time() if until is None else until, time.time()):
+        raise click.UsageError("--since must be in the past, and before --until")
+    current = this_node.settings(ctx)
+    asked = {"component": component and component_id(current, component), "since": since, "until": until}
+    query = {name: value for name, value in asked.items() if value is not None}
+    review = _read(Client(current.api_socket_file, deadline_seconds=_DEADLINE_SECONDS), query)
+    render.show(review, output, lambda: render.print_lines(lines(review, render.terminal_width())))
+
+
+def _read(client: Client, query: dict[str, str | int]) -> Review:
+    """Return the report of the agent. Raises PathfleetError."""
+    try:
+        return client.get(_PATH, Review, query)
+    except NotFound as error:
+        if not str(error).startswith("no such path"):
+            raise
+    raise PathfleetError("the agent is too old for reports; upgrade pathfleet, and restart pathfleet-agent")
+
+
+def lines(review: Review, width: int | None) -> Iterator[Line]:
+    """Yield a report for a terminal of this width, or for a pipe. It has no charts."""
+    worded = outline(review, _ROWS)
+    yield from render.paragraph(worded.title, "bold", width)
+    for section in worded.sections:
+        yield []
+        yield [(section.title, "bold")]
+        for block in section.blocks:
+            if isinstance(block, str):
+                yield from render.paragraph(block, "", width, [_INDENT])
+            elif isinstance(block, Table):
+                yield from _table(block, width)
+
+
+def _table(table: Table, width: int | None) -> Iterator[Line]:
+    rows = [[(cell, STYLES.get(cell, "")) for cell in row] for row in table.rows]
+    for line in render.table([head.upper() for head in table.heads], rows, width and width - len(_INDENT[0])):
+        yield [_INDENT, *line]

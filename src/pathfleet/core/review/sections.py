@@ -1,0 +1,99 @@
+"""A report in words. They add no verdict to its document."""
+
+from __future__ import annotations
+
+import time
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.review.document import OpenItems, Review
+from pathfleet.core.review.outline import Outline, Section, Table
+from pathfleet.core.review.redundancy import Redundancy
+from pathfleet.core.text.words import count, listed
+
+_Blocks = Iterator[str | Table]
+
+
+def outline(review: Review, most: int) -> Outline:
+    """Return a report in words and local time. A table has at most this number of rows."""
+    subject = ": ".join(filter(None, (review.cluster or "SAN", review.component)))
+    sections = {
+        "Not redundant now": _redundancy(review.redundancy),
+        "Open now in the cluster": _open(review.open),
+    }
+    return Outline(
+        title=f"{subject}, {_moment(review.since)} to {_moment(review.until, ' %Z')}",
+        sections=[Section(title, [*_shortened(blocks, most)]) for title, blocks in sections.items()],
+    )
+
+
+def _shortened(blocks: _Blocks, most: int) -> _Blocks:
+    """Yield blocks without empty tables, and with the number of the rows that long ones leave out."""
+    for block in blocks:
+        if not isinstance(block, Table):
+            yield block
+            continue
+        if block.rows:
+            yield Table(block.heads, block.rows[:most])
+        if len(block.rows) > most:
+            yield f"and {len(block.rows) - most:,} more; `-o json` has all"
+
+
+def _redundancy(redundancy: Redundancy) -> _Blocks:
+    needed = []
+    doubted = defaultdict[str, list[str]](list)
+    for point in redundancy.weak_points:
+        title = point.title
+        if point.includes:
+            title += f" (with {count(len(point.includes), 'more component')})"
+        if point.answer == "no":
+            needed.append((title, point.reason))
+        else:
+            doubted[point.reason].append(title)
+    yield Table(("Component", "Why"), needed)
+    for reason, titles in doubted.items():
+        yield f"Cannot tell for {listed(titles)}: {reason}."
+    if redundancy.unknown:
+        yield f"The paths of {listed(redundancy.unknown)} are unknown."
+    if redundancy.can_fail:
+        others = count(len(redundancy.can_fail), "other component" if redundancy.weak_points else "component")
+        yield f"{others} can fail, one at a time. A whole array or node is never redundant."
+    elif not redundancy.weak_points:
+        yield "No port, switch or controller is known."
+    yield Table(("Node", "Loss"), [(loss.node, loss.text) for loss in redundancy.after_reboot])
+    for doubt in redundancy.after_reboot_unknown:
+        yield f"Cannot tell what {listed(doubt.nodes)} would lose at a reboot: {doubt.reason}."
+
+
+def _open(items: OpenItems) -> _Blocks:
+    windows = "unreadable maintenance windows"
+    if items.windows is not None:
+        windows = _number(items.windows, "maintenance window")
+    yield f"{_number(items.problems, 'problem').capitalize()}, {windows}, {_number(items.advice, 'suggestion')}."
+    rows = [(problem.short_id, _standing(problem), _problem_text(problem)) for problem in items.problems]
+    rows += [(str(window.id), "maintenance", f"{window.subject}: {window.purpose}") for window in items.windows or ()]
+    yield Table(("ID", "Kind", "What"), rows)
+    for unchecked in items.unexamined:
+        yield f"Not examined: {unchecked.what} on {listed(unchecked.nodes)}."
+
+
+def _standing(problem: Problem) -> str:
+    if problem.mute is None:
+        return problem.severity
+    return "acknowledged" if problem.mute.accepted else "muted"
+
+
+def _problem_text(problem: Problem) -> str:
+    if problem.mute is None:
+        return problem.title
+    remark = ": ".join(filter(None, (problem.mute.author, problem.mute.reason)))
+    return f"{problem.title} ({remark})" if remark else problem.title
+
+
+def _number(things: Sequence[object], noun: str) -> str:
+    return count(len(things), noun) if things else f"no {noun}"
+
+
+def _moment(seconds: int, zone: str = "") -> str:
+    return time.strftime(f"%Y-%m-%d %H:%M{zone}", time.localtime(seconds))
