@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import time
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime
 
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.review.document import OpenItems, Review
@@ -96,4 +96,4 @@ def _number(things: Sequence[object], noun: str) -> str:
 
 
 def _moment(seconds: int, zone: str = "") -> str:
-    return time.strftime(f"%Y-%m-%d %H:%M{zone}", time.localtime(seconds))
+    return datetime.fromtimestamp(seconds, UTC).astimezone().strftime(f"%Y-%m-%d %H:%M{zone}")
