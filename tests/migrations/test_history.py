@@ -1,6 +1,7 @@
 """The history of every release opens whole, and nodes with 0.7 exchange pages with this one."""
 
 import asyncio
+import json
 import sqlite3
 from contextlib import closing
 
@@ -38,7 +39,12 @@ def db(directory):
 
 
 def plain(value):
-    return msgspec.json.decode(msgspec.json.encode(value))
+    """Return a value as JSON has it, without the fields that 0.7 lacks."""
+
+    def without_new(fields):
+        return {key: of for key, of in fields.items() if key not in ("intervals", "skipped")}
+
+    return json.loads(msgspec.json.encode(value), object_hook=without_new)
 
 
 def sent(page, kind):

@@ -18,6 +18,8 @@ from pathfleet.cluster.platform import ha
 from pathfleet.cluster.store.store_files import FORMS
 from pathfleet.core.doctor.lvm_scan import Scan
 from pathfleet.core.fabric.observation import Memory
+from pathfleet.core.history import packing
+from pathfleet.core.history.episodes import Episode
 from pathfleet.core.history.faults import Outage, Wanted
 from pathfleet.core.matrix import published
 from pathfleet.core.report import etcd
@@ -100,9 +102,12 @@ def test_outages_keep_their_harm(since_0_5):
         return {key: sorted(of) if may_be_set(of) else of for key, of in fields.items()}
 
     with closing(sqlite3.connect(since_0_5 / "pve1/history.db")) as db:
-        for row, brief, whole in db.execute("SELECT rowid, brief, whole FROM episode_1").fetchall():
+        for brief, whole in db.execute("SELECT brief, whole FROM episode_1").fetchall():
             assert_whole(msgspec.json.decode(brief, type=Outage), json.loads(brief))
-            assert_whole(faults._whole(db, row), json.loads(zlib.decompress(whole), object_hook=in_order))
+            episode = msgspec.json.decode(zlib.decompress(whole), type=Episode)
+            assert_whole(
+                packing.unpacked(*packing.packed(episode)), json.loads(zlib.decompress(whole), object_hook=in_order)
+            )
         migration.migrate(db)
         watched = db.execute("SELECT start, end FROM watched_1 ORDER BY start").fetchall()
         assert faults.watched(db) == watched

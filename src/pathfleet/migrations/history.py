@@ -2,7 +2,7 @@
 
 Version 1 of the file, which 0.2 to 0.7 write, has a cause twice. Its entries have its times, and `present` has it
 while it lasts. From 0.5 on, it also has an episode without `states` for each time that `status` showed it. Up to 0.4,
-a change has neither `tag` nor `missed`.
+a change has neither `tag` nor `missed`. An episode has its lists in its own row, and its hits have no `shares`.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import zlib
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from functools import reduce
 from sqlite3 import Connection
 from typing import Final
@@ -20,18 +21,26 @@ import msgspec
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.ids import CauseId
+from pathfleet.core.history import packing
 from pathfleet.core.history.changes import CLOCK, Change, CopiedEntry, Copy, Present, entries_of
 from pathfleet.core.history.episodes import PLANNED, STORE, CauseState, Episode
 from pathfleet.core.history.faults import of_episode
 
 _VERSION: Final = 2
-#: Version 1 made these tables at their first use.
+#: Version 1 lacks these tables, or made them at their first use.
 _TABLES: Final = (
     (
         "CREATE TABLE IF NOT EXISTS episode_1"
         " (id TEXT, start INTEGER, end INTEGER, is_cause INTEGER, brief BLOB, whole BLOB, UNIQUE (id, start))"
     ),
     "CREATE INDEX IF NOT EXISTS episode_1_end ON episode_1 (end, start, id, is_cause)",
+    "CREATE TABLE IF NOT EXISTS reach (number INTEGER PRIMARY KEY, content BLOB)",
+    (
+        "CREATE TABLE IF NOT EXISTS share (id TEXT, start INTEGER, place INTEGER, end INTEGER, kind TEXT,"
+        " reach INTEGER, times BLOB, PRIMARY KEY (id, start, place)) WITHOUT ROWID"
+    ),
+    "CREATE INDEX IF NOT EXISTS share_reach ON share (reach)",
+    "CREATE TABLE IF NOT EXISTS expired (time INTEGER NOT NULL)",
     "CREATE TABLE IF NOT EXISTS watched_1 (start INTEGER PRIMARY KEY, end INTEGER)",
     "CREATE TABLE IF NOT EXISTS copied_1 (start INTEGER, end INTEGER)",
 )
@@ -59,6 +68,7 @@ def migrate(db: Connection) -> None:
     for number, text in untagged:
         change = msgspec.json.encode(_tagged(msgspec.json.decode(text, type=Change)))
         db.execute("UPDATE entry SET change = ? WHERE id = ?", (change.decode(), number))
+    _pack_problems(db)
     _join_causes(db)
     db.execute("DELETE FROM present WHERE node = 0")
     db.execute(f"PRAGMA user_version = {_VERSION}")
@@ -133,9 +143,27 @@ def _join_causes(db: Connection) -> None:
         episodes = _joined(cause, entries[cause], _shown(db, cause), is_lasting=cause in lasting)
         db.execute("DELETE FROM episode_1 WHERE id = ? AND is_cause", (cause,))
         for episode in episodes:
-            contents = msgspec.json.encode(of_episode(episode)), zlib.compress(msgspec.json.encode(episode), 1)
-            values = cause, episode.start, _end(episode), episode.is_cause, *contents
-            db.execute("INSERT OR REPLACE INTO episode_1 VALUES (?, ?, ?, ?, ?, ?)", values)
+            _put(db, episode)
+
+
+def _pack_problems(db: Connection) -> None:
+    """Write the episodes that are no causes in the current form. A damaged one stays as it is."""
+    for (number,) in db.execute("SELECT rowid FROM episode_1 WHERE NOT is_cause").fetchall():
+        (whole,) = db.execute("SELECT CAST(whole AS BLOB) FROM episode_1 WHERE rowid = ?", (number,)).fetchone()
+        with suppress(*packing.DAMAGE):
+            _put(db, msgspec.json.decode(zlib.decompress(whole or b""), type=Episode))
+
+
+def _put(db: Connection, episode: Episode) -> None:
+    key = episode.id, episode.start
+    rest, rows = packing.packed(episode)
+    values = *key, _end(episode), episode.is_cause, msgspec.json.encode(of_episode(episode)), rest
+    db.execute("INSERT OR REPLACE INTO episode_1 VALUES (?, ?, ?, ?, ?, ?)", values)
+    db.execute("DELETE FROM share WHERE id = ? AND start = ?", key)
+    for place, row in enumerate(rows):
+        db.execute("INSERT OR IGNORE INTO reach VALUES (?, ?)", (row.number, row.reach))
+        share = *key, place, _end(episode), row.kind, row.number, row.times
+        db.execute("INSERT INTO share VALUES (?, ?, ?, ?, ?, ?, ?)", share)
 
 
 def _shown(db: Connection, cause: str) -> list[Episode]:

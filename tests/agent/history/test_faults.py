@@ -70,7 +70,8 @@ def test_filters_state_only_their_own_harm_and_the_row_of_a_large_cluster_is_sma
     harms = [find(db, **filters).outages[0].harm[0] for filters in asked]
     counts = [(harm.lun_count, len(harm.nodes), harm.guest_count) for harm in harms]
     assert counts == [(2, 1, 1), (301, 1, 10), (1, 2, 0), (1, 1, 1)]
-    assert db.execute("SELECT length(whole) + length(brief) FROM episode_1").fetchone()[0] < 400_000
+    (lists,) = db.execute("SELECT sum(length(content)) FROM reach").fetchone()
+    assert db.execute("SELECT length(whole) + length(brief) FROM episode_1").fetchone()[0] + lists < 400_000
 
 
 def test_a_cause_that_returns_with_its_first_time_begins_after_its_recorded_end(db):
@@ -104,7 +105,7 @@ def test_the_entries_of_a_cause_follow_its_corrected_times(db):
 
 def test_a_cause_that_lasts_through_a_leap_of_the_clock_and_back_keeps_its_start(db):
     record(db, "a", "", 100, None)
-    faults.skip_time(db, DAY)
+    faults.change_open(db, lambda lasting: lasting.with_skipped_time(200, DAY + 200))
     tables.jump(db, DAY + 200, DAY)
     record(db, "b", "", DAY + 500, DAY + 600)
     faults.correct_times(db, 700, lambda time: time % DAY)
@@ -189,7 +190,9 @@ def test_a_cause_that_took_an_alert_over_was_announced_with_it(db, is_over):
 def test_only_outages_that_ended_expire(db):
     record(db, "a", "", 100, 200)
     record(db, "b", "", 100, None)
-    faults.trim(db, tables.trim(db, NOW, size_limit=tables.SIZE_LIMIT))
+    faults.trim(db, 396 * DAY, size_limit=tables.SIZE_LIMIT)
+    assert (ids(db), changes(db)) == ("ab", [])
+    faults.trim(db, 401 * DAY, size_limit=tables.SIZE_LIMIT)
     assert ids(db) == "b"
 
 

@@ -9,10 +9,12 @@ import msgspec
 
 from pathfleet.agent.history import faults, tables
 from pathfleet.core.history.changes import Change, CopiedEntry, Copy, Present
-from pathfleet.core.history.faults import within
+from pathfleet.core.history.spans import within
 
 #: A page ends with the second in which its entries reach this number of names.
 _NAMES: Final = 50_000
+#: It also ends with the start of this number of episodes, because those outlast their entries.
+_EPISODES: Final = 200
 
 
 def end(db: Connection) -> int:
@@ -24,18 +26,19 @@ def page(db: Connection, after: int, now: int | None) -> Copy:
     """Return the first entries after a time. `now` is None unless this node is recording."""
     texts = {0: "", **dict(db.execute("SELECT id, text FROM name"))}
     entries, count = list[CopiedEntry](), 0
+    until = faults.start_of_nth(db, after, _EPISODES)
     for time, change, concerned in tables.after(db, after):
+        if until is not None and time > until:
+            break
         if count >= _NAMES and time > entries[-1].time:
             until = entries[-1].time
-            return Copy(
-                until,
-                entries,
-                episodes=faults.reaching(db, after, until),
-                watched=[*within(faults.watched(db), after, until)],
-            )
+            break
         about = [[texts[name] for name in names] for names in msgspec.json.decode(concerned, type=list[list[int]])]
         entries.append(CopiedEntry(time, msgspec.json.decode(change, type=Change), about))
         count += 1 + sum(map(len, about))
+    if until is not None:
+        episodes = faults.reaching(db, after, until)
+        return Copy(until, entries, episodes=episodes, watched=[*within(faults.watched(db), after, until)])
     nodes: dict[tuple[bytes, str], list[str]] = {}
     for node, facts, luns in db.execute("SELECT node, facts, group_concat(lun) FROM present GROUP BY node, facts"):
         nodes.setdefault((facts, luns), []).append(texts[node])

@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-import zlib
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import reduce
 from itertools import islice
+from operator import attrgetter
 from sqlite3 import Connection
 from typing import Final, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.agent.history import tables
+from pathfleet.agent.history import intervals, tables
 from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
+from pathfleet.core.history import packing
 from pathfleet.core.history.changes import Entry, entries_of
-from pathfleet.core.history.episodes import CauseState, Episode, Span
+from pathfleet.core.history.episodes import CauseState, Episode
 from pathfleet.core.history.faults import (
     Narrowing,
     Outage,
@@ -23,14 +24,18 @@ from pathfleet.core.history.faults import (
     Wanted,
     as_of_now,
     of_episode,
-    uncovered,
 )
 from pathfleet.core.history.folding import RETURN_SECONDS, is_left_by_repair
+from pathfleet.core.history.hits import ended_hits
+from pathfleet.core.history.spans import Span, length, uncovered, within, without
 
 #: The end of an episode that lasts.
 _OPEN: Final = 1 << 62
 #: A shorter time without episodes is a change of the holder.
 _HANDOVER_SECONDS: Final = 60
+#: The number of episodes that go at once from a file that is too large, and the most that go in one write.
+_TRIMMED: Final = 20
+_REMOVED: Final = 1000
 _UNDECODABLE: Final = (msgspec.DecodeError, UnicodeDecodeError)
 
 
@@ -38,19 +43,25 @@ def exchange(db: Connection, old: Collection[Episode], new: Collection[Episode])
     """Replace episodes, and the entries that differ between them. This is the only way to write either."""
     if [*old] == [*new]:
         return
-    db.executemany(
-        "DELETE FROM episode_1 WHERE id = ? AND start = ?", ((episode.id, episode.start) for episode in old)
-    )
+    _remove(db, [(episode.id, episode.start) for episode in old])
     for episode in new:
-        contents = msgspec.json.encode(of_episode(episode)), zlib.compress(msgspec.json.encode(episode), 1)
-        values = episode.id, episode.start, episode.end or _OPEN, episode.is_cause, *contents
-        db.execute("INSERT OR REPLACE INTO episode_1 VALUES (?, ?, ?, ?, ?, ?)", values)
+        key, end = (episode.id, episode.start), episode.end or _OPEN
+        _remove(db, [key])
+        rest, rows = packing.packed(episode)
+        values = *key, end, episode.is_cause, msgspec.json.encode(of_episode(episode)), rest
+        db.execute("INSERT INTO episode_1 VALUES (?, ?, ?, ?, ?, ?)", values)
+        intervals.put(db, key, end, rows)
     old_entries = [entry for episode in old for entry in entries_of(episode)]
     new_entries = [entry for episode in new for entry in entries_of(episode)]
     for entry in old_entries:
         if entry not in new_entries:
             tables.remove_cause_entry(db, entry)
     tables.replace_entries(db, (), [entry for entry in new_entries if entry not in old_entries])
+
+
+def _remove(db: Connection, keys: Sequence[intervals.Key]) -> None:
+    db.executemany("DELETE FROM episode_1 WHERE id = ? AND start = ?", keys)
+    intervals.remove(db, keys)
 
 
 def add(db: Connection, episodes: Iterable[Episode], watched: Iterable[Span]) -> None:
@@ -150,25 +161,44 @@ def correct_times(db: Connection, now: int, correct: Callable[[int], int]) -> No
             add_watched(db, (correct(start), correct(end)))
 
 
-def skip_time(db: Connection, seconds: int) -> None:
-    """Follow a jump of the clock ahead, so that what lasts does not seem longer. A cause stays among its changes."""
-    for episode in [_whole(db, row.number) for row in _rows(db, _OPEN)]:
-        later = episode.with_corrected_times(lambda time: time + seconds)
-        if episode.states:
-            later = replace(later, start=episode.start, states=episode.states)
-        exchange(db, [episode], [later])
+def change_open(db: Connection, change: Callable[[Episode], Episode]) -> None:
+    """Change each episode that lasts."""
+    episodes = [_whole(db, row.number) for row in _rows(db, _OPEN)]
+    exchange(db, episodes, [*map(change, episodes)])
 
 
 def close_others(db: Connection, seen: Collection[str]) -> None:
-    """End all open problems but these, at the last time that was recorded. Of a cause, only the impact ends."""
+    """End all harm at the last time that was recorded, and with it all problems but these. A cause stays open."""
     last = max((end for _, end in watched(db)), default=0)
-    gone = [_whole(db, row.number) for row in _rows(db, _OPEN) if row.id not in seen]
-    exchange(db, gone, [episode.unobserved_since(last) for episode in gone])
+
+    def interrupted(episode: Episode) -> Episode:
+        if episode.id in seen:
+            return replace(episode, hits=ended_hits(episode.hits, last))
+        return episode.unobserved_since(last)
+
+    change_open(db, interrupted)
 
 
-def trim(db: Connection, time: int) -> None:
-    """Remove what ended before a time."""
-    db.execute("DELETE FROM episode_1 WHERE end < ?", (time,))
+def trim(db: Connection, now: int, *, size_limit: int) -> None:
+    """Remove what has expired. A file that is too large loses its changes, and only then the oldest episodes."""
+    has_changes = tables.trim(db, now, size_limit=size_limit)
+    if tables.is_age_known(db, now):
+        _forget(db, now - tables.KEPT_SECONDS)
+    query = "SELECT max(end) FROM (SELECT end FROM episode_1 WHERE end < ? ORDER BY end LIMIT ?)"
+    for _ in range(_REMOVED // _TRIMMED):
+        if has_changes or not tables.is_too_large(db, size_limit):
+            return
+        (end,) = db.execute(query, (now, _TRIMMED)).fetchone()
+        if end is None:
+            return
+        _forget(db, end + 1)
+
+
+def _forget(db: Connection, time: int) -> None:
+    """Remove what ended before a time, which so becomes unrecorded."""
+    _remove(db, db.execute("SELECT id, start FROM episode_1 WHERE end < ?", (time,)).fetchall())
+    tables.trim_gaps(db, time)
+    db.execute("DELETE FROM copied_1 WHERE end < ?", (time,))
     db.execute("DELETE FROM watched_1 WHERE end < ?", (time,))
     db.execute("UPDATE OR REPLACE watched_1 SET start = ? WHERE start < ?", (time, time))
 
@@ -176,6 +206,12 @@ def trim(db: Connection, time: int) -> None:
 def watched(db: Connection) -> list[Span]:
     """Return the times in which episodes were recorded."""
     return db.execute("SELECT start, end FROM watched_1 ORDER BY start").fetchall()
+
+
+def start_of_nth(db: Connection, after: int, number: int) -> int | None:
+    """Return the time at which a number of episodes has begun after another time, None if there are fewer."""
+    query = "SELECT start FROM episode_1 WHERE end > ? AND start > ? ORDER BY start LIMIT 1 OFFSET ?"
+    return next((start for (start,) in db.execute(query, (after, after, number))), None)
 
 
 def reaching(db: Connection, after: int, until: int = _OPEN) -> list[Episode]:
@@ -197,10 +233,11 @@ def _rows(db: Connection, since: int) -> list[_Row]:
 
 
 def _whole(db: Connection, number: int) -> Episode:
-    (packed,) = db.execute("SELECT CAST(whole AS BLOB) FROM episode_1 WHERE rowid = ?", (number,)).fetchone()
+    query = "SELECT id, start, CAST(whole AS BLOB) FROM episode_1 WHERE rowid = ?"
+    problem, start, rest = db.execute(query, (number,)).fetchone()
     try:
-        return msgspec.json.decode(zlib.decompress(packed or b""), type=Episode)
-    except (zlib.error, *_UNDECODABLE):
+        return packing.unpacked(rest or b"", intervals.rows_of(db, (problem, start)))
+    except packing.DAMAGE:
         return _salvaged(db, number)
 
 
@@ -234,12 +271,19 @@ def _salvaged(db: Connection, number: int) -> Episode:
     return episode.with_guessed_state() if row.is_cause else episode
 
 
-def find(db: Connection, wanted: Wanted, *, is_recording: bool, held: Iterable[Episode] = ()) -> Outages:
-    """Return the outages of a range, and the times of which less is known. `held`: what the file may lack."""
+def find(
+    db: Connection, wanted: Wanted, *, is_recording: bool, held: Sequence[Episode] = (), ends: Mapping[str, int] = {}
+) -> Outages:
+    """Return the outages of a range, and the times of which less is known.
+
+    The file may lack the `held` episodes, and the `ends` of causes.
+    """
     since, until = wanted.since, wanted.until
-    found = [*islice(_outages(db, wanted, held), wanted.limit + 1)]
+    found = [*islice(_outages(db, wanted, held, ends), wanted.limit + 1)]
     cut = max(since, min(found.pop().shown_until or until, until)) if found[wanted.limit :] else None
     covered, (first, last) = watched(db), tables.extent(db)
+    if skipped := without(tables.skipped(db), covered, 0, _OPEN):
+        found = [_with_skipped(outage, skipped) for outage in found]
     first = min([first or until, *(start for start, _ in covered)])
     gaps = [(0, first), *tables.gaps(db, since), *([] if is_recording else [(last, until)])]
     partly = uncovered((*gaps, *covered), since, min(until, last))
@@ -253,7 +297,13 @@ def find(db: Connection, wanted: Wanted, *, is_recording: bool, held: Iterable[E
     )
 
 
-def _outages(db: Connection, wanted: Wanted, held: Iterable[Episode]) -> Iterator[Outage]:
+def _with_skipped(outage: Outage, skipped: Iterable[Span]) -> Outage:
+    return replace(outage, skipped=length(within(skipped, outage.start, outage.end or _OPEN)))
+
+
+def _outages(
+    db: Connection, wanted: Wanted, held: Sequence[Episode], cause_ends: Mapping[str, int]
+) -> Iterator[Outage]:
     """Yield the wanted outages: those that the file lacks, then the others from the one that ended last."""
     rows = sorted(_rows(db, wanted.earliest_end), key=lambda row: (row.end, row.start))
     reader = _Reader(db, wanted, min((row.start for row in rows), default=wanted.since))
@@ -264,9 +314,21 @@ def _outages(db: Connection, wanted: Wanted, held: Iterable[Episode]) -> Iterato
             continue
         if wanted.during and not any(row.start <= last and first <= row.end for first, last in wanted.during):
             continue
-        outage = reader.outage(row)
+        outage = reader.outage(row, _up_to_date(db, row, held, cause_ends) if row.end == _OPEN else None)
         if outage and (outage.end or _OPEN) >= wanted.since and not _is_leftover(db, row):
             yield outage
+
+
+def _up_to_date(db: Connection, row: _Row, held: Iterable[Episode], cause_ends: Mapping[str, int]) -> Episode | None:
+    """Return an open episode as the next write will leave it, None if nothing of it is held."""
+    later = min((episode for episode in held if episode.id == row.id), key=attrgetter("start"), default=None)
+    if later is None:
+        return None
+    episode = _whole(db, row.number)
+    if later.states or not later.is_cause:
+        return episode.continued(later)
+    episode = episode.with_impact_of(later)
+    return episode.ended(cause_ends[row.id]) if row.id in cause_ends else episode
 
 
 def _is_leftover(db: Connection, row: _Row) -> bool:
@@ -302,15 +364,15 @@ class _Reader:
         fits = has_harm and wanted.node in (None, *found.nodes) and found.id in (wanted.any_of or [found.id])
         return found if is_in_range and fits else None
 
-    def outage(self, row: _Row) -> Outage | None:
-        """Return an episode of the file, None if a filter excludes it."""
+    def outage(self, row: _Row, newer: Episode | None) -> Outage | None:
+        """Return an episode of the file or its `newer` form, None if a filter excludes it."""
         wanted = self._wanted
         if wanted.any_of and row.id not in wanted.any_of and (row.id, row.start) not in self._of_part:
             return None
-        needs_whole = self._is_narrow or wanted.named != Wanted(0, 0).named
+        needs_whole = newer or self._is_narrow or wanted.named != Wanted(0, 0).named
         if not needs_whole and (brief := _brief(self._db, row.number)):
             return as_of_now(brief, wanted)
-        episode = self._narrowing.of(_whole(self._db, row.number))
+        episode = self._narrowing.of(newer or _whole(self._db, row.number))
         if wanted.guest and not episode.hits and not episode.is_damaged:
             return None
         if wanted.lun and not episode.hits and not _may_concern(episode, wanted.lun):

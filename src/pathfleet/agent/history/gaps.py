@@ -10,9 +10,9 @@ from msgspec.structs import replace
 from pathfleet.agent.history import faults, node_events, tables
 from pathfleet.core.history import merge
 from pathfleet.core.history.changes import CLOCK, REBOOT, CopiedEntry, Copy
-from pathfleet.core.history.episodes import STORE, Episode, Span
-from pathfleet.core.history.faults import uncovered
+from pathfleet.core.history.episodes import STORE, Episode
 from pathfleet.core.history.merge import MARGIN_SECONDS, Gap
+from pathfleet.core.history.spans import Span, uncovered
 
 
 def find(db: Connection) -> list[Gap]:
@@ -50,7 +50,6 @@ def fill(db: Connection, gap: Gap, copy: Copy, written_until: int) -> bool:
         _merge_episodes(db, merge.seen_episodes(copy, covered, window), window, copy.until, gap.end)
         faults.add_watched(db, window)
         if gap.kind == "without-store":
-            db.execute("DELETE FROM copied_1 WHERE end < ?", (written_until - tables.KEPT_SECONDS,))
             db.execute("INSERT INTO copied_1 VALUES (?, ?)", window)
     return True
 

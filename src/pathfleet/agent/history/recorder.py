@@ -9,7 +9,6 @@ import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import closing, suppress
 from functools import partial
-from operator import add
 from pathlib import Path
 from sqlite3 import Connection
 from typing import Final, TypeVar
@@ -17,7 +16,7 @@ from typing import Final, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.agent.history import continuation, faults, gaps, node_events, tables
+from pathfleet.agent.history import continuation, faults, gaps, intervals, node_events, tables
 from pathfleet.agent.history.peers import GapFiller
 from pathfleet.agent.history.tables import Seen
 from pathfleet.cluster.view.live import Live
@@ -25,6 +24,7 @@ from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.rules import OF_STORE
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric.model import ids as san_ids
+from pathfleet.core.history.availability import Availability, Selection
 from pathfleet.core.history.changes import HELD_SECONDS, Copy, History, Query, Source, of_cell, of_head
 from pathfleet.core.history.episodes import STORE, CauseState, Episode, Episodes
 from pathfleet.core.history.faults import Outages, Wanted
@@ -184,9 +184,17 @@ class Recorder:
         latest = (*self._episodes.current.values(), *self._episodes.ended[::-1]) if held else ()
         errors = [episode for episode in latest if episode.severity == "error" and not episode.is_passing]
         errors += self._own_outages()
-        find = partial(faults.find, wanted=wanted, is_recording=self._is_recording, held=errors)
+        ends = {cause.id: end for cause, end, _ in self._ended[::-1]}
+        find = partial(faults.find, wanted=wanted, is_recording=self._is_recording, held=errors, ends=ends)
         found = await self._do(partial(self._file.read, find))
         return replace(found, trouble=self._trouble or copying or self._moved, unseen=self._unseen(held))
+
+    async def availability(self, selection: Selection) -> Availability:
+        """Return the figures of a range, which ends before any change that waits for a write. Raises StoreError."""
+        written_until = self._written_until() if self._is_recording else None
+        until = max(selection.since, min(selection.until, written_until or self._now()))
+        read = partial(intervals.availability, selection=replace(selection, until=until), idle_until=written_until)
+        return await self._do(partial(self._file.read, read))
 
     async def names(self) -> list[str]:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
@@ -263,26 +271,36 @@ class Recorder:
         seconds = int(self._clock()) - self._now()
         if abs(seconds) < tables.JUMP_SECONDS:
             return
+        before = self._now()
         self._offset, self._began = self._offset + seconds, 0
-        correct = partial(_corrected, now=self._now(), seconds=seconds) if seconds < 0 else partial(add, seconds)
-        self._episodes.correct_times(correct)
+        after = self._now()
+        correct = partial(_corrected, now=after, seconds=seconds)
+        if seconds > 0:
+            self._episodes.skip_time(before, after)
+        else:
+            self._episodes.correct_times(correct)
 
         def record(db: Connection, now: int) -> bool:
+            faults.add(db, (), [(continuation.end(db), before)])
             if seconds > 0:
-                faults.skip_time(db, seconds)
-            self._undo_leap(db, now, seconds)
+                faults.change_open(db, partial(Episode.with_skipped_time, before=before, after=after))
+            elif not self._undo_leap(db, now, seconds):
+                faults.change_open(db, partial(Episode.with_corrected_times, correct=correct))
             tables.jump(db, now, seconds)
+            faults.add(db, (), [(now, now)])
             self._began = now
             return True
 
         if self._is_recording:  # else it is part of the gap
             await self._write(record)
 
-    def _undo_leap(self, db: Connection, now: int, seconds: int) -> None:
-        """If the clock was ahead until this jump, correct the episodes as `tables.jump` corrects the entries."""
-        if tables.undoes_leap(db, now, seconds):
-            self._correction = partial(_corrected, now=now, seconds=seconds)
-            faults.correct_times(db, now, self._correction)
+    def _undo_leap(self, db: Connection, now: int, seconds: int) -> bool:
+        """Return whether the clock was ahead until this jump. Then correct the times of the episodes."""
+        if not tables.undoes_leap(db, now, seconds):
+            return False
+        self._correction = partial(_corrected, now=now, seconds=seconds)
+        faults.correct_times(db, now, self._correction)
+        return True
 
     async def _follow(self, sources: Callable[[], Iterable[Source]]) -> None:
         journal, self._is_copying = self._live.journal, any(sources())
@@ -428,10 +446,14 @@ class Recorder:
         problems = [episode for episode in episodes if episode.states or not episode.is_cause]
         is_new_file = not continuation.end(db)  # it can have replaced a damaged one
         faults.add(db, problems, [(now if is_new_file else self._began, now)])
+        ending = {cause.id for cause, *_ in causes}
+        for shown in impacts:
+            if shown.id in ending:  # else the harm in the file would last until the end of its cause
+                faults.add_impact(db, shown)
         self._record_causes(db, causes, now)
         for shown in impacts:
             faults.add_impact(db, shown)
-        faults.trim(db, tables.trim(db, now, size_limit=self._size_limit))
+        faults.trim(db, now, size_limit=self._size_limit)
         tables.alive(db, now)
         return True
 

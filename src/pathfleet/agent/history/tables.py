@@ -46,13 +46,24 @@ SCHEMA: Final = (
         " (id TEXT, start INTEGER, end INTEGER, is_cause INTEGER, brief BLOB, whole BLOB, UNIQUE (id, start))"
     ),
     "CREATE INDEX episode_1_end ON episode_1 (end, start, id, is_cause)",
+    # the long lists of episodes, and the times of each. `id`, `start` and `end` are those of the episode
+    "CREATE TABLE reach (number INTEGER PRIMARY KEY, content BLOB)",
+    (
+        "CREATE TABLE share (id TEXT, start INTEGER, place INTEGER, end INTEGER, kind TEXT, reach INTEGER,"
+        " times BLOB, PRIMARY KEY (id, start, place)) WITHOUT ROWID"
+    ),
+    "CREATE INDEX share_reach ON share (reach)",
+    # before this time, only the entries of gaps are kept
+    "CREATE TABLE expired (time INTEGER NOT NULL)",
     # the times in which episodes were recorded
     "CREATE TABLE watched_1 (start INTEGER PRIMARY KEY, end INTEGER)",
     # the windows that were copied during a failure of the store, which stays in the history but is no longer a gap
     "CREATE TABLE copied_1 (start INTEGER, end INTEGER)",
 )
 
-KEPT_SECONDS: Final = 90 * 86400
+#: For how long single changes stay, and for how long episodes and gaps do.
+CHANGES_SECONDS: Final = 90 * 86400
+KEPT_SECONDS: Final = 400 * 86400
 SIZE_LIMIT: Final = 190_000_000  # 200 MB with the log of SQLite
 
 _NUMBERS: Final = 16
@@ -146,6 +157,7 @@ def jump(db: Connection, now: int, seconds: int) -> None:
             if number == leap:  # the time that the clock skipped never passed
                 change = replace(change, missed=max((change.missed or 0) + seconds, 0))
             _insert(db, min((number >> _NUMBERS) + seconds, now), change, concerned)
+    db.execute("UPDATE expired SET time = min(time, ?)", (now,))
     way, marks = ("ahead", (_GAP, _LEAP)) if seconds > 0 else ("back", (_GAP,))
     text = f"the clock of this node jumped {duration(abs(seconds))} {way}"
     add(Ids(db), now, Change("gap", text, tag=CLOCK, missed=max(seconds, 0)), (), (), marks)
@@ -271,32 +283,48 @@ def _ids_in(concerned: str) -> set[int]:
     return {name for names in msgspec.json.decode(concerned, type=list[list[int]]) for name in names}
 
 
-def trim(db: Connection, now: int, *, size_limit: int) -> int:
-    """Remove entries older than 90 days, and the oldest ones while the file is too large.
+def trim(db: Connection, now: int, *, size_limit: int) -> bool:
+    """Remove changes older than 90 days, and the oldest ones while the file is too large. Gaps stay.
 
     A call removes only a part of many, because a write must not take long. The next calls remove the rest.
-    After the clock leaped ahead, the age of earlier entries is unknown, so it counts from the leap.
-    Returns the time before which entries may be gone.
+    Returns whether a change is left.
     """
+    query = "SELECT id, about FROM entry WHERE json_extract(change, '$.kind') != 'gap' ORDER BY id LIMIT ?"
+    expired = now - CHANGES_SECONDS if is_age_known(db, now) else 0
     removed = 0
-    expired = now - KEPT_SECONDS if _last_leap(db) >> _NUMBERS < now - KEPT_SECONDS else 0
-    horizon = expired
+    oldest = db.execute(query, (_TRIMMED,)).fetchall()
     while removed < _REMOVED:
-        oldest = db.execute("SELECT id, about FROM entry ORDER BY id LIMIT ?", (_TRIMMED,)).fetchall()
-        if not is_too_large(db, size_limit):
-            oldest = [row for row in oldest if row[0] >> _NUMBERS < expired]
-        if not oldest:
+        due = oldest if is_too_large(db, size_limit) else [row for row in oldest if row[0] >> _NUMBERS < expired]
+        if not due:
             break
-        removed += _delete(db, oldest)
-        horizon = max(horizon, oldest[-1][0] >> _NUMBERS)
-    return horizon
+        removed += _delete(db, due)
+        oldest = db.execute(query, (_TRIMMED,)).fetchall()
+        complete = max(changes_since(db), min(oldest[0][0] >> _NUMBERS if oldest else now, now))
+        db.execute("DELETE FROM expired")
+        db.execute("INSERT INTO expired VALUES (?)", (complete,))
+    return bool(oldest)
+
+
+def is_age_known(db: Connection, now: int) -> bool:
+    """Return whether anything can expire. After the clock leaped ahead, the age of earlier entries is unknown."""
+    return _last_leap(db) >> _NUMBERS < now - CHANGES_SECONDS
+
+
+def changes_since(db: Connection) -> int:
+    """Return the time before which changes have been removed, 0 if none have."""
+    return int(db.execute("SELECT coalesce(max(time), 0) FROM expired").fetchone()[0])
+
+
+def trim_gaps(db: Connection, time: int) -> None:
+    """Remove the gaps that ended before a time."""
+    _delete(db, [(number, concerned) for number, _, concerned in _rows(db, (_GAP,), 0, _LAST, time << _NUMBERS)])
 
 
 def _delete(db: Connection, entries: Sequence[tuple[int, str]]) -> int:
-    """Delete consecutive entries. Return the number of names that they concerned."""
+    """Delete entries. Return the number of names that they concerned."""
     pairs = [(name, number) for number, concerned in entries for name in _ids_in(concerned)]
     db.executemany("DELETE FROM about WHERE name = ? AND entry = ?", pairs)
-    db.execute("DELETE FROM entry WHERE id BETWEEN ? AND ?", (entries[0][0], entries[-1][0]))
+    db.executemany("DELETE FROM entry WHERE id = ?", ((number,) for number, _ in entries))
     return len(pairs)
 
 
@@ -356,7 +384,8 @@ def has_entry(db: Connection, names: Sequence[str]) -> bool:
 
 def known_names(db: Connection) -> list[str]:
     """Return all names that a query can ask for."""
-    return [text for (text,) in db.execute("SELECT text FROM name WHERE text NOT LIKE '(%)'")]
+    query = "SELECT text FROM name WHERE text NOT LIKE '(%)' UNION SELECT id FROM episode_1 WHERE is_cause"
+    return [text for (text,) in db.execute(query)]
 
 
 def is_too_large(db: Connection, size_limit: int) -> bool:
@@ -372,6 +401,7 @@ def find(db: Connection, query: Query, now: int) -> tuple[tuple[Entry, ...], int
 
     An empty file is complete from `now` on.
     """
+    query = replace(query, since=max(query.since, changes_since(db)))
     since = query.since << _NUMBERS
     end = _LAST if query.until is None else min(query.until + 1 << _NUMBERS, _LAST)
     choices = [(each, *query.names) for each in query.any_of] or [query.names]
@@ -405,6 +435,12 @@ def gaps(db: Connection, since: int) -> Iterator[tuple[int, int]]:
     for number, text, _ in _rows(db, (_GAP,), since << _NUMBERS, _LAST):
         gap, end = msgspec.json.decode(text, type=Change), number >> _NUMBERS
         yield end - (gap.missed or 0), end
+
+
+def skipped(db: Connection) -> list[tuple[int, int]]:
+    """Return the times that the clock has jumped over."""
+    leaps = _with_names(db, _rows(db, (_LEAP,), 0, _LAST)).values()
+    return [(leap.time - (leap.change.missed or 0), leap.time) for leap in leaps if leap.change.tag == CLOCK]
 
 
 def causes_about(db: Connection, names: Iterable[str], since: int) -> set[tuple[str, int]]:

@@ -20,6 +20,7 @@ from pathfleet.cluster.view.live import Live
 from pathfleet.core.config.drift import Effective
 from pathfleet.core.fabric.node_ports import NodePorts
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
+from pathfleet.core.history.availability import Availability, Selection
 from pathfleet.core.history.changes import Copy, History, Query
 from pathfleet.core.history.faults import Outages, Wanted
 from pathfleet.core.load.history import NodeLoadHistory
@@ -59,6 +60,9 @@ class Records(Protocol):
 
     async def outages(self, wanted: Wanted) -> Outages:
         """Return outages, the newest first. Raises StoreError."""
+
+    async def availability(self, selection: Selection) -> Availability:
+        """Return the availability of guests and LUNs. Raises StoreError."""
 
     async def names(self) -> list[str]:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""

@@ -11,7 +11,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.ids import CauseId
-from pathfleet.core.history.episodes import Episode, Span
+from pathfleet.core.history.episodes import Episode
+from pathfleet.core.history.spans import Span
 from pathfleet.core.maps.health import Flag
 from pathfleet.core.matrix.matrix import Cell, NodeHead, State
 from pathfleet.core.text.words import SHORT_DIGEST

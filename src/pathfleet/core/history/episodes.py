@@ -20,8 +20,9 @@ from pathfleet.core.doctor.rules import BY_CODE, OF_STORE
 from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, array_in_title, at_one_time
 from pathfleet.core.fabric.model.ids import Mode, mode_of
-from pathfleet.core.history.hits import Hit
+from pathfleet.core.history.hits import Hit, Part, Share, ended_hits, reach_of, retimed
 from pathfleet.core.history.no_alert import Alerting, Routing
+from pathfleet.core.history.spans import OpenSpan
 from pathfleet.core.logs.kinds import STOPPED, as_evidence, kind_of, rank
 from pathfleet.core.matrix.causes import CauseEntry, LunsByNode, add_luns
 from pathfleet.core.report.cause_users import UsedLuns, guests_among, users_on
@@ -63,9 +64,6 @@ _BACKDATED_SECONDS: Final = 86_400
 _EVENTS_KEPT: Final = 12
 #: The array's answer can be logged this long before the error that it explains.
 _ANSWER_SECONDS: Final = 5
-
-#: A start and an end.
-Span = tuple[Time, Time]
 
 
 class CauseState(Struct, frozen=True):
@@ -152,7 +150,7 @@ class Episode(Struct, frozen=True, rename="kebab"):
 
     def ended(self, time: int) -> Episode:
         """Return it with an end."""
-        return replace(self, end=max(time, self.start), hits=_ended(self.hits, time))
+        return replace(self, end=max(time, self.start), hits=ended_hits(self.hits, time))
 
     def continued(self, later: Episode) -> Episode:
         """Return it together with a later time of the same problem. It keeps the title of its worst moment."""
@@ -188,13 +186,13 @@ class Episode(Struct, frozen=True, rename="kebab"):
     def unobserved_since(self, time: int) -> Episode:
         """Return it after it has vanished while nothing was recorded. A cause can go on under a larger one."""
         if self.states:
-            return replace(self, hits=_ended(self.hits, time), is_end_unseen=not self.is_bare)
+            return replace(self, hits=ended_hits(self.hits, time), is_end_unseen=not self.is_bare)
         return replace(self.ended(time), is_end_unseen=True)
 
     def _with_later_impact(self, later: Episode) -> Episode:
-        hits = _ended(self.hits, later.start)
+        hits = ended_hits({kind: hit for kind, hit in self.hits.items() if kind not in later.hits}, later.start)
         for kind, hit in later.hits.items():
-            hits[kind] = hits.get(kind, hit).continued(hit)
+            hits[kind] = self.hits[kind].continued(hit, later.start) if kind in self.hits else hit
         worst = min(self, later, key=lambda part: (SEVERITIES.index(part.severity), -len(part.luns), -len(part.nodes)))
         return replace(
             later,
@@ -217,21 +215,30 @@ class Episode(Struct, frozen=True, rename="kebab"):
         def optional(time: int | None) -> int | None:
             return None if time is None else correct(time)
 
+        def corrected(start: int, end: int | None) -> list[OpenSpan]:
+            return [(correct(start), None if end is None else max(correct(start), correct(end)))]
+
         return replace(
             self,
             start=correct(self.start),
             end=optional(self.end),
             over=optional(self.over),
             first_over=optional(self.first_over),
-            hits={
-                kind: replace(hit, start=correct(hit.start), end=optional(hit.end)) for kind, hit in self.hits.items()
-            },
+            hits=retimed(self.hits, corrected),
             alerting=self.alerting and replace(self.alerting, muted_since=optional(self.alerting.muted_since)),
             events=tuple(
                 replace(event, first=optional(event.first), last=optional(event.last)) for event in self.events
             ),
             states=tuple(replace(state, since=correct(state.since)) for state in self.states),
         )
+
+    def with_skipped_time(self, before: int, after: int) -> Episode:
+        """Return it after the clock has jumped ahead. Its harm goes on, but not in the time between."""
+
+        def split(start: int, end: int | None) -> list[OpenSpan]:
+            return [(start, max(start, before)), (after, None)] if end is None else [(start, end)]
+
+        return replace(self, hits=retimed(self.hits, split))
 
     def is_like(self, other: Episode) -> bool:
         """Return whether two episodes of one time can be one. Failed I/O of another reason or array is not."""
@@ -283,10 +290,6 @@ def _titled(failure: Episode) -> Episode:
     kinds = (kind_of(Event(event.kind)) for event in failure.events)
     reasons = "; ".join(sorted({kind.meaning for kind in kinds if kind.role == "answer"}))
     return replace(failure, title=f"{title}: {reasons}" if reasons else title)
-
-
-def _ended(hits: Mapping[str, Hit], time: int) -> dict[str, Hit]:
-    return {kind: replace(hit, end=hit.end or max(time, hit.start)) for kind, hit in hits.items()}
 
 
 class Episodes:
@@ -343,6 +346,10 @@ class Episodes:
         self.current = {name: episode.with_corrected_times(correct) for name, episode in self.current.items()}
         self.ended = [episode.with_corrected_times(correct) for episode in self.ended]
         self._causes_changed = correct(self._causes_changed)
+
+    def skip_time(self, before: int, after: int) -> None:
+        """Follow a jump of the clock ahead."""
+        self.current = {name: episode.with_skipped_time(before, after) for name, episode in self.current.items()}
 
     def _with_alerting(self, episode: Episode, problem: Problem, examined: Examined) -> Episode:
         has_alert = problem.severity != "info" and not problem.advice
@@ -435,19 +442,23 @@ def _own_events(io: FailedIo) -> list[Event]:
 
 
 def _of_failure(problem: Problem, failed: Mapping[str, FailedIo], now: int) -> Episode:
-    luns = {node: io.luns for node, io in failed.items()}
-    users = users_on(luns, {node: io.users for node, io in failed.items()})
     start = max(min(now, *(io.start for io in failed.values())), now - _BACKDATED_SECONDS)
-    ends = [min(max(start, io.end), now) for io in failed.values()]
+    ends = {node: min(max(start, io.end), now) for node, io in failed.items()}
     logged = [(node, event) for node, io in failed.items() for event in _own_events(io)]
     logged.sort(key=lambda pair: rank(pair[1]))
     events = _one_of_each_kind_first([_evidence(node, event, failed[node]) for node, event in logged])
-    over = max([*ends, *(min(event.last or 0, now) for _, event in logged)])
-    hit = _hit(start, over, luns, users)
+    first_over = min(ends.values())
+    for node, event in logged:
+        ends[node] = max(ends[node], min(event.last or 0, now))
+    by_span = defaultdict[OpenSpan, dict[str, frozenset[str]]](dict)
+    for node, io in failed.items():
+        by_span[min(max(start, io.start), ends[node]), ends[node]][node] = io.luns
+    users = {node: io.users for node, io in failed.items()}
+    hit = Hit.of_parts(_part(luns, users_on(luns, users), Share((span,))) for span, luns in by_span.items())
     found = Episode(ALL_FAILED_IO, False, "", problem.severity, ALL_FAILED_IO, start, now, hit.nodes)
     unknown = frozenset(node for node, io in failed.items() if io.cut)
     found = replace(found, luns=frozenset(hit.luns), hits={IO_FAILED: hit}, guests_unknown=unknown)
-    return replace(found, muted=problem.mute is not None, over=over, first_over=min(ends), events=events)
+    return replace(found, muted=problem.mute is not None, over=hit.end, first_over=first_over, events=events)
 
 
 def _evidence(node: str, event: Event, io: FailedIo) -> LogEvent:
@@ -462,12 +473,20 @@ def _with_silent_guests(failure: Episode, problem: Problem, examined: Examined) 
     silent = {node: luns & failure.luns for node, luns in by_node.items() if luns & failure.luns}
     if not silent:
         return failure
-    hit = _hit(failure.start, failure.over, silent, Victims(silent, examined).last_known)
-    return replace(failure, hits={**failure.hits, PROBABLY_HIT: hit})
+    part = _part(silent, Victims(silent, examined).last_known, Share(((failure.start, failure.over),)))
+    return replace(failure, hits={**failure.hits, PROBABLY_HIT: Hit.of_parts([part])})
 
 
-def _hit(start: int, end: int | None, luns: LunsByNode, users: UsedLuns) -> Hit:
-    return Hit.of(start, end, luns, {(guest.name, guest.node): own for guest, own in guests_among(users).items()})
+def _part(luns: LunsByNode, users: UsedLuns, share: Share) -> Part:
+    return reach_of(luns, {(guest.name, guest.node): own for guest, own in guests_among(users).items()}), share
+
+
+def _is_planned(problem: Problem, examined: Examined) -> bool:
+    """Return whether a window or a clean reboot explains a problem, or its component is in maintenance."""
+    cause = examined.cause_of(problem)
+    if cause and (cause.maintenance is not None or cause.in_window):
+        return True
+    return problem.severity == "info" and routine.is_reboot(problem, examined)
 
 
 def _luns_by_kind(harmed: Harmed, examined: Examined) -> dict[str, LunsByNode]:
@@ -490,10 +509,11 @@ def _luns_by_kind(harmed: Harmed, examined: Examined) -> dict[str, LunsByNode]:
 def _of_problem(problem: Problem, examined: Examined, now: int) -> Episode:
     harmed = Harmed(problem, examined)
     hits = {}
+    share = Share(((now, None),), _is_planned(problem, examined))
     guests_unknown = {disk.node for disk in harmed.disks if disk.users}
     for kind, luns in _luns_by_kind(harmed, examined).items():
         victims = Victims(luns, examined)
-        hits[kind] = _hit(now, None, luns, victims.last_known if kind == PROBABLY_HIT else victims.guests)
+        hits[kind] = Hit.of_parts([_part(luns, victims.last_known if kind == PROBABLY_HIT else victims.guests, share)])
         guests_unknown |= victims.nodes_with_unknown_guests
     alert = problem.code if problem.is_by_lun and not problem.mute else problem.id
     return Episode(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, Literal
 
@@ -16,10 +16,11 @@ from pathfleet.core.doctor.findings import Severity
 from pathfleet.core.doctor.harm import AS_THEIR_PROBLEM
 from pathfleet.core.fabric.answers.messages import LastOutage
 from pathfleet.core.history.changes import SIMULATED, Entry
-from pathfleet.core.history.episodes import HARMS, PLANNED, STORE, Episode, Span
-from pathfleet.core.history.hits import Hit
+from pathfleet.core.history.episodes import HARMS, PLANNED, STORE, Episode
+from pathfleet.core.history.hits import Hit, Reach, reach_of
 from pathfleet.core.history.incidents.document import Incident
 from pathfleet.core.history.no_alert import NoAlertReason, is_before_alert
+from pathfleet.core.history.spans import OpenSpan, Span, closed, seconds_by_name, within
 from pathfleet.core.report.failed_io import SHOWN_SECONDS
 from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.text.typed_names import in_order
@@ -38,10 +39,24 @@ _Told = Literal["sent", "partly", "unconfirmed", "waiting", "given-up", "none", 
 _BEST_FIRST: Final[tuple[_Told, ...]] = ("sent", "partly", "unconfirmed", "waiting", "given-up")
 
 
+class HarmIntervals(Struct, frozen=True, rename="kebab"):
+    """The `spans` in which these nodes and guests had a harm. The end of one that lasts is null.
+
+    `guests` are no more than its harm can list. `is-upper-bound`: only its first start and last end were recorded.
+    """
+
+    spans: tuple[OpenSpan, ...]
+    nodes: tuple[str, ...]
+    guests: tuple[str, ...]
+    is_planned: bool = False
+    is_upper_bound: bool = False
+
+
 class PastHarm(Struct, frozen=True, rename="kebab"):
     """One `kind` of impact, from when it was first seen until it was last over. `text` is the kind in words.
 
     `luns` and `guests` are the first of those counted. A guest has the node of that time, and only its worst impact.
+    `intervals` say who had it when.
     """
 
     kind: str
@@ -54,6 +69,7 @@ class PastHarm(Struct, frozen=True, rename="kebab"):
     lun_count: int
     guests: tuple[tuple[str, str], ...]
     guest_count: int
+    intervals: tuple[HarmIntervals, ...] = ()
 
 
 class Outage(Struct, frozen=True, rename="kebab"):
@@ -67,7 +83,8 @@ class Outage(Struct, frozen=True, rename="kebab"):
 
     `no-alert-reason`: why `told` is `none`, null without evidence. `alert-delay`: the seconds that it had to last for
     an alert. `part-of`: the id of the cause that it became a part of. `events`: the messages with its reason.
-    `simulated`: it is part of the past with which a demo starts.
+    `simulated`: it is part of the past with which a demo starts. `skipped`: the seconds between its start and its end
+    that never passed, because the clock jumped ahead.
     """
 
     id: str
@@ -91,6 +108,7 @@ class Outage(Struct, frozen=True, rename="kebab"):
     part_of: str | None = None
     events: tuple[LogEvent, ...] = ()
     simulated: bool = False
+    skipped: int = 0
 
     @property
     def is_logged_failure(self) -> bool:
@@ -209,8 +227,29 @@ def _harm(episode: Episode, named: int) -> Iterator[PastHarm]:
             luns = hit.luns[:named], len(hit.luns)
             of_guests = tuple(guests[:named]), len({name for name, _ in guests})
             severity = episode.severity if kind in AS_THEIR_PROBLEM else usual_severity
-            yield PastHarm(kind, text, severity, hit.start, hit.end, tuple(in_order(hit.nodes)), *luns, *of_guests)
+            nodes = tuple(in_order(hit.nodes))
+            intervals = tuple(_intervals(hit, {name for name, _ in guests[:named]}, named))
+            yield PastHarm(kind, text, severity, hit.start, hit.end, nodes, *luns, *of_guests, intervals)
         worse.append(hit)
+
+
+def _intervals(hit: Hit, listed: set[str], named: int) -> Iterator[HarmIntervals]:
+    for reach, share in hit.parts:
+        names = {name for name, _ in reach.guests}
+        guests = (*sorted(names & listed), *sorted(names - listed))[:named]
+        yield HarmIntervals(share.spans, tuple(in_order(reach.nodes)), guests, share.is_planned, share.is_upper_bound)
+
+
+def seconds_by_guest(harms: Iterable[PastHarm], now: int) -> Counter[str]:
+    """Return for how long each listed guest had at least one of these harms."""
+    intervals = (times for harm in harms for times in harm.intervals)
+    return seconds_by_name((frozenset(times.guests), closed(times.spans, now)) for times in intervals)
+
+
+def seconds_by_node(harms: Iterable[PastHarm], now: int) -> Counter[str]:
+    """Return for how long each node had at least one of these harms."""
+    intervals = (times for harm in harms for times in harm.intervals)
+    return seconds_by_name((frozenset(times.nodes), closed(times.spans, now)) for times in intervals)
 
 
 class Narrowing(dict[str, bool]):
@@ -231,17 +270,26 @@ class Narrowing(dict[str, bool]):
             return episode
         hits = {}
         for kind, hit in episode.hits.items():
-            guests = hit.luns_of(hit.guest_groups, lambda pair: node in (None, pair[1]) and self[pair[0]], lun)
-            unsure = (frozenset() if guests else episode.guests_unknown) if guest else hit.nodes
-            nodes = hit.luns_of(hit.node_groups, (unsure & {node} if node else unsure).__contains__, lun)
-            for (_, place), luns in guests.items() if guest else ():
-                nodes[place] = nodes.get(place, luns) | luns
-            if nodes:
-                hits[kind] = Hit.of(hit.start, hit.end, nodes, guests)
+            has_guest = guest and self._reach(hit, frozenset()).guests
+            unsure = frozenset[str]() if has_guest else episode.guests_unknown
+            parts = [(self._reach(reach, unsure), share) for reach, share in hit.parts]
+            if left := [(reach, share) for reach, share in parts if reach.node_groups or reach.guest_groups]:
+                hits[kind] = Hit.of_parts(left)
         if guest and any(hit.guests for hit in hits.values()):
             hits = {kind: hit for kind, hit in hits.items() if hit.guests}
         unknown = episode.guests_unknown & {place for hit in hits.values() for place in hit.nodes}
         return replace(episode, hits=hits, guests_unknown=unknown)
+
+    def _reach(self, reach: Reach, unsure: frozenset[str]) -> Reach:
+        """Return the wanted part of a reach. A wanted guest may have run on the `unsure` nodes."""
+        node, guest = self._wanted.node, self._wanted.guest
+        only = frozenset([self._wanted.lun]) if self._wanted.lun else None
+        guests = reach.luns_of(reach.guest_groups, lambda pair: node in (None, pair[1]) and self[pair[0]], only)
+        places = unsure if guest else reach.nodes
+        nodes = reach.luns_of(reach.node_groups, (places & {node} if node else places).__contains__, only)
+        for (_, place), luns in guests.items() if guest else ():
+            nodes[place] = nodes.get(place, luns) | luns
+        return reach_of(nodes, guests)
 
 
 def as_of_now(outage: Outage, wanted: Wanted) -> Outage:
@@ -276,19 +324,6 @@ def last_ended(outages: Iterable[Outage], since: int, *, needs_guest: bool) -> L
             if interrupts_io and ended_recently and (harm.guests or not needs_guest):
                 ended.append(LastOutage(harm.text, harm.nodes, harm.start))
     return max(ended, key=lambda outage: outage.start, default=None)
-
-
-def within(spans: Iterable[Span], since: int, until: int) -> tuple[Span, ...]:
-    """Return the parts of spans in a range."""
-    return tuple((max(start, since), min(end, until)) for start, end in spans if max(start, since) < min(end, until))
-
-
-def uncovered(spans: Iterable[Span], since: int, until: int) -> Iterator[Span]:
-    """Yield the parts of a range that no span covers."""
-    for start, end in (*sorted(within(spans, since, until)), (until, until)):
-        if start > since:
-            yield since, start
-        since = max(since, end)
 
 
 def with_deliveries(

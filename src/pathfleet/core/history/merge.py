@@ -13,8 +13,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.history.changes import Copy
-from pathfleet.core.history.episodes import STORE, Episode, Span
-from pathfleet.core.history.faults import uncovered, within
+from pathfleet.core.history.episodes import STORE, Episode
+from pathfleet.core.history.hits import retimed
+from pathfleet.core.history.spans import Span, uncovered, within
 
 #: A window reaches at most this far beyond its gap.
 MARGIN_SECONDS: Final = 60
@@ -127,6 +128,8 @@ def _extended(of_peer: Sequence[Episode], own: Episode, window: Span, resumed: i
     has_more_harm = not own.hits.keys() <= {kind for episode in of_peer for kind in episode.hits}
     if has_more_harm or own.start < min(first, episodes[0].start - _SKEW_SECONDS):
         episodes[0] = own.continued(episodes[0])
+    elif own.start < first:  # the peer can lack earlier times, or know them less exactly
+        episodes[0] = replace(episodes[0], hits=_until(own, first).continued(_since(episodes[0], first)).hits)
     if own.end is not None and own.end <= last:
         return episodes
     latest = episodes[-1]
@@ -142,14 +145,14 @@ def _overlap(one: Episode, other: Episode) -> bool:
 
 
 def _since(episode: Episode, start: int) -> Episode:
-    hits = {kind: hit for kind, hit in episode.hits.items() if hit.end is None or hit.end >= start}
+    hits = retimed(episode.hits, lambda first, last: [(first, last)] if last is None or last >= start else [])
     earlier = [state for state in episode.states if state.since <= start]
     states = (*earlier[-1:], *episode.states[len(earlier) :])
     return replace(episode, hits=hits, states=states).with_corrected_times(lambda time: max(time, start))
 
 
 def _until(episode: Episode, end: int) -> Episode:
-    hits = {kind: hit for kind, hit in episode.hits.items() if hit.start <= end}
+    hits = retimed(episode.hits, lambda first, last: [(first, last)] if first <= end else [])
     states = (*episode.states[:1], *(state for state in episode.states[1:] if state.since <= end))
     cut = replace(episode, hits=hits, states=states, is_end_unseen=True, unresolved="unseen")
     return cut.with_corrected_times(lambda time: min(time, end)).ended(end)

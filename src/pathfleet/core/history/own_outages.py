@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Sequence
 from functools import reduce
+from itertools import product
 from typing import Final
 
 import msgspec
@@ -12,6 +14,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts.conditions import Condition, problems_of
 from pathfleet.core.alerts.node_impact import paths_id
 from pathfleet.core.history.episodes import Episode, Episodes
+from pathfleet.core.history.hits import Hit, Part
 from pathfleet.core.history.no_alert import Routing
 from pathfleet.core.report import outages
 from pathfleet.core.view.view import View
@@ -33,10 +36,13 @@ def episode_of(node: str, conditions: Collection[Condition], view: View, routing
     if not episodes.current:
         return named
     joined = reduce(Episode.continued, episodes.current.values())
-    hits = {kind: replace(hit, end=None) for kind, hit in joined.hits.items()}
+    parts = defaultdict[str, list[Part]](list)
+    for episode in episodes.current.values():
+        for kind, hit in episode.hits.items():
+            parts[kind] += hit.parts
     return replace(
         named,
-        hits=hits,
+        hits={kind: Hit.of_parts(own) for kind, own in parts.items()},
         guests_unknown=joined.guests_unknown,
         muted=joined.muted,
         alerting=joined.alerting,
@@ -52,13 +58,21 @@ def appended(episodes: Sequence[Episode], ended: Episode) -> tuple[Episode, ...]
 
 
 def encode(episodes: Sequence[Episode]) -> bytes:
-    """Return the value. If it is too large, the oldest episodes lose their harm."""
+    """Return the value. If it is too large, the oldest episodes lose the single times of their harm, and then all."""
     fitting = [*episodes]
-    for place, episode in enumerate(episodes):
+    for shorten, place in product((_without_shares, _without_harm), range(len(episodes))):
         if len(outages.encode(fitting)) < wire.VALUE_LIMIT:
             break
-        fitting[place] = replace(episode, hits={}, events=(), is_damaged=True)
+        fitting[place] = shorten(episodes[place])
     return outages.encode(fitting)
+
+
+def _without_shares(episode: Episode) -> Episode:
+    return replace(episode, hits={kind: replace(hit, shares=()) for kind, hit in episode.hits.items()})
+
+
+def _without_harm(episode: Episode) -> Episode:
+    return replace(episode, hits={}, events=(), is_damaged=True)
 
 
 def decode(value: bytes) -> tuple[Episode, ...]:

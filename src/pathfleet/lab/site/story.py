@@ -8,7 +8,8 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.core.doctor.findings import Severity
-from pathfleet.core.history.episodes import HARMS, Span
+from pathfleet.core.history.episodes import HARMS
+from pathfleet.core.history.spans import Span
 from pathfleet.core.report.notes import LUN, Notes
 from pathfleet.lab.fabric.fabric import Fabric, Nexus
 

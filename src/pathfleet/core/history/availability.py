@@ -1,0 +1,231 @@
+"""For how long guests and LUNs could do I/O. Only recorded time in a known state counts as available."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
+from sys import intern
+from typing import Final, NamedTuple
+
+from msgspec import Struct
+
+from pathfleet.core.doctor.harmed import PROBABLY_HIT
+from pathfleet.core.doctor.io_errors.unchecked_users import IO_FAILED
+from pathfleet.core.history.episodes import STORE
+from pathfleet.core.history.hits import Reach, Share
+from pathfleet.core.history.spans import (
+    Span,
+    Timeline,
+    closed,
+    joined,
+    length,
+    seconds_by_name,
+    uncovered,
+    within,
+    without,
+)
+from pathfleet.core.text.typed_names import in_order
+
+#: The kinds of harm that stop I/O. Failed I/O counts with them, from its first error to its last.
+_STOPPED: Final = ("no-path", "no-map", "no-disk", "stalled", "suspended")
+_WITHOUT_IO: Final = (*_STOPPED, IO_FAILED)
+_UNKNOWN: Final = ("unknown", PROBABLY_HIT)
+_LAST_PATH: Final = "last"
+#: The kinds of harm that the figures need.
+KINDS: Final = (*_WITHOUT_IO, *_UNKNOWN, _LAST_PATH)
+
+
+class Selection(Struct, frozen=True):
+    """A range, and the only `luns`, `nodes` and ids of faults (`causes`) that count. None stands for all.
+
+    Time in an unknown state counts whatever its cause.
+    """
+
+    since: int
+    until: int
+    luns: frozenset[str] | None = None
+    nodes: frozenset[str] | None = None
+    causes: frozenset[str] | None = None
+
+
+class Uptime(Struct, frozen=True, rename="kebab"):
+    """The figures of a guest, or of a LUN by its WWID. `nodes`: where it was harmed, or its state was unknown.
+
+    A guest is without I/O while any of its LUNs is, and a LUN while it is on any node. `planned-seconds` are a part of
+    that time. `available` is the share (0 to 1) of `available-seconds` in the `counted-seconds`, which are the
+    recorded ones and all without I/O. `is-upper-bound`: of some harm, only the first start and last end are known.
+    """
+
+    name: str
+    nodes: tuple[str, ...]
+    without_io_seconds: int
+    planned_seconds: int
+    failed_io_count: int
+    last_path_seconds: int
+    unknown_seconds: int
+    available_seconds: int
+    counted_seconds: int
+    available: float | None
+    is_upper_bound: bool
+
+
+class Availability(Struct, frozen=True, rename="kebab"):
+    """The `guests` and `luns` that had harm or an unknown state in a range, the worst first. Times are epoch seconds.
+
+    All others were available for the `recorded-seconds`, whose share (0 to 1) is `recorded`. In the `unrecorded`
+    spans, no agent recorded, the cluster store was away, or a clock skipped the time.
+    `incomplete-nodes` had an outage without reporting all their guests.
+    """
+
+    since: int
+    until: int
+    recorded_seconds: int
+    recorded: float
+    unrecorded: tuple[Span, ...]
+    guests: tuple[Uptime, ...] = ()
+    luns: tuple[Uptime, ...] = ()
+    incomplete_nodes: tuple[str, ...] = ()
+
+
+class Intervals(NamedTuple):
+    """The times of one `kind` of harm from the fault with the id `cause`."""
+
+    cause: str
+    kind: str
+    share: Share
+    guests_unknown: frozenset[str] = frozenset()
+
+
+#: A reach, None if it is damaged, with all its intervals.
+Recorded = tuple[Reach | None, Iterable[Intervals]]
+#: The names of guests, or the WWIDs, on each node.
+_ByNode = Mapping[str, frozenset[str]]
+
+
+class _State(NamedTuple):
+    kind: str
+    is_planned: bool
+    is_upper_bound: bool
+
+
+def availability(
+    selection: Selection, record: Iterable[Recorded], watched: Sequence[Span], copied: Iterable[Span]
+) -> Availability:
+    """Return the figures of a range. `copied`: the times without the store that were filled from other nodes."""
+    since, until = selection.since, selection.until
+    now = max((end for _, end in watched), default=since)
+    without_store, damaged = list[Span](), list[Span]()
+    guests, luns = _Harms(), _Harms()
+    incomplete: set[str] = set()
+    for reach, all_intervals in record:
+        by_state = defaultdict[_State, list[Span]](list)
+        unsure: set[str] = set()
+        for cause, kind, share, guests_unknown in all_intervals:
+            spans = within(_lasting_spans(kind, share, now), since, until)
+            is_selected = kind in _UNKNOWN or selection.causes is None or cause in selection.causes
+            if reach is None:
+                damaged += spans
+            elif cause == STORE and kind == "unknown":
+                without_store += spans
+            elif spans and is_selected:
+                by_state[_State(kind, share.is_planned, share.is_upper_bound)] += spans
+                unsure.update(guests_unknown if kind in _WITHOUT_IO else ())
+        if reach and by_state:
+            luns_by_node = reach.luns_of(reach.node_groups, partial(_has_node, selection), selection.luns)
+            luns.add(luns_by_node, by_state)
+            guests.add(_guests_by_node(reach, selection), by_state)
+            incomplete |= unsure.intersection(luns_by_node)
+    unrecorded = joined((*uncovered(watched, since, until), *without(without_store, copied, since, until), *damaged))
+    recorded_seconds = until - since - length(unrecorded)
+    return Availability(
+        since=since,
+        until=until,
+        recorded_seconds=recorded_seconds,
+        recorded=recorded_seconds / max(until - since, 1),
+        unrecorded=tuple(unrecorded),
+        guests=guests.uptimes(unrecorded, until - since),
+        luns=luns.uptimes(unrecorded, until - since),
+        incomplete_nodes=tuple(in_order(incomplete)),
+    )
+
+
+def _lasting_spans(kind: str, share: Share, now: int) -> list[Span]:
+    """Return the spans of a harm. A single failed request counts as a second."""
+    spans = closed(share.spans, now)
+    return [(start, max(end, start + 1)) for start, end in spans] if kind == IO_FAILED else spans
+
+
+def _has_node(selection: Selection, node: str) -> bool:
+    return selection.nodes is None or node in selection.nodes
+
+
+def _guests_by_node(reach: Reach, selection: Selection) -> _ByNode:
+    guests = reach.guests if selection.luns is None else reach.luns_of(reach.guest_groups, only=selection.luns)
+    names = defaultdict[str, list[str]](list)
+    for name, node in guests:
+        names[node].append(intern(name))  # thousands of reaches can have the same names
+    return {node: frozenset(own) for node, own in names.items() if _has_node(selection, node)}
+
+
+class _Harms:
+    """The harm of either guests or LUNs. Each figure is the length of a union of spans, or a difference of two."""
+
+    def __init__(self) -> None:
+        self._timelines = defaultdict[_State, list[Timeline]](list)
+        self._by_node = defaultdict[str, set[str]](set)
+
+    def add(self, by_node: _ByNode, by_state: Mapping[_State, list[Span]]) -> None:
+        names = frozenset[str]().union(*by_node.values())
+        for node, own in by_node.items():
+            self._by_node[node] |= own
+        for state, spans in by_state.items():
+            self._timelines[state].append((names, joined(spans)))
+
+    def _where(self, fits: Callable[[_State], bool]) -> list[Timeline]:
+        return [timeline for state, timelines in self._timelines.items() if fits(state) for timeline in timelines]
+
+    def uptimes(self, unrecorded: Sequence[Span], range_seconds: int) -> tuple[Uptime, ...]:
+        everyone = frozenset[str]().union(*self._by_node.values())
+        outages = self._where(lambda state: state.kind in _WITHOUT_IO)
+        without_io = seconds_by_name(outages)
+        # I/O fails as a result of other harm, so it makes no time unplanned
+        stopped = seconds_by_name(self._where(lambda state: state.kind in _STOPPED))
+        unplanned = seconds_by_name(self._where(lambda state: state.kind in _STOPPED and not state.is_planned))
+        failures = _counts(self._where(lambda state: state.kind == IO_FAILED))
+        last_path_or_worse = seconds_by_name([*outages, *self._where(lambda state: state.kind == _LAST_PATH)])
+        gone = [*outages, (everyone, unrecorded)]
+        unrecorded_or_worse = seconds_by_name(gone)
+        unavailable = seconds_by_name([*gone, *self._where(lambda state: state.kind in _UNKNOWN)])
+        inexact = frozenset[str]().union(*(names for names, _ in self._where(lambda state: state.is_upper_bound)))
+        nodes = in_order(self._by_node)
+        uptimes = []
+        for name in in_order(everyone):
+            available = range_seconds - unavailable[name]
+            unknown = unavailable[name] - unrecorded_or_worse[name]
+            counted = available + unknown + without_io[name]
+            uptime = Uptime(
+                name=name,
+                nodes=tuple(node for node in nodes if name in self._by_node[node]),
+                without_io_seconds=without_io[name],
+                planned_seconds=stopped[name] - unplanned[name],
+                failed_io_count=failures[name],
+                last_path_seconds=last_path_or_worse[name] - without_io[name],
+                unknown_seconds=unknown,
+                available_seconds=available,
+                counted_seconds=counted,
+                available=available / counted if counted else None,
+                is_upper_bound=name in inexact,
+            )
+            uptimes.append(uptime)
+        return tuple(sorted(uptimes, key=_worst_first))
+
+
+def _counts(timelines: Sequence[Timeline]) -> Counter[str]:
+    """Return the number of separate times of each name. That is how much they grow if each span gets a second more."""
+    longer = [(names, [(start, end + 1) for start, end in spans]) for names, spans in timelines]
+    return seconds_by_name(longer) - seconds_by_name(timelines)
+
+
+def _worst_first(uptime: Uptime) -> tuple[int, ...]:
+    return -uptime.without_io_seconds, -uptime.last_path_seconds, -uptime.unknown_seconds

@@ -1,0 +1,86 @@
+"""An episode in the file. Its long lists are apart, so that equal ones are stored once, however often a port flaps."""
+
+from __future__ import annotations
+
+import zlib
+from collections import defaultdict
+from collections.abc import Iterable
+from hashlib import blake2b
+from typing import Final, NamedTuple
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.history.episodes import Episode
+from pathfleet.core.history.hits import Hit, Reach, Share
+
+#: What reading damaged contents raises.
+DAMAGE: Final = (zlib.error, ValueError, KeyError, msgspec.DecodeError)
+#: The kind of the rows with the LUNs of the episode, and then of each state.
+_ONLY_LUNS: Final = ""
+
+
+class Times(Struct, frozen=True, omit_defaults=True):
+    """A share without its reach. `guests_unknown` are those of its episode."""
+
+    share: Share
+    guests_unknown: frozenset[str] = frozenset()
+
+
+class Row(NamedTuple):
+    """A reach of an episode, with its number. Without `times`, it is that of the whole hit."""
+
+    kind: str
+    number: int
+    reach: bytes
+    times: bytes | None
+
+
+decode_times: Final = msgspec.json.Decoder(Times).decode
+
+
+def packed(episode: Episode) -> tuple[bytes, list[Row]]:
+    """Return an episode without its lists, and their rows."""
+    lists = (tuple(sorted(episode.luns)), *(state.luns for state in episode.states))
+    rows = [_row(_ONLY_LUNS, Reach(luns, {}, {})) for luns in lists]
+    for kind, hit in episode.hits.items():
+        whole = _row(kind, hit.reach)
+        rows.append(whole)
+        for _, share in hit.parts:
+            is_planned = share.is_planned or (share.is_upper_bound and episode.severity == "info")
+            times = Times(replace(share, is_planned=is_planned, reach=None), episode.guests_unknown)
+            row = _row(kind, share.reach) if share.reach else whole
+            rows.append(row._replace(times=msgspec.json.encode(times)))
+    states = tuple(replace(state, luns=()) for state in episode.states)
+    rest = replace(episode, luns=frozenset(), hits={}, states=states)
+    return zlib.compress(msgspec.json.encode(rest), 1), rows
+
+
+def _row(kind: str, reach: Reach) -> Row:
+    text = msgspec.json.encode(reach, order="deterministic")
+    number = int.from_bytes(blake2b(text, digest_size=8).digest(), "big", signed=True)
+    return Row(kind, number, zlib.compress(text, 1), None)
+
+
+def decode_reach(content: bytes) -> Reach:
+    """Return the reach of a row. Raises one of DAMAGE."""
+    return msgspec.json.decode(zlib.decompress(content), type=Reach)
+
+
+def unpacked(rest: bytes, rows: Iterable[Row]) -> Episode:
+    """Return the episode that was packed. Raises one of DAMAGE."""
+    episode = msgspec.json.decode(zlib.decompress(rest), type=Episode)
+    reaches: dict[int, Reach] = {}
+    by_kind = defaultdict[str, list[Row]](list)
+    for row in rows:
+        by_kind[row.kind].append(row)
+        if row.number not in reaches:
+            reaches[row.number] = decode_reach(row.reach)
+    luns, *of_states = (reaches[row.number].luns for row in by_kind.pop(_ONLY_LUNS))
+    hits = {}
+    for kind, (whole, *shares) in by_kind.items():
+        parts = [(reaches[row.number], decode_times(row.times or b"").share) for row in shares]
+        hits[kind] = Hit.of_parts(parts, reaches[whole.number])
+    states = tuple(replace(state, luns=own) for state, own in zip(episode.states, of_states, strict=True))
+    return replace(episode, luns=frozenset(luns), hits=hits, states=states)
