@@ -243,12 +243,12 @@ def test_an_empty_file_does_not_say_that_nothing_changed_before(db: sqlite3.Conn
 
 
 def test_the_oldest_entries_go_by_age_and_by_size(db: sqlite3.Connection) -> None:
+    limit = db.execute("PRAGMA page_count").fetchone()[0] * 4096 + 11_000
     for day in range(200):
         flaps(db, day * DAY, day % 9)
     tables.trim(db, 199 * DAY, size_limit=1 << 30)
     found, since = tables.find(db, Query(0, each=True), 99)
     assert (len(found), since) == (91, 109 * DAY)
-    limit = 60_000
     tables.trim(db, 199 * DAY, size_limit=limit)
     found, since = tables.find(db, Query(0, each=True), 99)
     assert 0 < len(found) < 91

@@ -131,6 +131,12 @@ def open_causes(db: Connection) -> list[str]:
     return [row.id for row in _rows(db, _OPEN) if row.is_cause]
 
 
+def known_names(db: Connection) -> list[str]:
+    """Return all names that a query can ask for. Causes outlast their entries."""
+    causes = (cause for (cause,) in db.execute("SELECT DISTINCT id FROM episode_1 WHERE is_cause"))
+    return [*dict.fromkeys((*tables.known_names(db), *causes))]
+
+
 def add_watched(db: Connection, span: Span) -> None:
     """Add an earlier time in which episodes were recorded, and join those that touch it."""
     touching = db.execute("SELECT start, end FROM watched_1 WHERE end >= ? AND start <= ?", span).fetchall()

@@ -198,7 +198,7 @@ class Recorder:
 
     async def names(self) -> list[str]:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
-        return await self._do(lambda: self._file.read(tables.known_names))
+        return await self._do(lambda: self._file.read(faults.known_names))
 
     async def copy(self, after: int) -> Copy:
         """Return the first changes after a time, for another node. Raises StoreError."""

@@ -384,8 +384,7 @@ def has_entry(db: Connection, names: Sequence[str]) -> bool:
 
 def known_names(db: Connection) -> list[str]:
     """Return all names that a query can ask for."""
-    query = "SELECT text FROM name WHERE text NOT LIKE '(%)' UNION SELECT id FROM episode_1 WHERE is_cause"
-    return [text for (text,) in db.execute(query)]
+    return [text for (text,) in db.execute("SELECT text FROM name WHERE text NOT LIKE '(%)'")]
 
 
 def is_too_large(db: Connection, size_limit: int) -> bool:

@@ -29,7 +29,7 @@ class Times(Struct, frozen=True, omit_defaults=True):
 
 
 class Row(NamedTuple):
-    """A reach of an episode, with its number. Without `times`, it is that of the whole hit."""
+    """A reach of an episode, with its number. Those of a harm have `times`."""
 
     kind: str
     number: int
@@ -45,22 +45,19 @@ def packed(episode: Episode) -> tuple[bytes, list[Row]]:
     lists = (tuple(sorted(episode.luns)), *(state.luns for state in episode.states))
     rows = [_row(_ONLY_LUNS, Reach(luns, {}, {})) for luns in lists]
     for kind, hit in episode.hits.items():
-        whole = _row(kind, hit.reach)
-        rows.append(whole)
-        for _, share in hit.parts:
+        for reach, share in hit.parts:
             is_planned = share.is_planned or (share.is_upper_bound and episode.severity == "info")
             times = Times(replace(share, is_planned=is_planned, reach=None), episode.guests_unknown)
-            row = _row(kind, share.reach) if share.reach else whole
-            rows.append(row._replace(times=msgspec.json.encode(times)))
+            rows.append(_row(kind, reach, msgspec.json.encode(times)))
     states = tuple(replace(state, luns=()) for state in episode.states)
     rest = replace(episode, luns=frozenset(), hits={}, states=states)
     return zlib.compress(msgspec.json.encode(rest), 1), rows
 
 
-def _row(kind: str, reach: Reach) -> Row:
+def _row(kind: str, reach: Reach, times: bytes | None = None) -> Row:
     text = msgspec.json.encode(reach, order="deterministic")
     number = int.from_bytes(blake2b(text, digest_size=8).digest(), "big", signed=True)
-    return Row(kind, number, zlib.compress(text, 1), None)
+    return Row(kind, number, zlib.compress(text, 1), times)
 
 
 def decode_reach(content: bytes) -> Reach:
@@ -79,8 +76,8 @@ def unpacked(rest: bytes, rows: Iterable[Row]) -> Episode:
             reaches[row.number] = decode_reach(row.reach)
     luns, *of_states = (reaches[row.number].luns for row in by_kind.pop(_ONLY_LUNS))
     hits = {}
-    for kind, (whole, *shares) in by_kind.items():
+    for kind, shares in by_kind.items():
         parts = [(reaches[row.number], decode_times(row.times or b"").share) for row in shares]
-        hits[kind] = Hit.of_parts(parts, reaches[whole.number])
+        hits[kind] = Hit.of_parts(parts)
     states = tuple(replace(state, luns=own) for state, own in zip(episode.states, of_states, strict=True))
     return replace(episode, luns=frozenset(luns), hits=hits, states=states)
