@@ -10,7 +10,7 @@ from msgspec import Meta, Struct
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.view.matrix import ready
 from pathfleet.cluster.store.tokens import Role
-from pathfleet.core.review.document import OpenItems, Review
+from pathfleet.core.review.document import OpenItems, SanReport
 from pathfleet.core.review.redundancy import redundancy
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.text import quantities
@@ -31,7 +31,7 @@ class ReportQuery(Struct, frozen=True):
 @operation(
     "GET", "/cluster/multipath/report", needs=Role.AUDITOR, summary="A report on the SAN for a range", tag="cluster"
 )
-async def report(call: Call, query: ReportQuery) -> Review:
+async def report(call: Call, query: ReportQuery) -> SanReport:
     """Return what `pathfleet report` prints."""
     live, now = call.service.live, int(time.time())
     ready(live)
@@ -44,7 +44,7 @@ async def report(call: Call, query: ReportQuery) -> Review:
         else None
     )
     windows = None if san.windows_trouble else san.planned.windows
-    return Review(
+    return SanReport(
         cluster=status.name,
         component=san.title(parts[0]) if parts else None,
         since=since,

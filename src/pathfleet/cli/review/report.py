@@ -14,7 +14,7 @@ from pathfleet.cli.fabric.impact import complete_component, component_id
 from pathfleet.cli.history.history import Moment
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
-from pathfleet.core.review.document import Review
+from pathfleet.core.review.document import SanReport
 from pathfleet.core.review.outline import Table
 from pathfleet.core.review.sections import outline
 from pathfleet.errors import NotFound, PathfleetError
@@ -49,17 +49,17 @@ def report(ctx: click.Context, *, component: str | None, since: int | None, unti
     render.show(review, output, lambda: render.print_lines(lines(review, render.terminal_width())))
 
 
-def _read(client: Client, query: dict[str, str | int]) -> Review:
+def _read(client: Client, query: dict[str, str | int]) -> SanReport:
     """Return the report of the agent. Raises PathfleetError."""
     try:
-        return client.get(_PATH, Review, query)
+        return client.get(_PATH, SanReport, query)
     except NotFound as error:
         if not str(error).startswith("no such path"):
             raise
     raise PathfleetError("the agent is too old for reports; upgrade pathfleet, and restart pathfleet-agent")
 
 
-def lines(review: Review, width: int | None) -> Iterator[Line]:
+def lines(review: SanReport, width: int | None) -> Iterator[Line]:
     """Yield a report for a terminal of this width, or for a pipe. It has no charts."""
     worded = outline(review, _ROWS)
     yield from render.paragraph(worded.title, "bold", width)

@@ -18,7 +18,7 @@ class OpenItems(Struct, frozen=True):
     windows: tuple[MaintenanceWindow, ...] | None
 
 
-class Review(Struct, frozen=True, kw_only=True, rename="kebab"):
+class SanReport(Struct, frozen=True, kw_only=True, rename="kebab"):
     """A report from `since` to `until`, which the `node` made at a `time`. Times are epoch seconds.
 
     `cluster`: its given name. `component`: the title of the only one that it covers. `redundancy` and `open` are as of

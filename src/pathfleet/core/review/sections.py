@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
 from pathfleet.core.doctor.problems.outputs import Problem
-from pathfleet.core.review.document import OpenItems, Review
+from pathfleet.core.review.document import OpenItems, SanReport
 from pathfleet.core.review.outline import Outline, Section, Table
 from pathfleet.core.review.redundancy import Redundancy
 from pathfleet.core.text.words import count, listed
@@ -15,7 +15,7 @@ from pathfleet.core.text.words import count, listed
 _Blocks = Iterator[str | Table]
 
 
-def outline(review: Review, most: int) -> Outline:
+def outline(review: SanReport, most: int) -> Outline:
     """Return a report in words and local time. A table has at most this number of rows."""
     subject = ": ".join(filter(None, (review.cluster or "SAN", review.component)))
     sections = {
