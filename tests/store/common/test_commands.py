@@ -23,6 +23,7 @@ from pathfleet.core.alerts import record as alerts
 from pathfleet.core.config import configuration, record, renames
 from pathfleet.core.config.rollout import stages
 from pathfleet.core.fabric import windows
+from pathfleet.core.history import actions
 from pathfleet.core.report import node, notes
 from pathfleet.core.storage import storagecfg, unfinished_work
 from pathfleet.core.use.guests import last_known
@@ -120,7 +121,16 @@ STATES = {
     ),
 }
 #: Work goes on without these: the next write keeps a damaged one aside, and replaces it.
-RECORDS = (record.FILE, stages.FILE, renames.FILE, alerts.FILE, deliveries.FILE, unfinished_work.FILE, removals.FILE)
+RECORDS = (
+    record.FILE,
+    stages.FILE,
+    renames.FILE,
+    alerts.FILE,
+    deliveries.FILE,
+    unfinished_work.FILE,
+    removals.FILE,
+    actions.FILE,
+)
 #: `status` has these instead of the name of a file.
 PROBLEMS = ("A file of the cluster store is lost or damaged", "The cluster needs attention")
 #: Commands that show ids instead of names.

@@ -13,6 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from pathfleet.agent.history import intervals, tables
+from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
 from pathfleet.core.history import packing
 from pathfleet.core.history.changes import Entry, entries_of
@@ -367,13 +368,20 @@ class _Reader:
         found = as_of_now(of_episode(episode, wanted.named), wanted)
         is_in_range = found.start <= wanted.until and (found.end or _OPEN) >= wanted.since
         has_harm = episode.hits or not (wanted.guest or wanted.lun)
-        fits = has_harm and wanted.node in (None, *found.nodes) and found.id in (wanted.any_of or [found.id])
+        is_of_component = found.id in (wanted.any_of or [found.id]) or wanted.has_refusal(whole)
+        fits = has_harm and wanted.node in (None, *found.nodes) and is_of_component
         return found if is_in_range and fits else None
+
+    def _is_of_component(self, row: _Row) -> bool:
+        if row.id in self._wanted.any_of or (row.id, row.start) in self._of_part:
+            return True
+        may_be_refusal = row.id == ALL_FAILED_IO and bool(self._wanted.refused_luns)
+        return may_be_refusal and self._wanted.has_refusal(_whole(self._db, row.number))
 
     def outage(self, row: _Row, newer: Episode | None) -> Outage | None:
         """Return an episode of the file or its `newer` form, None if a filter excludes it."""
         wanted = self._wanted
-        if wanted.any_of and row.id not in wanted.any_of and (row.id, row.start) not in self._of_part:
+        if wanted.any_of and not self._is_of_component(row):
             return None
         needs_whole = newer or self._is_narrow or wanted.named != Wanted(0, 0).named
         if not needs_whole and (brief := _brief(self._db, row.number)):

@@ -13,6 +13,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from pathfleet.api.client.forward import Peers
+from pathfleet.api.history.names import Meant
 from pathfleet.api.incidents.reading import ALL, by_id, errors_since, incidents_in
 from pathfleet.api.lookup.operations import LookupQuery, search
 from pathfleet.api.server.operation import Call, operation
@@ -21,16 +22,16 @@ from pathfleet.cluster.config import revert
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.cluster.view.holders import Holders
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.fabric.answers.lookup import by_label
 from pathfleet.core.fabric.answers.messages import LastOutage
 from pathfleet.core.fabric.evidence import Grounds
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric.model.ids import CauseId, node_id
 from pathfleet.core.history.changes import HELD_SECONDS, REBOOT, REBOOTS, Copy, Entry, History, Query, Source
+from pathfleet.core.history.components import Component
 from pathfleet.core.history.faults import Outages, Wanted, last_ended, unannounced, with_deliveries
 from pathfleet.core.history.folding import incidents, of_window
 from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.core.text import quantities, typed_names
+from pathfleet.core.text import quantities
 from pathfleet.core.wire.wire import Time
 from pathfleet.errors import BadRequest, Malformed, NotFound, StoreError, Unreachable
 from pathfleet.store import Store
@@ -45,9 +46,9 @@ class HistoryQuery(Struct, frozen=True):
     """The changes to return. Without `since`, those of the last 24 hours.
 
     `since` is in epoch seconds, or a time such as `90min` or `2026-12-24T09:12:00Z`. `lun` is a WWID or a name,
-    `cause` the id of a cause or the name of a port. `each`: return repeated changes one by one. `limit`: the number of
-    changes to read. `incidents`: return a cause or a maintenance window as one entry with its duration.
-    `until`: leave out later changes.
+    `cause` the id of a cause, or a component, which includes its parts. `each`: return repeated changes one by one.
+    `limit`: the number of changes to read. `incidents`: return a cause or a maintenance window as one entry with its
+    duration. `until`: leave out later changes.
     """
 
     since: _Moment = None
@@ -93,10 +94,11 @@ async def history(call: Call, query: HistoryQuery) -> History:
     """
     live, (since, until) = _recording(call), _range(query)
     is_narrow = bool(query.lun or query.node or query.cause)
-    meant = _Meant(live, await call.service.history.names() if is_narrow else ())
+    meant = await Meant.of(call.service) if is_narrow else Meant(live, ())
     lun = await _lun(call, meant, query)
     names = tuple(filter(None, (lun, query.node and meant.node(query.node))))
-    causes = meant.causes(query.cause) if query.cause else ()
+    component = meant.component(query.cause) if query.cause else Component()
+    causes = component.names
     found = await call.service.history.find(
         Query(since, names, query.limit, query.each or query.incidents, causes, until)
     )
@@ -104,7 +106,7 @@ async def history(call: Call, query: HistoryQuery) -> History:
     aliases = {wwid: next(filter(None, (column.name_of(wwid) for column in columns)), None) for wwid in luns}
     entries, unseen = found.entries, (*found.unseen, *_silent(live, names if query.node else ()))
     if query.incidents:
-        asked = {*causes, *map(node_id, names)} if is_narrow else None
+        asked = {*component.parts, *map(node_id, names)} if is_narrow else None
         entries = tuple(incidents(entries, _windows(live, found.since, asked)))
     changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, found.since)
     return replace(
@@ -116,7 +118,7 @@ async def history(call: Call, query: HistoryQuery) -> History:
         names={wwid: alias for wwid, alias in aliases.items() if alias},
         given_names={wwid: name for wwid, name in live.notes.lun_names.items() if wwid in luns},
         labels={wwid: label for wwid, label in live.labels.items() if wwid in luns},
-        losses=_counted_losses(live, causes, since, until) if causes else {},
+        losses=_counted_losses(live, (*causes, *component.parts), since, until) if causes else {},
     )
 
 
@@ -145,18 +147,31 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
         return Outages(since, until or since, gaps=((since, until or since),))
     until = now if until is None else min(until, now)
     is_narrow = bool(query.lun or query.node or query.cause or query.guest or query.id)
-    meant = _Meant(live, await call.service.history.names() if is_narrow else ())
+    meant = await Meant.of(call.service) if is_narrow else Meant(live, ())
     node, lun = meant.node(query.node) if query.node else None, await _lun(call, meant, query)
-    causes = (query.id,) if query.id else meant.causes(query.cause) if query.cause else ()
+    component = Component()
+    if query.id:
+        component = Component((query.id,), frozenset([query.id]))
+    elif query.cause:
+        component = meant.component(query.cause)
     wanted = Wanted(
-        since, until, node, lun, query.guest, causes, query.limit, query.named, errors_since=errors_since(live)
+        since,
+        until,
+        node,
+        lun,
+        query.guest,
+        component.names,
+        query.limit,
+        query.named,
+        errors_since=errors_since(live),
+        refused_luns=component.luns,
     )
     found = await call.service.history.outages(wanted)
     harms = [harm for outage in found.outages for harm in outage.harm or ()]
     if query.guest and not any(harm.guests for harm in harms) and not (await live.find_guests(query.guest)).guests:
         meant.unknown["guest"] = f"the cluster and these incidents have no guest {query.guest[:127]!r}"
     changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, since)
-    windows = _windows(live, since, {*causes, f"node:{node}"} if is_narrow else None)
+    windows = _windows(live, since, {*component.parts, f"node:{node}"} if is_narrow else None)
     held = found.unseen if until >= now - 2 * HELD_SECONDS else ()
     reboots = await _reboots(call, wanted) if node or not is_narrow else []
     return replace(
@@ -333,7 +348,7 @@ def _moment(given: int | str, parse: Callable[[str, int], int]) -> int:
     return quantities.moment(f"@{text}", now) if text.isdecimal() else parse(text, now)
 
 
-async def _lun(call: Call, meant: _Meant, query: HistoryQuery | OutagesQuery) -> str | None:
+async def _lun(call: Call, meant: Meant, query: HistoryQuery | OutagesQuery) -> str | None:
     """Return the WWID of the LUN that a query names, or of the only one below a device, volume or mount."""
     if not query.lun:
         return None
@@ -344,55 +359,6 @@ async def _lun(call: Call, meant: _Meant, query: HistoryQuery | OutagesQuery) ->
                 del meant.unknown["lun"]
                 return below
     return wwid
-
-
-class _Meant:
-    """Finds typed names in the cluster and among the `recorded` ones, and collects the `unknown` ones."""
-
-    def __init__(self, live: Live, recorded: Collection[str]) -> None:
-        self._live = live
-        self._recorded = {*recorded}
-        self.unknown: dict[str, str] = {}
-
-    def lun(self, text: str) -> str:
-        if self._live.lun(text):
-            return text
-        known = {lun.wwid: lun.alias for lun in self._live.document().luns}
-        names = [*known.items(), *self._live.notes.lun_names.items()]
-        found = typed_names.lun(text, names, parameter="lun")
-        if found not in known and found not in self._recorded:
-            found = typed_names.lun(text, dict.fromkeys(self._recorded).items(), parameter="lun")
-        if found not in known and found not in self._recorded:
-            if labeled := by_label(text, self._live.labels) or self._live.view.matrix.formerly_labeled(text):
-                return labeled
-            self._miss("lun", f"LUN {text[:127]!r}{typed_names.lun_hint(text, names)}")
-        return found
-
-    def node(self, text: str) -> str:
-        known = {*self._live.columns, *self._recorded}
-        found = typed_names.node(text, known)
-        if found not in known:
-            self._miss("node", f"node {text[:127]!r}{typed_names.hint(text, self._live.columns)}")
-        return found
-
-    def causes(self, text: str) -> tuple[str, ...]:
-        """Return the names of causes and ports. A connection is lost with each part that it runs through."""
-        parts = self._live.fabric.parts
-        ports = {part.id: part.name for part in parts.values() if part.kind.endswith("-port")}
-        known = dict.fromkeys((*parts, *ports.values(), *self._recorded))
-        found = self._live.fabric.stored_notes.owners(text) or typed_names.parts(text, known)
-        if parts.keys().isdisjoint(found):
-            with suppress(NotFound):  # a portal, or the former id of a part
-                found += [ports.get(part.id, part.id) for part in self._live.fabric.named(text)]
-        # the id of a cause that never occurred is valid if its node, LUN or part exists
-        subject = text.partition(":")[2]
-        if not found and text != "store" and not known.keys() & {subject, subject.partition("@")[0]}:
-            self._miss("cause", f"cause or port {text[:127]!r}{typed_names.part_hint(text, known)}")
-        lost = [parts[name].through for name in found if name in parts and parts[name].kind == "connection"]
-        return (*found, *(part.id for part in parts.values() for each in lost if part.through & each)) or (text,)
-
-    def _miss(self, parameter: str, what: str) -> None:
-        self.unknown[parameter] = f"the cluster and its history have no {what}"
 
 
 OPERATIONS = (history, outages, _incidents, last_outage, copy)

@@ -10,13 +10,15 @@ from msgspec.structs import replace
 
 from pathfleet.api.server.service import Service
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
+from pathfleet.cluster.doctor import actions as admin_actions
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.doctor.rules.failed_io import marked_failures
 from pathfleet.core.history.faults import Outage, Outages, Wanted
 from pathfleet.core.history.incidents.document import Incident
 from pathfleet.core.history.incidents.finding import LINK_SECONDS, with_id
 from pathfleet.core.history.incidents.grouping import TOGETHER_SECONDS, Group, grouped, key_of
-from pathfleet.core.history.incidents.summary import incidents_of, lacks_guests
+from pathfleet.core.history.incidents.summary import incidents_of, lacks_names
+from pathfleet.errors import PathfleetError
 
 #: More faults, LUNs or guests than one answer has.
 ALL: Final = 10_000
@@ -42,9 +44,9 @@ async def incidents_in(service: Service, found: Outages, wanted: Wanted, now: in
         context = await _during(service, partial, wanted, now)
         known = _members(_distinct((*known, *context.outages)), found.outages)
         groups = grouped(known)
-    uncounted = [member for group in groups if lacks_guests(group) for member in group.members]
+    uncounted = [member for group in groups if lacks_names(group) for member in group.members]
     whole = await _with_all_guests(service, uncounted, wanted, now)
-    return incidents_of(found.outages, (*known, *whole), wanted.named, now)
+    return await _summed_up(service, found.outages, (*known, *whole), wanted.named, now)
 
 
 async def by_id(service: Service, text: str, at: int | None, now: int) -> Outages:
@@ -63,12 +65,25 @@ async def around(service: Service, found: Outages, now: int) -> Outages:
     if not found.outages:
         return found
     wanted = Wanted(0, now, errors_since=errors_since(service.live))
+    given = found.outages
     # a long fault can bring in others that are far from the given ones
     for _ in range(2):
         context = await _during(service, grouped(found.outages), wanted, now)
         found = replace(context, outages=_members(context.outages, found.outages))
-    whole = await _with_all_guests(service, found.outages, wanted, now)
-    return replace(found, outages=whole, incidents=incidents_of(whole, (), ALL, now))
+    # only all their LUNs show which faults share one
+    whole = _members(await _with_all_guests(service, found.outages, wanted, now), given)
+    return replace(found, outages=whole, incidents=await _summed_up(service, whole, (), ALL, now))
+
+
+async def _summed_up(
+    service: Service, listed: Sequence[Outage], context: Iterable[Outage], named: int, now: int
+) -> tuple[Incident, ...]:
+    """Return incidents with the labels of their LUNs, and with the actions of admins if the store has them."""
+    try:
+        actions = await admin_actions.read(service.store) if listed else ()
+    except PathfleetError:  # the history must work without the store
+        actions = ()
+    return incidents_of(listed, context, named, now, labels=service.live.labels, actions=actions)
 
 
 def _distinct(faults: Iterable[Outage]) -> list[Outage]:

@@ -16,6 +16,7 @@ from pathfleet.api.view.matrix import ready
 from pathfleet.api.view.nodes import forwarded
 from pathfleet.cluster.lookup.search import look_up
 from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.history.components import with_parts
 from pathfleet.core.history.faults import Outages, Wanted
 from pathfleet.core.history.incidents.finding import can_be_id
 from pathfleet.core.history.incidents.grouping import SKEW_SECONDS
@@ -107,7 +108,9 @@ async def _last_of_component(service: Service, part_id: str, now: int) -> Outage
     part = service.live.fabric.parts.get(part_id)
     # a cause names the ports behind the part that failed
     names = (part_id, part.name) if part and part.kind.endswith("-port") else (part_id,)
-    return await reading.around(service, await service.history.outages(Wanted(0, now, any_of=names, limit=1)), now)
+    component = with_parts(names, service.live.fabric, await service.history.names())
+    wanted = Wanted(0, now, any_of=component.names, limit=1, refused_luns=component.luns)
+    return await reading.around(service, await service.history.outages(wanted), now)
 
 
 def _why_incomplete(past: Outages) -> str | None:

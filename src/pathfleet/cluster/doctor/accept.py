@@ -17,7 +17,7 @@ from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.config import record as config_record
 from pathfleet.cluster.config.author import author
-from pathfleet.cluster.doctor import diagnosis
+from pathfleet.cluster.doctor import actions, diagnosis
 from pathfleet.cluster.fabric import maintenance, notes
 from pathfleet.cluster.storage import unfinished_work
 from pathfleet.cluster.view.live import Live
@@ -34,6 +34,7 @@ from pathfleet.core.fabric.answers import edits
 from pathfleet.core.fabric.model.ids import CauseId, Mode
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.windows import Window
+from pathfleet.core.history.actions import NAMES_KEPT, AdminAction
 from pathfleet.core.matrix.causes import LunsByNode
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.storagecfg import Unfit
@@ -158,6 +159,7 @@ class Acceptor:
     async def _carry_out(self, plan: Plan, reason: str | None) -> Acceptance:
         """Accept a problem, and wait until it is over or accepted."""
         failed: list[str] = []
+        action = await self._as_action(plan, reason)
         if plan.mute:
             await self._mute(plan.problem, replace(plan.mute, author=author().name))
         elif plan.how == "dropped":
@@ -180,6 +182,8 @@ class Acceptor:
                 await _cover(self._store, thinned, reason, plan.problem.id)
             except PathfleetError as error:
                 return described(plan, [*failed, f"The paths are {not_covered(listed(thinned), error)}."])
+        if not failed:
+            await actions.add(self._store, action)
         deadline = time.monotonic() + (0 if failed or self._needs_doctor else _EFFECT_SECONDS)
         while True:
             problems, live = await self._problems()
@@ -187,6 +191,24 @@ class Acceptor:
             if not remaining or time.monotonic() >= deadline:
                 return described(plan, [*failed, *remaining])
             await asyncio.sleep(_LOOK_SECONDS)
+
+    async def _as_action(self, plan: Plan, reason: str | None) -> AdminAction:
+        """Return what the history keeps of a plan that is carried out now."""
+        problem, now = plan.problem, int(time.time())
+        since = None
+        if problem.code == IO_FAILED:
+            incidents = (await self._look()).view.examined(now).incidents_of(problem)
+            since = min((track.start for incident in incidents for track in incident.tracks), default=now)
+        return AdminAction(
+            now,
+            "acknowledged" if plan.mute else "decommissioned",
+            problem.id,
+            reason=_reason(reason) if reason and reason.strip() else "",
+            until=plan.mute.until if plan.mute and plan.mute.until != FOREVER else None,
+            since=since,
+            nodes=problem.nodes if len(problem.nodes) <= NAMES_KEPT else (),
+            luns=problem.luns if len(problem.luns) <= NAMES_KEPT and not problem.cause else (),
+        )
 
     async def _clear_outage(self, problem: Problem, reason: str) -> None:
         """Store that the cause of the outage during a maintenance window is gone."""

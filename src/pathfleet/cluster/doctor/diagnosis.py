@@ -21,6 +21,7 @@ from pathfleet.cluster.alerts.routes import exposed_routes
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.config.author import author
+from pathfleet.cluster.doctor import actions
 from pathfleet.cluster.store import losses, store_files
 from pathfleet.cluster.view import live
 from pathfleet.cluster.view.live import Live
@@ -35,6 +36,7 @@ from pathfleet.core.doctor.problems.same_fact import one_row_per_fact
 from pathfleet.core.doctor.rules import BY_CODE, NOW, RULES
 from pathfleet.core.doctor.rules.nodes import no_executor
 from pathfleet.core.facts.node_facts import NodeFacts, Unexamined, sharing
+from pathfleet.core.history.actions import AdminAction
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.storage.storagecfg import Unfit
@@ -292,6 +294,9 @@ async def mute(store: Store, new: Mute, now: int, consent: Consent) -> None:
         plan = ChangePlan(no_change=f"{what} is muted until then")
     if consent.allows(plan):
         await change_mutes(store, now, lambda known: (*(each for each in known if each.key != new.key), new))
+        await actions.add(
+            store, AdminAction(now, "muted", new.finding, reason=new.reason, until=new.until, subject=new.subject)
+        )
 
 
 def _mute_text(code: str, subject: str | None) -> str:

@@ -16,6 +16,7 @@ from pathfleet.core.config import configuration, record, renames
 from pathfleet.core.config.rollout import stages
 from pathfleet.core.doctor import mutes
 from pathfleet.core.fabric import windows
+from pathfleet.core.history import actions
 from pathfleet.core.report import notes
 from pathfleet.core.storage import lun_file as storage_luns
 from pathfleet.core.storage import storagecfg, unfinished_work
@@ -51,11 +52,12 @@ ALL: Final = (
     last_known.FILE,
     storage_luns.FILE,
     deliveries.FILE,
+    actions.FILE,
     removals.FILE,
     losses.FILE,
 )
-#: Every node checks these after each change. The deliveries are large, and the next one replaces a damaged list.
-WATCHED: Final = tuple(name for name in ALL if name != deliveries.FILE)
+#: Every node checks these after each change. The two lists are large, and the next entry replaces a damaged one.
+WATCHED: Final = tuple(name for name in ALL if name not in (deliveries.FILE, actions.FILE))
 
 #: Files that people edit have no form: they can be empty, and have errors by line.
 FORMS: Final[Mapping[str, Form[Any]]] = {
@@ -75,6 +77,7 @@ FORMS: Final[Mapping[str, Form[Any]]] = {
         last_known,
         storage_luns,
         deliveries,
+        actions,
         removals,
         losses,
     )

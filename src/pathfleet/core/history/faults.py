@@ -21,8 +21,9 @@ from pathfleet.core.history.hits import Hit, Reach, reach_of
 from pathfleet.core.history.incidents.document import Incident
 from pathfleet.core.history.no_alert import NoAlertReason, is_before_alert
 from pathfleet.core.history.spans import OpenSpan, Span, closed, seconds_by_name, within
+from pathfleet.core.logs.kinds import is_answer
 from pathfleet.core.report.failed_io import SHOWN_SECONDS
-from pathfleet.core.report.log_events import LogEvent
+from pathfleet.core.report.log_events import Event, LogEvent
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.use.guests.located import Located
 
@@ -145,7 +146,7 @@ class Wanted(Struct, frozen=True):
     """The outages to find. `any_of`: ids of problems, parts or ports. `named`: how many LUNs and guests to list.
 
     `during`: if given, an outage must reach into one of these times. `errors_since`: by node, the start of the
-    logged errors that `status` still marks.
+    logged errors that `status` still marks. `refused_luns`: besides `any_of`, find I/O that their array has refused.
     """
 
     since: int
@@ -158,11 +159,21 @@ class Wanted(Struct, frozen=True):
     named: int = 3
     during: tuple[Span, ...] = ()
     errors_since: dict[str, int] = {}
+    refused_luns: frozenset[str] = frozenset()
+
+    def has_refusal(self, episode: Episode) -> bool:
+        """Return whether an episode is failed I/O that the array of the wanted LUNs has refused."""
+        return bool(episode.over and is_refusal(episode.events)) and not self.refused_luns.isdisjoint(episode.luns)
 
     @property
     def earliest_end(self) -> int:
         """The earliest recorded end of an outage that can reach into the range."""
         return min([self.since, *(start - _CLOCK_AHEAD_SECONDS for start in self.errors_since.values())])
+
+
+def is_refusal(events: Iterable[LogEvent]) -> bool:
+    """Return whether the events of failed I/O have an answer of the array."""
+    return any(is_answer(Event(event.kind)) for event in events)
 
 
 def of_episode(episode: Episode, named: int = 3) -> Outage:

@@ -60,7 +60,7 @@ _VALUES: Final[Mapping[str, Callable[[bytes], object]]] = {
 _JSON: Final = re.compile(r"[a-z]+(-[a-z]+){0,4}\.json")
 _LOCK: Final = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*|storage-[A-Za-z0-9._-]+|domain-san-[A-Za-z0-9_.:=-]+")
 #: Limits for the space that the agent can use.
-_FILES: Final = 16
+_FILES: Final = 24
 _LOCKS: Final = 16
 
 

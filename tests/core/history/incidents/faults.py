@@ -3,17 +3,20 @@
 from msgspec.structs import replace
 
 from pathfleet.core.history.faults import of_episode
-from tests.agent.outages import episode
+from pathfleet.core.report.log_events import LogEvent
+from tests.agent.outages import LUNS, episode
+
+POOL_FULL = (LogEvent("pve2", "pool-full", "the pool is full", 1),)
 
 
-def fault(name, start, end, harm="fewer", nodes=("pve2",), *, named=100, lost=None, **fields):
+def fault(name, start, end, harm="fewer", nodes=("pve2",), *, named=100, lost=None, luns=LUNS, **fields):
     """Return a cause with one harm. `lost`: the start and the end of a time without a path on pve2."""
-    found = replace(episode(name, name, start, end, harm=harm, nodes=nodes), is_cause=True)
+    found = replace(episode(name, name, start, end, harm=harm, nodes=nodes, luns=luns), is_cause=True)
     if lost:
         loss = episode(name, name, *lost, harm="no-path", nodes=("pve2",))
         found = replace(found, severity="error", hits=found.hits | loss.hits)
     return replace(of_episode(found, named), **fields)
 
 
-def failed_io(start, end, nodes=("pve2",)):
-    return fault("io-failed:cluster", start, end, "io-failed", nodes, kind="problem", first_over=end)
+def failed_io(start, end, nodes=("pve2",), **fields):
+    return fault("io-failed:cluster", start, end, "io-failed", nodes, kind="problem", first_over=end, **fields)

@@ -4,7 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.history.incidents.grouping import grouped
-from tests.core.history.incidents.faults import failed_io, fault
+from tests.agent.outages import LUNS
+from tests.core.history.incidents.faults import POOL_FULL, failed_io, fault
 
 WEEK = 7 * 86400
 SWITCH = fault("switch", 1, WEEK, lost=(5000, 5900))
@@ -15,6 +16,39 @@ CASES = {
     "only overlap": ([fault("a", 100, WEEK), fault("b", 5000, 5100)], ["b", "a"]),
     "returns soon": ([fault("a", 100, 110), fault("a", 200, 210), fault("a", 900, 910)], ["a", "a a"]),
     "planned": ([fault("a", 100, 400, severity="info"), fault("b", 200, 300)], ["b", "a"]),
+    "after planned work": ([fault("a", 100, 130, severity="info"), fault("a", 140, 300)], ["a", "a"]),
+    "before planned work": ([fault("a", 100, 130), fault("a", 140, 300, severity="info")], ["a", "a"]),
+    "planned twice": ([fault("a", start, start + 9, severity="info") for start in (100, 140)], ["a a"]),
+    "planned beside flapping": (
+        [fault("a", 100, 130, severity="info"), fault("unsteady:a", 140, 900)],
+        ["unsteady:a", "a"],
+    ),
+    "on other LUNs": ([fault("a", 100, 400, luns=LUNS[:5]), fault("b", 100, 400, luns=LUNS[5:])], ["a", "b"]),
+    "the same rule on other LUNs": (
+        [fault("a", 100, 130, luns=LUNS[:5]), fault("a", 140, 400, luns=LUNS[5:])],
+        ["a", "a"],
+    ),
+    "one LUN in common": ([fault("a", 100, 400, luns=LUNS[:6]), fault("b", 100, 400, luns=LUNS[5:])], ["a b"]),
+    "one component": (
+        [fault("slow:port:1", 100, 400, luns=LUNS[:5]), fault("port:1", 110, 400, luns=LUNS[5:])],
+        ["slow:port:1 port:1"],
+    ),
+    "I/O fails on other LUNs": (
+        [fault("a", 100, 400, "no-path", luns=LUNS[:5]), failed_io(110, 400, luns=LUNS[5:])],
+        ["io-failed:cluster", "a"],
+    ),
+    "I/O failed before the link": (
+        [failed_io(100, 400), fault("host-port:1", 160, 400, "no-path")],
+        ["host-port:1", "io-failed:cluster"],
+    ),
+    "the array is full during a loss": (
+        [SWITCH, failed_io(5010, 5700, events=POOL_FULL)],
+        ["io-failed:cluster", "switch"],
+    ),
+    "a full LUN loses its paths": (
+        [failed_io(100, 400, events=POOL_FULL), fault("lun:1", 160, 400, "no-path")],
+        ["io-failed:cluster lun:1"],
+    ),
     "without harm": ([replace(fault("a", 100, None), harm=()), fault("b", 200, 300)], ["b", "a"]),
     "takes the last path": ([SWITCH, fault("port", 5000, 5900, "no-path")], ["switch port"]),
     "takes it again": ([SWITCH, fault("port", 5800, 5900, "no-path")], ["switch port"]),

@@ -1,7 +1,7 @@
 """The facts of an incident."""
 
 from pathfleet.core.history.incidents.grouping import grouped
-from pathfleet.core.history.incidents.summary import incidents_of, lacks_guests
+from pathfleet.core.history.incidents.summary import incidents_of, lacks_names
 from tests.agent.outages import NODES
 from tests.core.history.incidents.faults import failed_io, fault
 
@@ -43,7 +43,7 @@ def test_short_lists_of_guests_are_counted_from_the_context():
     def faults(named):
         return [fault(name, 100, 200, "no-path", ["pve3"], named=named) for name in "ab"]
 
-    assert [lacks_guests(*grouped(some)) for some in (faults(3), faults(3)[:1], faults(4))] == [True, False, False]
+    assert [lacks_names(*grouped(some)) for some in (faults(3), faults(3)[:1], faults(11))] == [True, False, False]
     for incident in (incident_of(faults(3)[0], named=3), incident_of(*faults(3), context=faults(100), named=3)):
         assert (len(incident.harm[0].guests), incident.harm[0].guest_count) == (3, 4)
 

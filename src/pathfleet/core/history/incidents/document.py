@@ -6,11 +6,14 @@ from typing import Literal
 
 from msgspec import Struct
 
+from pathfleet.core.history.actions import AdminAction
+
 
 class IncidentHarm(Struct, frozen=True, rename="kebab"):
     """One `kind` of impact of an incident. `text` is the kind in words.
 
     It first occurred at `start`, and has lasted for `seconds` in total. `guests` are the first of those counted.
+    So are `lun-names`, which has the label of each LUN, or else its WWID.
     """
 
     kind: str
@@ -22,6 +25,8 @@ class IncidentHarm(Struct, frozen=True, rename="kebab"):
     nodes: tuple[str, ...]
     guests: tuple[str, ...]
     guest_count: int
+    lun_names: tuple[str, ...] = ()
+    lun_count: int = 0
 
 
 class Incident(Struct, frozen=True, rename="kebab"):
@@ -32,6 +37,7 @@ class Incident(Struct, frozen=True, rename="kebab"):
     unknown state.
     `other-guests` counts the guests with a lesser impact. `is-incomplete`: some impact or guests were not recorded.
     `remaining-title`: that of a fault which lasts although the main one has ended.
+    `actions`: who acknowledged, muted or decommissioned one of its faults, and why.
 
     `faults`, the main one first, are places in the `outages` of the same answer. So are the single `drops` of a
     flapping component. They lack what a filter leaves out of that list.
@@ -51,3 +57,4 @@ class Incident(Struct, frozen=True, rename="kebab"):
     remaining_title: str | None
     faults: tuple[int, ...] = ()
     drops: tuple[int, ...] = ()
+    actions: tuple[AdminAction, ...] = ()

@@ -13,7 +13,14 @@ from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.history.episodes import STORE
 from pathfleet.core.history.faults import Outage
-from pathfleet.core.history.incidents.grouping import TOGETHER_SECONDS, end_of, interruptions, is_failed_io, nodes_of
+from pathfleet.core.history.incidents.grouping import (
+    TOGETHER_SECONDS,
+    end_of,
+    interruptions,
+    is_failed_io,
+    may_have_lun,
+    nodes_of,
+)
 
 #: The time in the link of an alert is at most this far from its fault.
 LINK_SECONDS: Final = 900
@@ -54,11 +61,7 @@ def _has_alert(fault: Outage, alert_id: str) -> bool:
     if code == IO_FAILED:
         return is_failed_io(fault)
     # a problem of several LUNs has an alert for each, or one for the cluster
-    return code == fault.alert and (subject in ("", "cluster") or _may_have_lun(fault, subject))
-
-
-def _may_have_lun(fault: Outage, wwid: str) -> bool:
-    return not fault.harm or any(wwid in harm.luns or harm.lun_count > len(harm.luns) for harm in fault.harm)
+    return code == fault.alert and (subject in ("", "cluster") or may_have_lun(fault, subject))
 
 
 def _announced_as(text: str, faults: Sequence[Outage], deliveries: Iterable[Delivery]) -> list[Outage]:

@@ -10,13 +10,16 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.model.ids import CauseId, Mode, mode_of
-from pathfleet.core.history.faults import Outage, PastHarm
+from pathfleet.core.fabric.model.ids import LUN_KINDS, CauseId, Mode, mode_of
+from pathfleet.core.fabric.model.parts import AT_ARRAY
+from pathfleet.core.history.faults import Outage, PastHarm, is_refusal
 
 #: Faults that begin or recur within this time can be one incident.
 TOGETHER_SECONDS: Final = 120
 #: The records of one moment differ by up to this time.
 SKEW_SECONDS: Final = 10
+#: A cause can be found this long after the I/O that it made fail.
+_DIAGNOSIS_SECONDS: Final = 30
 
 #: The id and the start of a fault, which identify it in every answer.
 Key = tuple[str, int]
@@ -60,6 +63,11 @@ def is_failed_io(fault: Outage) -> bool:
     return fault.first_over is not None
 
 
+def is_planned(fault: Outage) -> bool:
+    """Return whether planned work explains a fault."""
+    return fault.severity == "info"
+
+
 def interruptions(fault: Outage) -> list[PastHarm]:
     """Return the harm of a fault that interrupted I/O, or put data at risk."""
     return [harm for harm in fault.harm or () if harm.severity == "error"]
@@ -68,6 +76,11 @@ def interruptions(fault: Outage) -> list[PastHarm]:
 def nodes_of(fault: Outage) -> frozenset[str]:
     """Return the nodes that a fault touched. A failed store names nodes only in its harm."""
     return frozenset(fault.nodes).union(*(harm.nodes for harm in fault.harm or ()))
+
+
+def may_have_lun(fault: Outage, wwid: str) -> bool:
+    """Return whether a fault names a LUN, or does not name all its LUNs."""
+    return not fault.harm or any(wwid in harm.luns or harm.lun_count > len(harm.luns) for harm in fault.harm)
 
 
 def grouped(faults: Iterable[Outage]) -> list[Group]:
@@ -90,7 +103,7 @@ def _without_drops(faults: Sequence[Outage]) -> tuple[list[Outage], dict[Key, li
     others, drops = [], defaultdict[Key, list[Outage]](list)
     for fault in faults:
         flapping = [other for other in flapping_by_part.get(fault.id, ()) if _gap(fault, other) <= TOGETHER_SECONDS]
-        if flapping and fault.severity != "error":
+        if flapping and fault.severity not in ("error", "info"):
             drops[key_of(flapping[0])].append(fault)
         else:
             others.append(fault)
@@ -119,23 +132,46 @@ def _connected(faults: Sequence[Outage]) -> list[list[Outage]]:
 
 def _belong_together(earlier: Outage, later: Outage) -> bool:
     """Return whether two faults on a node are one incident. At most TOGETHER_SECONDS lie between them."""
-    if earlier.id == later.id and not is_failed_io(later):  # failed I/O has one id, whatever its reason
-        return True
-    if _gap(earlier, later) > SKEW_SECONDS:
+    if is_planned(earlier) != is_planned(later):
         return False
-    if _stands_alone(earlier) or _stands_alone(later):
+    if earlier.id == later.id:  # failed I/O has one id, whatever its reason
+        return not is_failed_io(later) and _are_related(earlier, later)
+    if _gap(earlier, later) > SKEW_SECONDS or _stands_alone(earlier) or _stands_alone(later):
         return False
-    if _results_from(earlier, later) or _results_from(later, earlier):
+    if earlier.part_of == later.id or later.part_of == earlier.id:
         return True
-    # an overlap is not enough, because a port that is down for a week overlaps everything
-    return _began_together(earlier, later) or _recovered_together(earlier, later)
+    if is_failed_io(later):
+        coincide = _explains(earlier, later)
+    elif is_failed_io(earlier):
+        coincide = _explains(later, earlier)
+    else:  # an overlap is not enough, because a port that is down for a week overlaps everything
+        coincide = _began_together(earlier, later) or _recovered_together(earlier, later)
+    return coincide and _are_related(earlier, later)
+
+
+def _are_related(one: Outage, other: Outage) -> bool:
+    """Return whether two faults have the same subject, or may share a LUN."""
+    # the id of a problem about several LUNs is only its code
+    if ":" in one.id and CauseId.parse(one.id).subject == CauseId.parse(other.id).subject:
+        return True
+    luns, other_luns = _luns(one), _luns(other)
+    if luns is None or other_luns is None:
+        return True
+    return not luns.isdisjoint(other_luns) or (one.id == other.id and not luns)
+
+
+def _luns(fault: Outage) -> set[str] | None:
+    """Return the LUNs that a fault harmed, None if it does not name them all."""
+    if fault.harm is None or any(harm.lun_count > len(harm.luns) for harm in fault.harm):
+        return None
+    return {wwid for harm in fault.harm for wwid in harm.luns}
 
 
 def _stands_alone(fault: Outage) -> bool:
     """Return whether a fault is planned, or a warning that could keep an incident open for days without a loss."""
     if fault.severity == "warning":
         return fault.harm == () or mode_of(fault.id) is Mode.UNSTEADY
-    return fault.severity == "info"
+    return is_planned(fault)
 
 
 def _gap(one: Outage, other: Outage) -> float:
@@ -143,13 +179,15 @@ def _gap(one: Outage, other: Outage) -> float:
     return max(one.start, other.start) - min(end_of(one), end_of(other))
 
 
-def _results_from(effect: Outage, cause: Outage) -> bool:
-    if effect.part_of == cause.id:
-        return True
-    if not is_failed_io(effect):
+def _explains(fault: Outage, failure: Outage) -> bool:
+    """Return whether a fault can be the reason for failed I/O."""
+    is_outside_array = fault.kind == "cause" and CauseId.parse(fault.id).kind not in (*AT_ARRAY, *LUN_KINDS)
+    if is_outside_array and (is_refusal(failure.events) or fault.start > failure.start + _DIAGNOSIS_SECONDS):
         return False
     # queued I/O can fail long after the last path
-    return any(harm.start <= effect.start <= end_of(harm) + SKEW_SECONDS for harm in interruptions(cause))
+    if any(harm.start <= failure.start <= end_of(harm) + SKEW_SECONDS for harm in interruptions(fault)):
+        return True
+    return _began_together(fault, failure) or _recovered_together(fault, failure)
 
 
 def _began_together(one: Outage, other: Outage) -> bool:

@@ -10,6 +10,7 @@ from typing import Final
 
 from pathfleet.core.doctor.diagnosis import short_id_of
 from pathfleet.core.doctor.impacts import last_path_first
+from pathfleet.core.history.actions import AdminAction
 from pathfleet.core.history.episodes import HARMS
 from pathfleet.core.history.faults import Outage, PastHarm
 from pathfleet.core.history.incidents.document import Incident, IncidentHarm
@@ -23,6 +24,7 @@ from pathfleet.core.history.incidents.grouping import (
     is_failed_io,
     key_of,
 )
+from pathfleet.core.history.incidents.handling import actions_about
 from pathfleet.core.text.typed_names import in_order
 
 _SEVERITIES: Final = ("error", "warning", None, "info")
@@ -30,23 +32,40 @@ _START: Final = attrgetter("start")
 _RANKS: Final = {kind: rank for rank, kind in enumerate(HARMS)}
 
 
-def incidents_of(listed: Sequence[Outage], context: Iterable[Outage], named: int, now: int) -> tuple[Incident, ...]:
-    """Return the incidents of the `listed` faults, the newest first, each with up to `named` guests for a harm.
+def incidents_of(
+    listed: Sequence[Outage],
+    context: Iterable[Outage],
+    named: int,
+    now: int,
+    *,
+    labels: Mapping[str, str] = {},
+    actions: Sequence[AdminAction] = (),
+) -> tuple[Incident, ...]:
+    """Return the incidents of the `listed` faults, the newest first, each with up to `named` LUNs and guests.
 
-    `context` has further faults of their times, and can have listed ones with more of their guests.
+    `context` has further faults of their times, and can have listed ones with more of their LUNs and guests.
+    `labels` has those of LUNs by WWID.
     """
     places = {key_of(fault): place for place, fault in enumerate(listed)}
     known = {key_of(fault): fault for fault in (*listed, *context)}
     groups = [group for group in grouped(known.values()) if any(key_of(fault) in places for fault in group.members)]
-    return tuple(_incident(group, places, named, now) for group in groups)
+    return tuple(_incident(group, places, named, now, labels=labels, actions=actions) for group in groups)
 
 
-def lacks_guests(group: Group) -> bool:
-    """Return whether the guests of an incident cannot be counted, because its faults name only some of theirs."""
-    return len(group.members) > 1 and any(_unnamed(harm) for harm in _harms(group))
+def lacks_names(group: Group) -> bool:
+    """Return whether the faults of a group name too few of their LUNs and guests to compare and count them."""
+    return len(group.members) > 1 and any(_unnamed(harm) or harm.lun_count > len(harm.luns) for harm in _harms(group))
 
 
-def _incident(group: Group, places: Mapping[Key, int], named: int, now: int) -> Incident:
+def _incident(
+    group: Group,
+    places: Mapping[Key, int],
+    named: int,
+    now: int,
+    *,
+    labels: Mapping[str, str],
+    actions: Sequence[AdminAction],
+) -> Incident:
     def listed(faults: Iterable[Outage]) -> tuple[int, ...]:
         return tuple(places[key] for key in map(key_of, faults) if key in places)
 
@@ -64,12 +83,13 @@ def _incident(group: Group, places: Mapping[Key, int], named: int, now: int) -> 
         start=group.start,
         end=group.end,
         severity=main.severity,
-        harm=tuple(_joined(same_kind, named, now) for same_kind in shown),
+        harm=tuple(_joined(same_kind, named, now, labels) for same_kind in shown),
         other_guests=len(_guests(lesser) - named_guests) + sum(map(_unnamed, lesser)),
         is_incomplete=any(member.harm is None or member.guests_unknown for member in group.members),
         remaining_title=remaining.title if remaining else None,
         faults=listed((main, *others)),
         drops=listed(group.drops),
+        actions=actions_about(group.members, actions),
     )
 
 
@@ -119,9 +139,10 @@ def _shown_and_lesser(harms: Iterable[PastHarm], main: Outage) -> tuple[list[lis
     return shown, lesser
 
 
-def _joined(harms: Sequence[PastHarm], named: int, now: int) -> IncidentHarm:
+def _joined(harms: Sequence[PastHarm], named: int, now: int, labels: Mapping[str, str]) -> IncidentHarm:
     """Return one kind of harm of several faults."""
     guests = in_order(_guests(harms))
+    luns = {wwid for harm in harms for wwid in harm.luns}
     by_start = sorted(harms, key=_START)
     exact = [harm for harm in by_start if not _has_pause(harm, by_start)]
     return IncidentHarm(
@@ -134,6 +155,8 @@ def _joined(harms: Sequence[PastHarm], named: int, now: int) -> IncidentHarm:
         nodes=tuple(in_order({node for harm in harms for node in harm.nodes})),
         guests=tuple(guests[:named]),
         guest_count=len(guests) + sum(map(_unnamed, harms)),
+        lun_names=tuple(in_order(labels.get(wwid, wwid) for wwid in luns)[:named]),
+        lun_count=max(len(luns), *(harm.lun_count for harm in harms)),
     )
 
 

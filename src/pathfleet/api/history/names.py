@@ -1,0 +1,76 @@
+"""Find the LUN, node or component that a filter of the history means."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from pathfleet.api.server.service import Service
+from pathfleet.cluster.view.live import Live
+from pathfleet.core.fabric.answers.lookup import by_label
+from pathfleet.core.history.components import Component, with_parts
+from pathfleet.core.text import typed_names
+from pathfleet.errors import NotFound
+
+
+class Meant:
+    """Finds typed names in the cluster and among the `recorded` ones, and collects the `unknown` ones."""
+
+    def __init__(self, live: Live, recorded: Collection[str]) -> None:
+        self._live = live
+        self._recorded = {*recorded}
+        self.unknown: dict[str, str] = {}
+
+    @classmethod
+    async def of(cls, service: Service) -> Meant:
+        """Return the names of a node's view and history. Raises StoreError."""
+        return cls(service.live, await service.history.names())
+
+    def lun(self, text: str) -> str:
+        """Return the WWID of a LUN."""
+        if self._live.lun(text):
+            return text
+        known = {lun.wwid: lun.alias for lun in self._live.document().luns}
+        names = [*known.items(), *self._live.notes.lun_names.items()]
+        found = typed_names.lun(text, names, parameter="lun")
+        if found not in known and found not in self._recorded:
+            found = typed_names.lun(text, dict.fromkeys(self._recorded).items(), parameter="lun")
+        if found not in known and found not in self._recorded:
+            if labeled := by_label(text, self._live.labels) or self._live.view.matrix.formerly_labeled(text):
+                return labeled
+            self._miss("lun", f"LUN {text[:127]!r}{typed_names.lun_hint(text, names)}")
+        return found
+
+    def node(self, text: str) -> str:
+        """Return the name of a node."""
+        known = {*self._live.columns, *self._recorded}
+        found = typed_names.node(text, known)
+        if found not in known:
+            self._miss("node", f"node {text[:127]!r}{typed_names.hint(text, self._live.columns)}")
+        return found
+
+    def component(self, text: str) -> Component:
+        """Return a cause, or a component with its parts. A connection is lost with each part that it runs through."""
+        parts = self._live.fabric.parts
+        ports = {part.id: part.name for part in parts.values() if part.kind.endswith("-port")}
+        known = dict.fromkeys((*parts, *ports.values(), *self._recorded))
+        found = self._live.fabric.stored_notes.owners(text) or typed_names.parts(text, known)
+        if parts.keys().isdisjoint(found):
+            with suppress(NotFound):  # a portal, or the former id of a part
+                found += [ports.get(part.id, part.id) for part in self._live.fabric.named(text)]
+        current = (cause.id for cause in self._live.fabric.causes(time.time()).causes)  # the file can lack them
+        component = with_parts(found or [text], self._live.fabric, self._recorded.union(current))
+        is_known = bool(found) or len(component.names) > 1
+        # the id of a cause that never occurred is valid if its node, LUN or part exists
+        subject = text.partition(":")[2]
+        if not is_known and text != "store" and not known.keys() & {subject, subject.partition("@")[0]}:
+            self._miss("cause", f"cause or port {text[:127]!r}{typed_names.part_hint(text, known)}")
+        lost = [parts[name].through for name in found if name in parts and parts[name].kind == "connection"]
+        on_route = [part.id for part in parts.values() if any(part.through & connection for connection in lost)]
+        return replace(component, names=(*component.names, *on_route), parts=component.parts.union(on_route))
+
+    def _miss(self, parameter: str, what: str) -> None:
+        self.unknown[parameter] = f"the cluster and its history have no {what}"
