@@ -52,14 +52,15 @@ class Alerting(Struct, frozen=True, rename="kebab"):
 
     def obstacle(self, severity: Severity, start: int) -> NoAlertReason | None:
         """Return the reason that prevented an alert regardless of the problem's duration."""
-        if self.muted_since and is_before_alert(self.muted_since - start, self.delay or 0):
-            return "acknowledged" if self.is_acknowledged else "muted"
         if self.delay is None:
             return "planned" if self.is_planned else "advice"
         if self.routing == "nothing":
             return "no-route"
         if self.routing == "errors" and severity != "error":
             return "only-errors"
+        # last, because the end of a mute would not remove the other obstacles
+        if self.muted_since and is_before_alert(self.muted_since - start, self.delay):
+            return "acknowledged" if self.is_acknowledged else "muted"
         return None
 
 
