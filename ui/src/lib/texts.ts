@@ -88,6 +88,18 @@ export const texts = {
     nodes: "Nodes",
     storage: "Storage",
   },
+  inventory: {
+    title: "LUNs of the array",
+    unread: "Cannot list the LUNs",
+    lun: "LUN",
+    use: "Used by",
+    number: (numbers: readonly number[]) => `Number ${numbers.join(" or ") || "unknown"}`,
+    stopped: (guest: string) => `Stopped ${guest}`,
+    noUser: "No known guest or mount",
+    storages: (names: readonly string[]) => `Storage ${names.join(", ")}`,
+    volumes: (names: readonly string[]) => `Active: ${names.join(", ")}`,
+    unknown: (nodes: string) => `The volumes on ${nodes} may be incomplete or out of date.`,
+  },
   search: {
     title: "Search",
     examples: "Search: sdc, dm-2, WWPN, VM",

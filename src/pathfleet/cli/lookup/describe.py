@@ -16,10 +16,11 @@ from typing import TYPE_CHECKING, Final
 from pathfleet.api.client.ask import Asker
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.cells import io_marks
-from pathfleet.core.lookup.answer import UNKNOWN_VOLUME, NameMatch, NameMatches, NodeDevice
+from pathfleet.core.lookup.answer import UNKNOWN_VOLUME, Inventory, MatchUser, NameMatch, NameMatches, NodeDevice
 from pathfleet.core.lookup.names import kernel_name, read_name
 from pathfleet.core.matrix.matrix import State
-from pathfleet.core.text.words import listed
+from pathfleet.core.text.quantities import size_text
+from pathfleet.core.text.words import count, listed
 from pathfleet.core.view.luns.answer import StorageHealth
 from pathfleet.errors import NotFound, Unreachable
 from pathfleet.settings import Settings
@@ -147,6 +148,32 @@ def print_match(match: NameMatch, *, with_title: bool = True) -> None:
         render.print_lines(render.hanging([(match.title, "bold")], render.terminal_width(), 2))
     for term, text in _facts(match):
         print_fact(term, text)
+    if match.inventory and match.inventory.luns:
+        _print_luns(match.inventory)
+
+
+def _print_luns(inventory: Inventory) -> None:
+    rows = [
+        (
+            lun.label,
+            lun.state.value,
+            ",".join(map(str, lun.numbers)) or "?",
+            size_text(lun.size),
+            lun.wwid,
+            ", ".join(lun.storages) or "-",
+            ", ".join(lun.volumes) or "-",
+            ", ".join(map(_user_text, lun.users)) or "-",
+        )
+        for lun in inventory.luns
+    ]
+    render.put("")
+    render.print_table(("LUN", "STATE", "NUMBER", "SIZE", "WWID", "STORAGE", "ACTIVE VOLUMES", "USED BY"), rows)
+    if inventory.volumes_unknown:
+        render.say(f"The volumes on {listed(inventory.volumes_unknown)} may be incomplete or out of date.")
+
+
+def _user_text(user: MatchUser) -> str:
+    return f"{'stopped ' if user.kind == 'stopped-guest' else ''}{user.name} on {user.node}"
 
 
 def print_fact(term: str, text: str) -> None:
@@ -156,10 +183,15 @@ def print_fact(term: str, text: str) -> None:
 
 
 def _facts(match: NameMatch) -> Iterator[tuple[str, str]]:
-    if match.luns:
+    if match.inventory:
+        sizes = [lun.size for lun in match.inventory.luns if lun.size is not None]
+        is_size_known = 0 < len(sizes) == len(match.inventory.luns)
+        yield "model", ", ".join(match.inventory.models) or "unknown"
+        yield "has", count(len(match.inventory.luns), "LUN") + (f", {size_text(sum(sizes))}" if is_size_known else "")
+    elif match.luns:
         luns = [f"{lun.label} ({', '.join((*io_marks(lun), lun.state.value))})" for lun in match.luns]
         yield "LUNs" if luns[1:] else "LUN", _joined(luns, match.more_luns)
-    if match.kind != "guest":
+    if match.kind != "guest" and not match.inventory:
         users = [user.name if match.node else f"{user.name} on {user.node}" for user in match.users]
         yield "used by", _joined(users, match.more_users) or f"no known guest or mount on {match.node or 'any node'}"
     for port in match.ports:

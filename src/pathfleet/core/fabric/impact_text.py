@@ -91,11 +91,11 @@ def _lun_losses(impact: Impact, names: Names) -> Iterator[Sentence]:
         (impact.leaving, "goes offline there", "go offline there"),
     ):
         for loss in losses:
-            luns = f"{count(len(loss.luns), 'LUN')} ({names.luns(loss.luns)})"
+            luns = f"{count(len(loss.luns), 'LUN')} ({names.luns(loss.luns, len(loss.luns))})"
             effect = for_several if len(loss.luns) > 1 else for_one_lun
-            yield Sentence(f"  {luns} on {listed(loss.nodes)} {effect}")
+            yield Sentence(f"  {luns} on {listed(loss.nodes, len(loss.nodes))} {effect}")
             if loss.through:
-                yield Sentence(f"    {listed(map(names.labeled, loss.through))}", "dim")
+                yield Sentence(f"    {listed(map(names.labeled, loss.through), len(loss.through))}", "dim")
 
 
 def _effects_on_users(impact: Impact) -> Iterator[Sentence]:

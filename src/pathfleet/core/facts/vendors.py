@@ -36,6 +36,11 @@ class Requirement(Struct, frozen=True, kw_only=True):
         """Return whether a LUN is certainly of this array."""
         return bool(applies(("devices", self.vendor, self.product, "", ""), "", model))
 
+    def is_for_another(self, array: str) -> bool:
+        """Return whether a LUN is certainly of another array. `array` has its vendor, and its product if known."""
+        vendor, _, product = array.partition(" ")
+        return applies(("devices", self.vendor, self.product, "", ""), "", Model(vendor, product or None)) is False
+
 
 _PURE_SECTION: Final = (
     "a `device` section in `devices` with the three lines `vendor PURE`, `product FlashArray` and `detect_prio no`. "

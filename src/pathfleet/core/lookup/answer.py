@@ -68,12 +68,36 @@ class MatchPort(Struct, frozen=True, rename="kebab"):
     short_id: str | None = None
 
 
+class InventoryLun(Struct, frozen=True):
+    """A LUN of an array. `size` is in bytes. `numbers`: its LUN number, or several if nodes differ.
+
+    `volumes`: the volumes, partitions and pools that a node has active. `users` can be a `stopped-guest` or a `disk`.
+    """
+
+    wwid: str
+    label: str
+    state: State
+    size: int | None
+    numbers: tuple[int, ...]
+    storages: tuple[str, ...]
+    volumes: tuple[str, ...]
+    users: tuple[MatchUser, ...]
+
+
+class Inventory(Struct, frozen=True, rename="kebab"):
+    """All LUNs of an array. `models`: their vendors and products. The nodes in `volumes-unknown` may have more."""
+
+    models: tuple[str, ...]
+    luns: tuple[InventoryLun, ...]
+    volumes_unknown: tuple[str, ...]
+
+
 class NameMatch(Struct, frozen=True, rename="kebab"):
     """An object with the name.
 
     `kind`: `lun`, `guest`, `node`, `component`, `problem`, `nic` in a bond, `unknown-volume`, `storage`, or that of a
     user or device. `name` finds it again, and is the id of a component. `problems`: the titles of those on its LUNs or
-    nodes. `notes`: what is unknown or left out.
+    nodes. `notes`: what is unknown or left out. Only an array has an `inventory`.
     """
 
     kind: str
@@ -88,6 +112,7 @@ class NameMatch(Struct, frozen=True, rename="kebab"):
     problems: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     removed: bool = False
+    inventory: Inventory | None = None
 
 
 class LoggedAt(Struct, frozen=True):

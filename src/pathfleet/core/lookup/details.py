@@ -7,8 +7,9 @@ from typing import Final
 
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules.failed_io import marked_failures
-from pathfleet.core.fabric.model.ids import CauseId
+from pathfleet.core.fabric.model.ids import CauseId, PartId
 from pathfleet.core.lookup.answer import MatchLun, MatchPort, MatchUser, NameMatch
+from pathfleet.core.lookup.inventory import inventory
 from pathfleet.core.lookup.subjects import Subject, users_on
 from pathfleet.core.matrix.cells import SIZE_ZERO, STALLED
 from pathfleet.core.matrix.matrix import State
@@ -43,6 +44,7 @@ def describe(subject: Subject, view: View, now: float, logged: int | None = None
     wwids = [wwid for wwid in dict.fromkeys((*with_problem, *by_label)) if wwid in own_wwids]
     users = [] if subject.kind == GUEST else [*_users(subject, view)]
     notes = subject.note, later_note, _idle_note(subject, view, now), _unknown_users(subject, view)
+    is_array = subject.kind == "component" and PartId.parse(subject.name).kind == "array"
     return NameMatch(
         subject.kind,
         subject.name,
@@ -56,6 +58,7 @@ def describe(subject: Subject, view: View, now: float, logged: int | None = None
         problems=tuple(titles),
         notes=tuple(filter(None, notes)),
         removed=subject.removed,
+        inventory=inventory(view, subject.luns, now) if is_array else None,
     )
 
 

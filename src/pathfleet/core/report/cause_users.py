@@ -132,11 +132,11 @@ class Blocked(Struct, frozen=True):
     #: The guests that need these LUNs, and may be running or stopped.
     unsure: tuple[AffectedUser, ...] = ()
 
-    def sentences(self, verb: str) -> tuple[str, ...]:
+    def sentences(self, verb: str, most: int = _MOST_NAMED) -> tuple[str, ...]:
         """Return a sentence such as `Stopped VM 104 (erp) on pve3 cannot start.`, followed by the doubts."""
         if not self.guests:
             return self.doubts
-        names = listed(_names_with_nodes(self.guests), _MOST_NAMED)
+        names = listed(_names_with_nodes(self.guests), most)
         return (f"Stopped {names} {verb} start.", *self.doubts)
 
 
@@ -181,14 +181,14 @@ def by_kind_and_node(users: Iterable[NodeUser]) -> list[NodeUser]:
     return sorted(users, key=lambda user: (rank(user.kind), natural(user.node)))
 
 
-def sentences(users: Sequence[AffectedUser], *, would: bool = False) -> Iterator[str]:
+def sentences(users: Sequence[AffectedUser], *, would: bool = False, most: int = _MOST_NAMED) -> Iterator[str]:
     """Yield a sentence for each effect, such as `VM 104 (erp) on pve3 runs on its last path.`."""
     for fate, predicate in _PREDICATES.items():
         names = _names_with_nodes([user for user in users if user.effect == fate])
         if not names:
             continue
         ending = f"would {predicate.plural}" if would else predicate.for_count(len(names))
-        sentence = f"{listed(names, _MOST_NAMED)} {ending}."
+        sentence = f"{listed(names, most)} {ending}."
         yield sentence[0].upper() + sentence[1:]
 
 

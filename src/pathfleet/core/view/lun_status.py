@@ -18,6 +18,7 @@ from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric.answers.lookup import by_label, find_lun
 from pathfleet.core.fabric.answers.lun_paths import LunPath
+from pathfleet.core.facts.vendors import REQUIREMENTS
 from pathfleet.core.maps.health import Flag, Hold, rank
 from pathfleet.core.matrix import reason
 from pathfleet.core.matrix.column import Column
@@ -262,6 +263,10 @@ def _concerns(problem: Problem, lun: Lun, nodes: Collection[str], examined: Exam
         return problem.subject in lun.storages or not lun.storages
     if problem.kind == "lun" or (problem.cells and not problem.cause) or is_of_other_protocol(problem.code, lun.wwid):
         return False
+    if problem.code == "array-setting-harmful" and lun.array:
+        requirement = REQUIREMENTS.get(problem.id.removeprefix(f"{problem.code}:"))
+        if requirement and requirement.is_for_another(lun.array):
+            return False
     return not problem.nodes or any(node in nodes for node in problem.nodes)
 
 

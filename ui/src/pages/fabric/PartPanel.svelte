@@ -9,6 +9,7 @@
   import { session } from "../../lib/session.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
+  import ArrayLuns from "./ArrayLuns.svelte";
   import Edits from "./Edits.svelte";
   import ImpactAnswer from "./ImpactAnswer.svelte";
   import type { Work } from "./job";
@@ -49,6 +50,7 @@
   {/each}
   {#key chosen.join()}
     <ImpactAnswer {chosen} {model} {before} {onchoose} {onstarted} />
+    {#if part?.kind === "array"}<ArrayLuns id={part.id} />{/if}
     <PartIo {chosen} />
     {#if part}<PartFacts {part} {model} {onchoose} />{/if}
     {#if session.may("admin")}<Edits {model} {chosen} {ondone} />{/if}

@@ -1,6 +1,7 @@
 <!-- An object with links to its LUNs, guests and ports. -->
 <script lang="ts">
   import Facts from "../../components/Facts.svelte";
+  import Inventory from "../../components/Inventory.svelte";
   import IoMarks from "../../components/IoMarks.svelte";
   import PartSign from "../../components/PartSign.svelte";
   import Section from "../../components/Section.svelte";
@@ -58,6 +59,7 @@
       {/each}
     </Facts>
   {/if}
+  {#if match.inventory}<Inventory inventory={match.inventory} />{/if}
   {#each match.notes as note (note)}<p class="dim">{note}</p>{/each}
 </Section>
 

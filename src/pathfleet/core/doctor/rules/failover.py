@@ -134,8 +134,9 @@ def array_setting_harmful(examined: Examined) -> Iterator[Match]:
         values = "; ".join(
             f"{shortened(each, 40)} on {listed(in_order(of))}" for each, of in sorted(unmet[name].items())
         )
-        seen = f"{row.setting} is {values}. {row.array} needs {row.wanted}, or {row.harm} ({row.source})"
-        title = f"{row.array} needs {row.wanted} for {row.setting}"
+        wanted = row.wanted if row.wanted.isdecimal() else f'"{row.wanted}"'
+        seen = f"{row.setting} is {values}. {row.array} needs {wanted}, or {row.harm} ({row.source})"
+        title = f"{row.array} needs {wanted} for {row.setting}"
         found = Match("cluster", "cluster", seen, nodes, title=title, key=name)
         remedy = (examined.captures is not None and row.without_agent) or row.remedy
         if row.kernel_argument:

@@ -182,11 +182,12 @@ def with_users(
     users = affected_users(hits, users_by_node)
     incomplete_nodes = incomplete((node for _fate, node, _luns in hits), users_by_node)
     cautions = tuple(caveats(incomplete_nodes, users_by_node))
+    affected = (*sentences(users, would=True, most=len(users)), *cautions)
     if find_blocked_guests:
         blocked = find_blocked_guests((node, luns) for fate, node, luns in hits if fate == "no-path")
         cautions += blocked.sentences("could not")
+        affected += blocked.sentences("could not", most=len(blocked.guests))
         answer = replace(answer, stopped=blocked.guests[:LISTED], stopped_unknown=blocked.doubts)
-    affected = (*sentences(users, would=True), *cautions)
     return replace(answer, users=users[:LISTED], affected=affected, users_unknown=incomplete_nodes, cautions=cautions)
 
 

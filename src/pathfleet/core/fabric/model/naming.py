@@ -94,7 +94,7 @@ class Names(Struct, frozen=True):
         """Return the name that an admin gave to a LUN, or else its label. None if it has only its WWID."""
         return self.own.get(LUN + wwid) or self.name_of(wwid)
 
-    def luns(self, wwids: Iterable[str]) -> str:
+    def luns(self, wwids: Iterable[str], most: int = 3) -> str:
         """Return the names of LUNs as a list in a sentence: chosen names, then generated ones, then WWIDs."""
         chosen = []
         generated = []
@@ -107,7 +107,7 @@ class Names(Struct, frozen=True):
                 generated.append(name)
             else:
                 chosen.append(name)
-        return listed(sorted(chosen) + sorted(generated) + sorted(unnamed))
+        return listed(sorted(chosen) + sorted(generated) + sorted(unnamed), most)
 
     def array(self, array: str, written: Callable[[str], str] = port_name) -> str:
         """Return the name of an array; the id too where two arrays share the name. `written` formats the id."""
