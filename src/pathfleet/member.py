@@ -18,6 +18,8 @@ from pathfleet.agent.doctor.identities import IdentityWatch
 from pathfleet.agent.doctor.last_lvm_scan import LastScan
 from pathfleet.agent.fabric.node_ports import PortReader
 from pathfleet.agent.fabric.sessions import KnownSessions
+from pathfleet.agent.history.day_share import ShareMeter
+from pathfleet.agent.history.days import DayKeeper
 from pathfleet.agent.history.own_outages import OwnOutages
 from pathfleet.agent.history.recorder import Recorder
 from pathfleet.agent.io_errors.watches import (
@@ -45,6 +47,7 @@ from pathfleet.api.client.exchange import transport_errors
 from pathfleet.api.client.forward import Peers
 from pathfleet.api.client.relay import Relay
 from pathfleet.api.history import operations as history
+from pathfleet.api.history.days import PeerDays
 from pathfleet.api.server.operation import Operation
 from pathfleet.api.server.server import OPERATIONS, Server
 from pathfleet.api.server.service import Service
@@ -160,6 +163,7 @@ class Member:
         self._add_log(collector)
         self._add_alerts(collector, own_report, standby)
         self._add_history()
+        self._add_days()
         self._add_io_history(collector)
         self._add_users(collector, own_report, users)
         self._add_examination(collector, tidy)
@@ -262,6 +266,14 @@ class Member:
         self._beside["own-outages"] = own_outages.follow
         self._beside["own-outages-file"] = own_outages.keep
 
+    def _add_days(self) -> None:
+        """Set up the daily figures of LUNs and ports."""
+        node = self._settings.node
+        meter = ShareMeter(node, self._traffic, self._loads.totals) if self._traffic and self._loads else None
+        on_duty = self._holders.on_duty if self._holders else None
+        self._days = DayKeeper(node, self._recorder, self._live, meter, PeerDays(self._peers), on_duty=on_duty)
+        self._beside["days"] = self._days.run
+
     def _add_io_history(self, collector: Collector) -> None:
         """Set up the samples for the charts of this node's ports."""
         self._io_recorder = IoRecorder(self._state) if collector.traffic else None
@@ -354,6 +366,7 @@ class Member:
             devices=self._device_names.look_up,
             io_history=self._io_recorder.history if self._io_recorder else None,
             loads=self._loads,
+            days=self._days,
             read_ports=PortReader(Sysfs(Path(settings.sysfs)), self._snapshot, collector.traffic).read,
         )
         self._server = Server(settings, service, self._secret, operations)

@@ -43,6 +43,7 @@ _TABLES: Final = (
     "CREATE TABLE IF NOT EXISTS expired (time INTEGER NOT NULL)",
     "CREATE TABLE IF NOT EXISTS watched_1 (start INTEGER PRIMARY KEY, end INTEGER)",
     "CREATE TABLE IF NOT EXISTS copied_1 (start INTEGER, end INTEGER)",
+    "CREATE TABLE IF NOT EXISTS day_1 (scope TEXT, day INTEGER, rank INTEGER, content BLOB, UNIQUE (scope, day))",
 )
 #: The end of an episode that lasts.
 _OPEN: Final = 1 << 62

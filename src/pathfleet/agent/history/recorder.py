@@ -207,6 +207,14 @@ class Recorder:
         page = await self._do(lambda: self._file.read(lambda db: continuation.page(db, after, now)))
         return migration.with_open_causes(replace(page, written_until=written_until))
 
+    async def read(self, work: Callable[[Connection], T]) -> T:
+        """Return the result of `work` on the file, also while this node does not record. Raises StoreError."""
+        return await self._do(partial(self._file.read, work))
+
+    async def write(self, work: Callable[[Connection], T]) -> T:
+        """Run `work` in a transaction, for tables that another task keeps. Raises StoreError."""
+        return await self._do(partial(self._file.write, work, kept=False))
+
     def _new_episodes(self) -> Episodes:
         return Episodes(lambda: routing_of(self._routes()), self._successor)
 

@@ -59,6 +59,7 @@ SCHEMA: Final = (
     "CREATE TABLE watched_1 (start INTEGER PRIMARY KEY, end INTEGER)",
     # the windows that were copied during a failure of the store, which stays in the history but is no longer a gap
     "CREATE TABLE copied_1 (start INTEGER, end INTEGER)",
+    "CREATE TABLE day_1 (scope TEXT, day INTEGER, rank INTEGER, content BLOB, UNIQUE (scope, day))",
 )
 
 #: For how long single changes stay, and for how long episodes and gaps do.

@@ -101,6 +101,11 @@ class Traffic:
         self.errors: Mapping[str, Errors] = {}
         self.stall_evidence: StallEvidence | None = None
 
+    @property
+    def sampled_at(self) -> float:
+        """The monotonic time of the last sample."""
+        return self._at
+
     def resume(self, earlier: Measured) -> None:
         """Begin with the verdicts from before a restart. They stand until measurements end them."""
         if not (earlier.slow or earlier.lossy):

@@ -25,6 +25,7 @@ from pathfleet.api.client.client import settings_mark
 from pathfleet.api.config import reading
 from pathfleet.api.doctor import findings
 from pathfleet.api.fabric import maintenance, san
+from pathfleet.api.history import days
 from pathfleet.api.history import operations as history
 from pathfleet.api.load import operations as load
 from pathfleet.api.lookup import operations as lookup
@@ -83,6 +84,7 @@ OPERATIONS: tuple[Operation, ...] = (
     *san.OPERATIONS,
     *maintenance.OPERATIONS,
     *history.OPERATIONS,
+    *days.OPERATIONS,
     *review.OPERATIONS,
     *luns.OPERATIONS,
     *nodes.OPERATIONS,

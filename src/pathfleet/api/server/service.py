@@ -22,6 +22,7 @@ from pathfleet.core.fabric.node_ports import NodePorts
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
 from pathfleet.core.history.availability import Availability, Selection
 from pathfleet.core.history.changes import Copy, History, Query
+from pathfleet.core.history.days.rows import DayIndex, DayRow, Scope
 from pathfleet.core.history.faults import Outages, Wanted
 from pathfleet.core.load.history import NodeLoadHistory
 from pathfleet.core.load.node_load import NodeLoad
@@ -69,6 +70,19 @@ class Records(Protocol):
 
     async def copy(self, after: int) -> Copy:
         """Return the first changes after a time, for another node. Raises StoreError."""
+
+
+class Days(Protocol):
+    """The daily figures of LUNs and ports. Methods raise StoreError."""
+
+    async def days(self, days: range) -> tuple[dict[int, DayRow], Mapping[str, str]]:
+        """Return the rows of the cluster for those of these days that are over, and by node why some may lack."""
+
+    async def index(self) -> DayIndex:
+        """Return the days that this node has."""
+
+    async def row(self, scope: Scope, day: int) -> DayRow:
+        """Return the row of a day, or an empty one."""
 
 
 class Sampled(Protocol):
@@ -132,6 +146,7 @@ class Service:
     read_ports: Callable[[], Awaitable[NodePorts]] | None = None
     devices: Callable[[str], Awaitable[list[NodeDevice]]] | None = None
     loads: Loads | None = None
+    days: Days | None = None
 
     def authenticator(self) -> Authenticator:
         """Return a new authenticator for the clients of this node."""

@@ -203,6 +203,10 @@ class Matrix:
         """Return each LUN with each name that its maps have."""
         return [(wwid, alias) for wwid, row in self._rows.items() for alias in row.aliases or [None]]
 
+    def sizes(self) -> dict[str, int | None]:
+        """Return the size of each LUN by WWID."""
+        return {wwid: row.head.size for wwid, row in self._rows.items() if row.head}
+
     def document(self, now: int) -> Document:
         """Return the whole matrix with ages at `now`."""
         return document(((row.head, row.cells) for row in self._rows.values() if row.head), self._columns, now)

@@ -62,6 +62,12 @@ def after(before: Errors, values: Mapping[str, int], now: float) -> Errors:
     return Errors(values, steps, recent[-1][1], recent[0][0]) if len(recent) >= _BEGINS else Errors(values, steps)
 
 
+def damage_between(errors: Errors, start: float, end: float) -> int:
+    """Return how much the counters of damage grew in the kept readings after one time and up to another."""
+    steps = (step for time, step in errors.steps if start < time <= end and _damage(step))
+    return sum(step.get(name, 0) for step in steps for name in _OF_DAMAGE)
+
+
 def _damage(step: Mapping[str, int]) -> str | None:
     """Return a counter of damage that grew. A link that goes down or up damages frames too, which does not count."""
     return None if step.keys() & _OF_LINK[:2] else next((name for name in _OF_DAMAGE if name in step), None)

@@ -1,0 +1,76 @@
+"""Every node has the same daily figures of LUNs and ports."""
+
+import asyncio
+import time
+from types import SimpleNamespace
+
+import pytest
+
+from pathfleet import member
+from pathfleet.api.history.days import trends
+from pathfleet.core.history.days.rows import DAY_SECONDS, day_of
+from tests.truth.admin import rehearse, site
+
+
+@pytest.fixture
+def services(monkeypatch):
+    """The parts of each running agent by node."""
+    by_node = {}
+
+    class Server(member.Server):
+        def __init__(self, settings, service, *further):
+            super().__init__(settings, service, *further)
+            by_node[service.node] = service
+
+    monkeypatch.setattr(member, "Server", Server)
+    return by_node
+
+
+async def next_morning():
+    """Let all clocks jump to the next day. Return the day that has ended."""
+    today = day_of(time.time())
+    asyncio.get_running_loop().ahead += (today + 1) * DAY_SECONDS + 3610 - time.time()
+    await asyncio.sleep(30)
+    return today
+
+
+async def rows_on(services, nodes, days):
+    """Return the rows that all these nodes have."""
+    first, *others = [(await services[node].days.days(days))[0] for node in nodes]
+    assert others == [first] * len(others)
+    return first
+
+
+def test_all_nodes_have_the_same_days_after_a_stop_and_without_the_node_that_measured(services):
+    async def work(admin):
+        await next_morning()
+        await admin.breaks("pve1-hba0", "errors", wait=300)
+        await admin.breaks("pve3", "agent", wait=1)
+        first = await next_morning()
+        days = range(first, first + 2)
+        (row,) = (await rows_on(services, ["pve1", "pve2"], days)).values()
+        assert row.seconds.keys() == {"pve1", "pve2"}
+        assert row.nodes == ("pve1", "pve2", "pve3")
+        assert (await services["pve1"].days.days(days))[1].keys() == {"pve3"}
+        (damaged,) = (port for port, errors in row.link_errors.items() if errors)
+        assert damaged.startswith("host-port:pve1/")
+        assert 0.5 < row.requests[admin.wwid("vm1")].latency_ms("read") < 1.5
+        assert admin.wwid("spare") not in row.requests
+
+        await next_morning()
+        await rows_on(services, ["pve1", "pve2"], days)
+        await admin.breaks("pve1", "agent", wait=1)
+        await admin.repairs("pve3", "agent", wait=20)
+        rows = await rows_on(services, ["pve3", "pve2"], days)
+        assert rows[first].seconds.keys() == {"pve1", "pve2", "pve3"}
+        assert rows[first].link_errors[damaged] == row.link_errors[damaged]
+        assert rows[first + 1].seconds.keys() == {"pve1", "pve2"}
+
+        now = int(time.time())
+        found = await trends(SimpleNamespace(service=services["pve3"]), now - 7 * DAY_SECONDS, now)
+        assert (found.verdict, found.compared) == ("cannot-tell", 0)
+        assert 0 < found.recorded[-3] < 0.01
+        (array,) = found.arrays
+        assert (array.luns, array.size, array.size_growth) == (3, 19 << 30, None)
+
+    rehearse(site(), work)
