@@ -123,7 +123,9 @@ async def troubleshooting(page, lab):
     await lab.repairs("array1-ct0", wait=30)
     await lab.breaks("array1-ct1", wait=23)
     await lab.repairs("array1-ct1")
-    await page.runs("history --outages")
+    with pytest.MonkeyPatch.context() as patch:  # a pipe gets one line for each incident
+        patch.setattr(render, "terminal_width", lambda **_: 120)
+        await page.runs("history")
 
     await lab.breaks("array1-ct0-p0", "lag", wait=70)
     with pytest.MonkeyPatch.context() as patch:  # a pipe gets other headings

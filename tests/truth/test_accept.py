@@ -199,7 +199,7 @@ async def test_the_history_calls_only_a_repair_resolved(admin):
     await admin.breaks("pve2-hba0", "logout", wait=20)
     await accepts(admin, "part-down", "--decommission")
     assert await endings(admin) == [None, "no-longer-expected"]
-    assert "no longer expected" in " ".join((await admin.types("history")).out.split())
+    assert "no longer expected" in " ".join((await admin.types("history --changes")).out.split())
     await admin.breaks("pve2", wait=60)
     await admin.types("store forget pve2 --yes")
     assert await endings(admin) == [None, "no-longer-expected", "no-longer-expected"]

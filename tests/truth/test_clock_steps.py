@@ -51,7 +51,7 @@ def test_an_outage_across_a_step_has_no_false_duration(receivers, step):
         (end,) = (sent for sent in receivers.accepted[PAGER] if (sent.event, sent.key) == ("end", page.key))
         assert "an unknown time, because a clock was set" in end.text
         assert ", after " not in end.text
-        history = (await admin.types("history --outages")).out + (await admin.types("history")).out
+        history = (await admin.types("history --outages")).out + (await admin.types("history --changes")).out
         assert "no alert sent" not in history
         assert "no path for 61 min" not in history
 

@@ -482,7 +482,7 @@ async def _follow(lines, directory):
                 force_setattr(demo.san.fabric.nexuses["pve3"][0].initiator, "address", identity.wwpn("new"))
             relieve(demo.san, "break", component)
             await asyncio.sleep(45)
-        history = (await command("pathfleet history")).out.partition("recording starts\n")[2].splitlines()
+        history = (await command("pathfleet history --changes")).out.partition("recording starts\n")[2].splitlines()
         if component == "pve3":
             assert history.pop().endswith("node pve3  rebooted")
         assert [each.split()[2] for each in history] == ["maintenance"] * (len(lines) // 3), history

@@ -57,5 +57,5 @@ async def _overdue(demo):
         relieve(demo.san, "break", "pve2-hba0")
         await asyncio.sleep(60)
         await output("doctor unmute part-down --subject left")
-        history = (await output("history --cause left")).partition("recording starts\n")[2].splitlines()
+        history = (await output("history --changes --cause left")).partition("recording starts\n")[2].splitlines()
         assert sorted(each.split()[2] for each in history) == ["cause", "maintenance"]

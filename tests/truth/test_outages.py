@@ -47,12 +47,12 @@ def test_a_node_loses_its_last_port_while_a_switch_is_down(monkeypatch):
             ("suspended", wiki, "sent"),
         ]
         assert 190 < worst[0][0]["end"] - worst[0][0]["start"] < 220
-        text = (await admin.types("history")).out
+        text = (await admin.types("history --changes")).out
         assert "no path: 3 LUNs on pve2, used by VM 102 (mail); notified pager at " in text
-        assert "suspended I/O: vm1 on pve3" in (await admin.types("history --lun vm1")).out
+        assert "suspended I/O: vm1 on pve3" in (await admin.types("history --changes --lun vm1")).out
         monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 80)
-        assert admin.wwid("vm1") not in (await admin.types("history")).out
-        assert f"for 3 min\n{' ' * 21}failed I/O: 2 LUNs on pve2" in (await admin.types("history")).out
+        assert admin.wwid("vm1") not in (await admin.types("history --changes")).out
+        assert f"for 3 min\n{' ' * 21}failed I/O: 2 LUNs on pve2" in (await admin.types("history --changes")).out
         (of_web,) = (await admin.reads("history --guest web"))["outages"]
         assert [harm["kind"] for harm in of_web["harm"]] == ["fewer"]
         assert "suspended" not in (await admin.types("history --until 6min")).out
@@ -164,7 +164,7 @@ def test_a_retired_lun_is_found_by_its_given_name():
         with admin.hurrying():
             await admin.types(f"storage retire {admin.wwid('spare')} --yes")
         await asyncio.sleep(60)
-        assert "scratch on" in (await admin.types("history --lun scratch")).out
+        assert "scratch on" in (await admin.types("history --changes --lun scratch")).out
 
     rehearse(site(hosts=2), work)
 
@@ -188,7 +188,7 @@ def test_the_second_controller_fails_during_a_window_while_a_multipathd_hangs():
         assert harms == [("probably-hit", [["VM 102 (mail)", "pve2"]]), ("unknown", [])]
         assert (found["controller"]["harm"][0]["kind"], found["controller"]["told"]) == ("no-path", "sent")
         assert found["controller"]["deliveries"] == found["array"]["deliveries"]
-        text = (await admin.types("history")).out
+        text = (await admin.types("history --changes")).out
         assert 0 < text.rindex("-> failed") < text.rindex("failed ->")
 
     rehearse(site(), work)

@@ -81,7 +81,7 @@ def test_an_outage_that_outlasts_the_failure_of_the_store_pages_once_for_each_no
         assert sorted(page.alerts[0].nodes for page in receivers.pages()) == [("pve1",), ("pve2",)]
         await admin.repairs("store", "store", wait=130)
         assert [sent.title for sent in receivers.accepted[PAGER][2:]] == []
-        assert "notified pager" in (await admin.types("history")).out
+        assert "notified pager" in (await admin.types("history --changes")).out
         await admin.repairs("array1", wait=110)
         assert receivers.open_incidents() == {"io-failed"}
 

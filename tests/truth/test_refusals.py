@@ -222,7 +222,9 @@ async def test_a_rejected_login_has_its_reason_in_status_alert_and_history(tmp_p
 
         await fleet.admin.repairs("array1-ct0-p0", "chap", wait=45)
         assert await fleet.admin.verdict() == "OK"
-        (entry,) = [line for line in (await output(fleet, "history")).splitlines() if "log of pve1: " in line]
+        (entry,) = [
+            line for line in (await output(fleet, "history --changes")).splitlines() if "log of pve1: " in line
+        ]
         assert reason in entry
 
 

@@ -88,7 +88,7 @@ def test_a_hanging_peer_delays_no_recording_and_an_older_one_fills_the_gap_while
         await asyncio.sleep(40)
         await admin.breaks("pve2", "agent", wait=60)
         await admin.repairs("pve2", "agent", wait=15)
-        text = (await admin.types("history", on="pve2")).out
+        text = (await admin.types("history --changes", on="pve2")).out
         assert "not recorded for" in text
         assert "does not report" not in text
         await flapping
@@ -167,7 +167,7 @@ def test_each_outage_without_an_alert_has_its_reason():
         assert await reason(admin) == "not-due"
         await admin.repairs("pve3-hba0", wait=20)
         assert [outage["no-alert-reason"] for outage in await outages(admin)] == ["short", "only-errors", "no-route"]
-        assert "no alert sent: it ended too soon (delay: 2 min)" in (await admin.types("history")).out
+        assert "no alert sent: it ended too soon (delay: 2 min)" in (await admin.types("history --changes")).out
         await admin.breaks("pve1-hba1")
         await admin.breaks("switch-b")
         async with asyncio.timeout(60):

@@ -38,7 +38,7 @@ async def test_dropped_frames_send_one_alert_that_ends(tmp_path):
         await asyncio.sleep(17 * 60)
         assert not await fleet.admin.problems(CODE)
         assert [message.event for message in messages_about(fleet, CODE)] == ["begin", "end"]
-        assert title in await output(fleet, "history")
+        assert title in await output(fleet, "history --changes")
 
 
 @in_simulated_time

@@ -87,7 +87,7 @@ async def test_the_history_says_that_it_lacks_the_latest_changes(cluster):
     inflict(cluster.san, "break", "switch-a")
     await cluster.after(4)
     early = await cluster.command("history", "--since", "30s")
-    assert ("no change was recorded" in early.out, "not in this list yet" in early.err) == (True, True)
+    assert ("no incident was recorded" in early.out, "not in this list yet" in early.err) == (True, True)
     await cluster.after(90)
     late = await cluster.command("history", "--since", "2min")
     assert ("is down" in late.out, late.err) == (True, "")

@@ -49,7 +49,7 @@ COMMANDS = {
         "node": "Show one node with its HBAs, NICs, maps, paths and versions.",
         "maps": "Show the multipath maps and NVMe namespaces of this node.",
         "events": "Follow changes of LUNs and nodes.",
-        "history": "Show what changed in the cluster, and how often.",
+        "history": "Show the incidents of the cluster, or its changes.",
         "report": "Report on redundancy, availability, trends and capacity.",
         "inspect": "Show the health of maps in saved output of one host.",
         "audit": "Check hosts without installing anything on them.",

@@ -6,6 +6,7 @@ import asyncio
 import csv
 import io
 import json
+import re
 import time
 from collections.abc import AsyncIterator
 
@@ -53,7 +54,7 @@ async def cluster() -> AsyncIterator[Site]:
 
 
 async def test_a_repeated_change_is_one_line_with_its_number(cluster: Site) -> None:
-    lines = [line for line in (await ask(cluster)).out.splitlines() if line.split()[2] != "problem"]
+    lines = [line for line in (await ask(cluster, "--changes")).out.splitlines() if line.split()[2] != "problem"]
     assert "recording starts" in lines[-3]
     assert "2 LUNs on b  degraded -> optimal  4 of 4 paths" in lines[-2]
     assert "2 LUNs on b  optimal -> degraded  2 of 4 paths  (2 times since " in lines[-1]
@@ -79,7 +80,7 @@ async def test_the_changes_are_listed_even_if_the_faults_cannot_be_read(tmp_path
     entry = {"kind": "gap", "text": "recording starts", "time": 1, "first": 1}
     body = json.dumps({"data": {"entries": [entry], "since": 1}}).encode()
     async with answering(tmp_path / "api", body, lacks="/outages"):
-        ran = await run_beside("history", api_socket=str(tmp_path / "api"))
+        ran = await run_beside("history", "--changes", api_socket=str(tmp_path / "api"))
     assert "recording starts" in ran.out, ran.err
     assert "warning: problems, their impact and alerts are not in this list" in ran.err
 
@@ -105,7 +106,7 @@ async def test_a_start_in_the_future_is_refused_only_on_a_terminal(cluster: Site
     reply = await cluster.client.get("/cluster/multipath/history?since=2999-01-01")
     assert (reply.status_code, reply.json()["data"]["entries"]) == (200, [])
     soon = time.strftime("%H:%M", time.localtime(time.time() + 600))
-    assert "2 LUNs on b" in (await ask(cluster, "--since", soon)).out
+    assert "2 LUNs on b" in (await ask(cluster, "--changes", "--since", soon)).out
 
 
 async def test_csv_and_json_have_the_same_changes(cluster: Site) -> None:
@@ -130,15 +131,17 @@ async def test_csv_has_the_whole_range_unless_a_limit_cuts_it(cluster, monkeypat
 
 
 async def test_changes_before_the_recording_are_not_called_none(cluster: Site) -> None:
-    found = (await ask(cluster, "--since", "7d", "--node", "b")).out.splitlines()
+    found = (await ask(cluster, "--changes", "--since", "7d", "--node", "b")).out.splitlines()
     assert found[0].startswith("changes before ")
     refused = await ask(cluster, "--since", "soon")
     assert (refused.code, "write 30m, 12h" in refused.err) == (64, True)
 
 
 async def test_other_spellings_find_the_same_changes_and_unknown_names_are_errors(cluster):
-    exact = await ask(cluster, "--lun", LUN1, "--node", "b")
-    other = await ask(cluster, "--lun", f"naa.{LUN1[1:].upper()}", "--node", "B.example.org", "--since", "90min")
+    exact = await ask(cluster, "--changes", "--lun", LUN1, "--node", "b")
+    other = await ask(
+        cluster, "--changes", "--lun", f"naa.{LUN1[1:].upper()}", "--node", "B.example.org", "--since", "90min"
+    )
     assert "optimal -> degraded" in exact.out
     assert other.out == exact.out
     for option, name, words in (
@@ -179,7 +182,9 @@ async def test_a_filter_or_a_range_does_not_hide_the_failed_io_of_an_incident(tm
         for options in (f"--cause host-port:1 --since @{port}", f"--since @{port} --until @{port + 5}"):
             lines = (await ask(served, "--outages", *options.split())).out.splitlines()
             rows = [line for line in lines if "not recorded for" not in line]  # the agent can start a second later
-            assert "; failed I/O on pve3: VM 103 (wiki); no path for 540 s on pve3: VM 103" in rows[-1]
+            assert re.search(
+                r"; failed I/O on pve3: VM 103 .wiki.; LUNs .*; no path for 540 s on pve3: VM 103", rows[-1]
+            )
 
 
 async def test_a_main_fault_that_began_later_than_its_incident_has_its_own_time(tmp_path):

@@ -62,7 +62,7 @@ def test_a_lost_controller_is_one_cause_from_its_failure_until_its_new_disks_wor
 
     san.have(())
     san.until_status("optimal 4/4")
-    history = san.text("history")[1]
+    history = san.text("history --changes")[1]
     assert cause["title"] in history
     assert "not presented" not in history
     assert not any(each["failed"] for each in san.troubled_reads())
@@ -136,4 +136,4 @@ def test_a_port_that_loses_all_frames_is_a_stall_with_one_alert(san, route):
     (cause,) = san.until_status("degraded 3/4", "array-port")["causes"]
     assert A1 in cause["id"]
     assert max(each["seconds"] for each in san.troubled_reads()) > sent
-    assert "not presented" not in san.text("history")[1]
+    assert "not presented" not in san.text("history --changes")[1]

@@ -26,7 +26,7 @@ from pathfleet.core.fabric.answers.messages import LastOutage
 from pathfleet.core.fabric.evidence import Grounds
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric.model.ids import CauseId, node_id
-from pathfleet.core.history.changes import HELD_SECONDS, REBOOT, REBOOTS, Copy, Entry, History, Query, Source
+from pathfleet.core.history.changes import ACTION, HELD_SECONDS, REBOOT, REBOOTS, Copy, Entry, History, Query, Source
 from pathfleet.core.history.components import Component
 from pathfleet.core.history.faults import Outages, Wanted, last_ended, unannounced, with_deliveries
 from pathfleet.core.history.folding import incidents, of_window
@@ -325,6 +325,7 @@ async def _configured(store: Store, since: int) -> tuple[list[Entry], str | None
             ": ".join(
                 filter(None, (f"changed by {change.author or 'an unknown author'}", change.comment or change.summary))
             ),
+            tag=ACTION if change.is_action else "",
             time=change.time,
             first=change.time,
             nodes=(change.node,) if change.node else (),

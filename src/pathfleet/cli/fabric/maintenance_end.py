@@ -35,7 +35,7 @@ F = TypeVar("F", bound=Callable[..., None])
 _NODES: Final = 16
 _EXIT_OUTAGE: Final = 1
 _UNVERIFIED: Final = "A plug-in may log in only on demand. Check the links of these ports before guests need them."
-_AFTER_OUTAGE: Final = "Find the cause before further work: see `pathfleet history --outages`."
+_AFTER_OUTAGE: Final = "Find the cause before further work: see `pathfleet history`."
 
 window_argument = click.argument(
     "window",

@@ -1,4 +1,4 @@
-"""`pathfleet history`: what changed in the cluster, and how often."""
+"""`pathfleet history`: the incidents and changes of the cluster."""
 
 from __future__ import annotations
 
@@ -20,12 +20,13 @@ from pathfleet.api.client.client import Client
 from pathfleet.cli.client import this_node
 from pathfleet.cli.fabric.impact import component_id
 from pathfleet.cli.history import faults
+from pathfleet.cli.incidents import overview
 from pathfleet.cli.incidents import rows as incident_rows
 from pathfleet.cli.incidents.rows import INDENT, timestamp
 from pathfleet.cli.maps.maps import complete_wwid
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
-from pathfleet.core.history.changes import Entry, History
+from pathfleet.core.history.changes import ACTION, Entry, History
 from pathfleet.core.history.faults import Outage, Outages
 from pathfleet.core.text import quantities
 from pathfleet.core.text.words import count, listed
@@ -77,10 +78,10 @@ def _start(text: str, now: int) -> int:
     help="Start at a time, or 90min or 7d ago.",
 )
 @click.option("--until", type=Moment(), help="End at a time, or 90min or 7d ago.")
-@click.option("--lun", shell_complete=complete_wwid, help="Show changes of this LUN (WWID, name or device).")
-@click.option("--node", help="Show changes on this node.")
-@click.option("--guest", help="Show the incidents that touched this guest (name or ID). Implies --outages.")
-@click.option("--cause", help="Show the problems of this component, or the incident of an ID.")
+@click.option("--lun", shell_complete=complete_wwid, help="Show only this LUN (WWID, name or device).")
+@click.option("--node", help="Show only this node.")
+@click.option("--guest", help="Show the incidents that touched this guest (name or ID).")
+@click.option("--cause", help="Show this component with its parts, or the incident of an ID.")
 @click.option(
     "--limit",
     type=click.IntRange(1, _MOST_CHANGES),
@@ -88,14 +89,15 @@ def _start(text: str, now: int) -> int:
     show_default="2000, or all for CSV",
     help="Read this number of changes.",
 )
+@click.option("--changes", is_flag=True, help="Show each fault, and the changes that no fault explains.")
 @click.option("--each", is_flag=True, help="Show all changes one by one.")
-@click.option("--incidents", is_flag=True, help="Fold the changes of each problem in JSON and CSV, as the table does.")
+@click.option("--incidents", is_flag=True, help="Fold the changes of each problem in JSON and CSV.")
 @click.option(
     "--outages",
     is_flag=True,
-    help="Show one row for each incident, maintenance window, reboot and configuration change.",
+    help="Show all impact and alerts of each incident, and all recorded actions.",
 )
-@click.option("-v", "--details", is_flag=True, help="Show each fault and guest of the incidents. Implies --outages.")
+@click.option("-v", "--details", is_flag=True, help="Show each fault and guest of the incidents.")
 @render.output_option("csv")
 @click.pass_context
 def history(
@@ -113,22 +115,25 @@ def history(
     guest: str | None = None,
     outages: bool = False,
     details: bool = False,
+    changes: bool = False,
 ) -> None:
-    """Show what changed in the cluster, and how often.
+    """Show the incidents of the cluster, or its changes.
 
-    The agent on this node records changes for 90 days. The latest change is the last line. A problem is one
-    entry with its duration, its worst impact, the guests of that time, and who was notified or why not.
-    With --outages, the faults that belong together are one row, and changes of single LUNs and paths are left out.
-    -v shows each fault.
+    An incident has two lines: what broke, and its worst impact. Maintenance windows, reboots and changes of the
+    configuration stand between the incidents. The latest is the last, before the totals.
+    JSON and CSV have the changes. With --outages, --guest or -v, JSON has the incidents.
     A time of day, such as 22:00, means its latest occurrence.
 
     Exit code: 0; 69 if the agent does not respond, or if a name is unknown.
     """
     if each and incidents:
         raise click.UsageError("--each and --incidents exclude each other")
+    is_short = output == "table" and not (outages or details or changes or each)
+    with_actions = outages
     outages = outages or details or guest is not None
-    if outages and (each or incidents or output == "csv"):
-        raise click.UsageError("--outages, --details and --guest exclude --each, --incidents and CSV")
+    if outages and (changes or each or incidents or output == "csv"):
+        raise click.UsageError("--outages, --details and --guest exclude --changes, --each, --incidents and CSV")
+    outages = outages or is_short
     _check_range(since, until)
     client = Client(this_node.settings(ctx).api_socket_file)
     asked = {
@@ -161,8 +166,11 @@ def history(
         raise NotFound("; ".join(filter(None, (*found.unknown.values(), found.trouble))))
     if output == "csv":
         _print_csv(found, with_seconds=incidents, may_be_cut=has_limit and found.since > since)
+    elif is_short:
+        _print_short(past, is_narrow=bool(lun or node or cause or guest))
     elif outages:
-        render.show(past, output, lambda: incident_rows.print_lines(_incident_lines(past, details=details)))
+        lines = _incident_lines(past, details=details, with_actions=with_actions)
+        render.show(past, output, lambda: incident_rows.print_lines(lines))
     else:
         render.show(found, output, lambda: _print(found, since, past))
     render.warn(*filter(None, (found.trouble, *found.unseen)))
@@ -215,21 +223,30 @@ def _incidents_instead(ctx: click.Context, cause: str, found: History, past: Out
     return None
 
 
-def _incident_lines(past: Outages, *, details: bool) -> Iterator[Line]:
+def _print_short(past: Outages, *, is_narrow: bool) -> None:
+    cut = [_cut(past.cut)] if past.cut else []
+    lines = overview.short_lines(past, _events(past, with_actions=False), is_narrow=is_narrow)
+    incident_rows.print_lines((*cut, *lines), incident_rows.SHORT_INDENT)
+
+
+def _incident_lines(past: Outages, *, details: bool, with_actions: bool) -> Iterator[Line]:
     """Yield incidents, windows, reboots and what was not recorded, the latest last."""
     if past.cut:
         yield _cut(past.cut)
     shown = incident_rows.details if details else incident_rows.row
-    rows = [(incident.start, [*shown(incident, past)]) for incident in reversed(past.incidents)]
-    others = [(event.time, _line(event, {})) for event in reversed(past.events)]
-    others += [(moment, [(text, "")]) for moment, text in faults.others(past, with_gaps=True)]
-    rows += [(moment, [[(f"{timestamp(moment)}  ", ""), *text]]) for moment, text in others]
-    for _, row in sorted(rows, key=lambda row: row[0]):
-        yield from row
-    if not past.incidents:
+    incidents = past.incidents[::-1] if details else overview.outside_windows(past)
+    rows = [(incident.start, [*shown(incident, past)]) for incident in incidents]
+    yield from overview.in_order_of_time(past, rows, _events(past, with_actions=with_actions))
+    if not incidents:
         yield [(f"no incident was recorded since {timestamp(past.since)}", "")]
     elif render.terminal_width() and not details:  # a pipe gets only the rows
         yield [("Add -v for the faults and all guests of each incident.", "dim")]
+
+
+def _events(past: Outages, *, with_actions: bool) -> Iterator[overview.Row]:
+    for event in reversed(past.events):
+        if with_actions or event.tag != ACTION:
+            yield event.time, [[(f"{timestamp(event.time)}  ", ""), *_line(event, {})]]
 
 
 def _cut(moment: int) -> Line:

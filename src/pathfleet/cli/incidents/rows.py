@@ -19,7 +19,8 @@ from pathfleet.core.text.words import and_more, count, listed
 
 #: A row continues beside the times.
 INDENT: Final = 21
-_GUESTS: Final = 3
+SHORT_INDENT: Final = 2
+_INCOMPLETE: Final = "not all of its impact was recorded"
 #: A shorter harm is given to the second.
 _EXACT_SECONDS: Final = 600
 #: The agent may have to read its whole history.
@@ -33,22 +34,53 @@ def timestamp(seconds: int) -> str:
 
 def row(incident: Incident, past: Outages | None = None) -> Iterator[Line]:
     """Yield an incident with its harm, and with its alerts if `past` is given."""
-    faults = [past.outages[place] for place in (*incident.faults, *incident.drops)] if past else []
-    head = [(f"{timestamp(incident.start)}  ", ""), (f"{incident.short_id}  ", "bold"), (_title(incident, faults), "")]
-    notes = [*_notes(incident)]
+    faults = _members(incident, past) if past else []
+    notes = [*_notes(incident), *_action_notes(incident)]
     if past and faults:
         notes.append((history_outages.alerts_text(faults[0], faults, past), "dim"))
-    return with_notes(head, notes)
+    return with_notes(_head(incident, faults), notes)
 
 
-def with_notes(head: Line, notes: Iterable[tuple[str, str]]) -> Iterator[Line]:
+def short_row(incident: Incident, past: Outages) -> Iterator[Line]:
+    """Yield an incident, one line with its impact, and what admins did about it."""
+    worst, *lesser = incident.harm or [None]
+    impact = [_harm_text(worst, incident, most=1)] if worst else []
+    # a guest in an unknown state needs a check too
+    impact += (
+        f"also {_lasted(harm)}" for harm in lesser if harm and (harm.severity == "error" or harm.kind == "unknown")
+    )
+    if incident.remaining_title:
+        impact.append(f"ongoing: {incident.remaining_title}")
+    if incident.other_titles:
+        impact.append(count(len(incident.other_titles), "more fault"))
+    if incident.is_incomplete:
+        impact.append(_INCOMPLETE)
+    style = STYLES["failed"] if worst and worst.severity == "error" else ""
+    notes = [("; ".join(impact), style)] if impact else []
+    return with_notes(_head(incident, _members(incident, past)), [*notes, *_action_notes(incident)], SHORT_INDENT)
+
+
+def _members(incident: Incident, past: Outages) -> list[Outage]:
+    return [past.outages[place] for place in (*incident.faults, *incident.drops)]
+
+
+def _head(incident: Incident, faults: Iterable[Outage]) -> Line:
+    return [(f"{timestamp(incident.start)}  ", ""), (f"{incident.short_id}  ", "bold"), (_title(incident, faults), "")]
+
+
+def _action_notes(incident: Incident) -> Iterator[tuple[str, str]]:
+    for action in incident.actions:
+        yield f"{history_outages.clock(action.time, incident.start)} {action.text}", ""
+
+
+def with_notes(head: Line, notes: Iterable[tuple[str, str]], indent: int = INDENT) -> Iterator[Line]:
     """Yield a row with its notes below it. In a pipe they are on its line, so that a filter keeps all of it."""
     if render.terminal_width() is None:
         yield [*head, *((f"; {note}", style) for note, style in notes)]
         return
     yield head
     for note, style in notes:
-        yield [(" " * INDENT + note, style)]
+        yield [(" " * indent + note, style)]
 
 
 def details(incident: Incident, past: Outages) -> Iterator[Line]:
@@ -63,10 +95,10 @@ def details(incident: Incident, past: Outages) -> Iterator[Line]:
         yield [(f"  {timestamp(drops[0].start)}  ", "dim"), (_drops_text(drops), "")]
 
 
-def print_lines(lines: Iterable[Line]) -> None:
+def print_lines(lines: Iterable[Line], indent: int = INDENT) -> None:
     """Print rows or details."""
     width = render.terminal_width()
-    render.print_lines(part for line in lines for part in render.hanging(line, width, INDENT + 2))
+    render.print_lines(part for line in lines for part in render.hanging(line, width, indent + 2))
 
 
 def find(asker: Asker, text: str) -> Outages | None:
@@ -102,20 +134,27 @@ def _notes(incident: Incident) -> Iterator[tuple[str, str]]:
     for harm in incident.harm:
         yield _harm_text(harm, incident), STYLES["failed"] if harm.severity == "error" else ""
     if incident.is_incomplete:
-        yield "not all of its impact was recorded", "dim"
+        yield _INCOMPLETE, "dim"
 
 
-def _harm_text(harm: IncidentHarm, incident: Incident) -> str:
-    """Return a text such as `no path for 61 s on pve2: VM 102 (mail)`."""
-    text = harm.text
-    if harm.kind != IO_FAILED:
-        text += f" for {harm.seconds} s" if harm.seconds < _EXACT_SECONDS else f" for {duration(harm.seconds)}"
-        text += " so far" if harm.is_ongoing else ""
+def _lasted(harm: IncidentHarm) -> str:
+    """Return a kind of harm with its duration."""
+    if harm.kind == IO_FAILED:
+        return harm.text
+    length = f"{harm.seconds} s" if harm.seconds < _EXACT_SECONDS else duration(harm.seconds)
+    return f"{harm.text} for {length}{' so far' if harm.is_ongoing else ''}"
+
+
+def _harm_text(harm: IncidentHarm, incident: Incident, most: int = 3) -> str:
+    """Return a text such as `no path for 61 s on pve2: VM 102 (mail); LUN vm1`, with the `most` names of each kind."""
+    text = _lasted(harm)
     if harm.start - incident.start > TOGETHER_SECONDS:
         text += f" from {history_outages.clock(harm.start, incident.start)}"
-    text += f" on {count(len(harm.nodes), 'node') if harm.nodes[3:] else listed(harm.nodes)}"
-    if guests := harm.guests[:_GUESTS]:
+    text += f" on {count(len(harm.nodes), 'node') if len(harm.nodes) > most else listed(harm.nodes)}"
+    if guests := harm.guests[:most]:
         text += f": {', '.join(guests)}{and_more(harm.guest_count - len(guests))}"
+    if luns := harm.lun_names[:most]:
+        text += f"; {'LUN' if harm.lun_count == 1 else 'LUNs'} {', '.join(luns)}{and_more(harm.lun_count - len(luns))}"
     return text
 
 

@@ -49,6 +49,6 @@ def print_last_outage(asker: Asker, guest: str | None = None) -> None:
     last = asker.of_agent("history/last-outage", LastOutage, {"guest": guest} if guest else {})
     if last is None:
         return
-    command = f"`pathfleet history --guest {argument(guest, 'GUEST')}`" if guest else "`pathfleet history --outages`"
+    command = f"`pathfleet history --guest {argument(guest, 'GUEST')}`" if guest else "`pathfleet history`"
     text = f"Last outage: {last.harm} on {listed(last.nodes)}. It began {render.moment(last.start)}."
     render.print_paragraph(f"{text} See {command}.")

@@ -26,6 +26,8 @@ HELD_SECONDS: Final = 60
 CLOCK: Final = "clock"
 REBOOT: Final = "reboot"
 REBOOTS: Final = "(reboot)"
+#: The tag of a recorded action that changes no configuration, such as a new token or a freed volume.
+ACTION: Final = "action"
 #: The tag of the past with which a demo starts.
 SIMULATED: Final = "simulated"
 
@@ -43,6 +45,7 @@ class Change(Struct, frozen=True):
     cause. `unresolved`: it ended without a known repair, and is `no-longer-expected` or only `closed`.
     `tag`: `flags` of a LUN changed, the `presence` of a node or its multipathd did, or a cause is `planned`.
     It is `reboot` after a node's boot, `clock` for a jump of the clock, and `simulated` in the past of a demo.
+    An entry of the configuration is an `action` if it changed no setting.
     `missed`: the seconds before a gap's entry that were not recorded, null if that is unknown.
     """
 

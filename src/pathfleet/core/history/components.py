@@ -40,7 +40,10 @@ def with_parts(ids: Collection[str], san: Fabric, recorded: Iterable[str]) -> Co
 
 
 def _owners(part_id: str, graph: Graph, notes: Notes) -> Iterator[str]:
-    """Yield the components that a part belongs to. Of one that is gone, only its id and the notes show them."""
+    """Yield the components that a part belongs to, and the address of a port, by which admins name it.
+
+    Of a part that is gone, only its id and the notes show them.
+    """
     part = PartId.parse(part_id)
     owner, _, name = part.name.partition("/")
     match part.kind:
@@ -48,6 +51,7 @@ def _owners(part_id: str, graph: Graph, notes: Notes) -> Iterator[str]:
             yield node_id(owner)
             yield from _owners_on_node(part.kind, owner, name, graph)
         case "array-port":
+            yield part.name
             yield from notes.arrays_of([part.name])
             if letter := notes.letters.get(portal_of(part.name)):
                 yield f"fabric:{letter}"
@@ -69,8 +73,10 @@ def _owners_on_node(kind: str, node: str, name: str, graph: Graph) -> Iterator[s
     elif kind == "connection":
         initiator, _, target = name.partition(">")
         yield from (f"host-port:{node}/{initiator}", f"array-port:{target}")
-    elif kind == "host-port" and (port := graph.initiators.get((node, name))):
-        yield from _owners_of_initiator(node, port, graph.fabric_of[f"{node}/{name}"])
+    elif kind == "host-port":
+        yield name
+        if port := graph.initiators.get((node, name)):
+            yield from _owners_of_initiator(node, port, graph.fabric_of[f"{node}/{name}"])
     elif kind == "interface":
         ports = (port for (owner, _), port in graph.initiators.items() if owner == node)
         interfaces = (interface for port in ports for interface in port.physical or ())

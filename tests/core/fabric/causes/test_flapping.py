@@ -98,7 +98,7 @@ def test_the_commands_of_a_remedy_can_be_pasted():
     (cause,) = told(cluster(first=lost((0,), *THRICE))).values()
     commands = [[*shlex.shlex(each, posix=True, punctuation_chars=True)] for each in cause.remedy.split("`")[1::2]]
     assert commands == [
-        ["pathfleet", "history", "--since", "7d", "--cause", "connection:n1/a>array-a1"],
+        ["pathfleet", "history", "--changes", "--since", "7d", "--cause", "connection:n1/a>array-a1"],
         ["pathfleet", "accept", cause.id, "--decommission"],
     ]
 

@@ -335,7 +335,7 @@ def _points_to_cable(cause: Cause, graph: Graph | None) -> bool:
 
 def _follow_up(cause: Cause, part: Part) -> Iterator[str]:
     """Yield the commands that show the losses of an unsteady part, and that reset their count."""
-    yield f"`pathfleet history --since 7d --cause {argument(part.id, 'COMPONENT')}` shows when."
+    yield f"`pathfleet history --changes --since 7d --cause {argument(part.id, 'COMPONENT')}` shows when."
     if cause.flapping:
         yield f"After the repair, {_decommission(cause)} to reset the count."
 

@@ -97,7 +97,7 @@ def _why_overdue(window: MaintenanceWindow) -> str:
     "info",
     "LUNs lost their last path or failed I/O during a maintenance window. The same work may cause that again, so "
     "`pathfleet impact` refuses its components.",
-    "Find the cause with `pathfleet history --outages`, such as one switch below two fabrics, and remove it. "
+    "Find the cause with `pathfleet history`, such as one switch below two fabrics, and remove it. "
     "Then run `pathfleet accept ID --decommission`.",
     action="remove its cause",
     accepted="cleared",
@@ -110,7 +110,7 @@ def maintenance_outage(examined: Examined) -> Iterator[Match]:
             f"{outage.subject}: {outage.text}",
             title=f"Maintenance of {outage.subject} had an outage",
             detail=outage.text,
-            remedy=f"Find the cause with `pathfleet history --outages`, and remove it. Then run `{outage.command}`.",
+            remedy=f"Find the cause with `pathfleet history`, and remove it. Then run `{outage.command}`.",
         )
 
 

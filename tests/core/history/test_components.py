@@ -1,0 +1,34 @@
+"""What a component includes in the history."""
+
+import pytest
+
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.history.components import with_parts
+from pathfleet.core.report import notes
+
+RECORDED = (
+    "controller:old/1",
+    "unsteady:array-port:0x5001",
+    "slow:switch-link:A/1-2",
+    "host-port:pve1/0x2001",
+    "path:3600a@connection:pve1/0x2001>0x5001",
+    "access:pve2/old",
+    "daemon:pve1",
+    "controller:other/1",
+)
+PLACES = {
+    "array:old": (0, 1, 4, 5),
+    "controller:old/1": (),
+    "fabric:A": (1, 2, 4),
+    "switch:A/2": (2,),
+    "node:pve1": (3, 4, 6),
+    "0x5001": (1, 4),
+    "0x2001": (3, 4),
+}
+
+
+@pytest.mark.parametrize(("name", "places"), PLACES.items())
+def test_a_component_includes_parts_that_no_longer_exist(name, places):
+    san = Fabric()
+    san.note(notes.encode(notes.Notes(arrays={"0x5001": "old"}, letters={"0x5001": "A"})))
+    assert with_parts([name], san, RECORDED).names == (name, *(RECORDED[place] for place in places))
