@@ -114,6 +114,13 @@ def test_a_cause_that_lasts_through_a_leap_of_the_clock_and_back_keeps_its_start
     assert [(outage.start, outage.harm[0].start) for outage in find(db).outages] == [(500, 500), (100, 100)]
 
 
+def test_an_outage_has_its_end_before_the_file_has_it(db):
+    record(db, "a", "", 100, None, harm="no-path")
+    held = replace(episode("a", "", 100, 160, harm="no-path"), is_cause=True)
+    (outage,) = faults.find(db, Wanted(0, NOW), is_recording=True, held=[held], ends={"a": 161}).outages
+    assert (outage.end, outage.harm[0].end) == (161, 160)
+
+
 def test_a_damaged_cause_still_ends(db):
     record(db, "a", "", 100, None)
     db.execute("UPDATE episode_1 SET whole = NULL")
@@ -191,7 +198,7 @@ def test_only_outages_that_ended_expire(db):
     record(db, "a", "", 100, 200)
     record(db, "b", "", 100, None)
     faults.trim(db, 396 * DAY, size_limit=tables.SIZE_LIMIT)
-    assert (ids(db), changes(db)) == ("ab", [])
+    assert (ids(db), ids(db, any_of=("pve1",)), changes(db)) == ("ab", "ab", [])
     faults.trim(db, 401 * DAY, size_limit=tables.SIZE_LIMIT)
     assert ids(db) == "b"
 

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import harm
+from pathfleet.core.doctor.harmed import Victims
 from pathfleet.core.doctor.impacts import impacts
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.doctor.problems.examined import Noticed
@@ -18,6 +19,7 @@ from pathfleet.core.fabric.model.parts import KINDS
 from pathfleet.core.history.episodes import Episodes
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.published import Published
+from pathfleet.core.report import users as users_value
 from pathfleet.core.report.cause_users import AffectedUser, Blocked, UsedDisk
 from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, User, Users
 from tests.cli.documents import broken_switch, cell
@@ -134,6 +136,21 @@ def test_an_outage_names_the_guests_of_a_node_without_an_agent_and_is_brief_with
     (line,) = harm([problem("luns-failed", "ab", "x")], examined)
     assert line.brief == "a and b have no path to LUN x: at least VM 101; also needed by: VM 103"
     assert "not all guests and mounts are known" in line.text
+
+
+def test_the_history_has_the_last_guests_while_an_agent_starts_and_none_that_has_moved() -> None:
+    guests = User(GUEST, "VM 100 (web)", frozenset("x")), User(GUEST, "VM 101 (mail)", frozenset("x"))
+    earlier = Published(values={users_value.KEY: users_value.encode(guests, 1)})
+    starting = {"a": Column("a", True, earlier)}
+    moved = {
+        "a": Column("a", False, earlier, doubt="offline"),
+        "b": Column("b", True, Published(users=Users(1, guests[:1]))),
+    }
+    names = [
+        [guest.name for guest in Victims({"a": frozenset("x")}, Examined(0, columns)).guests]
+        for columns in (starting, moved)
+    ]
+    assert names == [["VM 100 (web)", "VM 101 (mail)"], ["VM 101 (mail)"]]
 
 
 @pytest.mark.parametrize(("luns", "seconds", "ended"), [("y", 300, ["host1"]), ("xy", 300, []), ("y", 5, [])])

@@ -40,6 +40,12 @@ def test_a_window_with_an_outage_outlasts_later_ones_until_it_is_cleared():
     assert windows.decode(windows.encode([replace(first, cleared=6), *later], 10**9))[0].id == 100
 
 
+def test_the_windows_of_13_months_stay_without_their_paths():
+    first = windows.Window(1, ("node:n1",), "", 1, 9, "", ended=5, worked=(("f", ("lun",)),))
+    stored = [replace(first, id=number) for number in range(500)]
+    assert windows.decode(windows.encode(stored, 396 * 86400)) == tuple(replace(old, worked=()) for old in stored)
+
+
 def test_a_window_without_room_is_refused():
     with pytest.raises(ValueTooBig, match="do not fit"):
         windows.encode([window(24)], 5)

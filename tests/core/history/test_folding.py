@@ -24,6 +24,11 @@ def folded(*entries):
     return [(each.time, each.times, each.seconds) for each in reversed(found)]
 
 
+def test_a_duration_lacks_the_time_that_the_clock_skipped():
+    leap = Entry("gap", tag="clock", missed=70, time=1090, first=1090)
+    assert folded(*outage(1000), leap) == [(1000, 1, 30), (1090, 1, None)]
+
+
 def test_each_outage_is_one_entry_with_its_duration():
     assert folded(*outage(1000), *outage(2000)) == [(1000, 1, 100), (2000, 1, 100)]
 

@@ -361,6 +361,9 @@ class _Reader:
     def __init__(self, db: Connection, wanted: Wanted, since: int) -> None:
         self._db, self._wanted, self._narrowing = db, wanted, Narrowing(wanted)
         self._of_part = tables.causes_about(db, wanted.any_of, since)
+        self._changes_since = tables.changes_since(db)
+        #: Whether a cause whose entries have expired concerns a wanted name. One episode stands for all of its id.
+        self._is_old_part: dict[str, bool] = {}
         self._is_narrow = bool(wanted.node or wanted.lun or wanted.guest)
 
     def held(self, whole: Episode) -> Outage | None:
@@ -375,6 +378,12 @@ class _Reader:
     def _is_of_component(self, row: _Row) -> bool:
         if row.id in self._wanted.any_of or (row.id, row.start) in self._of_part:
             return True
+        if row.is_cause and row.start < self._changes_since:
+            if row.id not in self._is_old_part:
+                entries = entries_of(_whole(self._db, row.number))
+                about = {name for entry in entries for names in entry.about for name in names}
+                self._is_old_part[row.id] = not about.isdisjoint(self._wanted.any_of)
+            return self._is_old_part[row.id]
         may_be_refusal = row.id == ALL_FAILED_IO and bool(self._wanted.refused_luns)
         return may_be_refusal and self._wanted.has_refusal(_whole(self._db, row.number))
 

@@ -45,7 +45,7 @@ def is_in(outage: Outage, incident: Entry) -> bool:
 
 def title(outage: Outage) -> str:
     """Return an outage with its duration."""
-    length = "ongoing" if outage.end is None else f"for {duration(outage.end - outage.start)}"
+    length = "ongoing" if outage.end is None else f"for {duration(outage.end - outage.start - outage.skipped)}"
     return f"{outage.kind}  {outage.title}, {length}{ending(outage)}"
 
 

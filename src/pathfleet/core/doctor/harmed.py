@@ -34,7 +34,7 @@ from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.report.cause_users import Blocked, UsedDisk, UsedLuns, guests_among, incomplete, users_on
 from pathfleet.core.report.examination import EMPTY
 from pathfleet.core.report.fabric import NO_PATH, STANDBY, USABLE, FabricReport, Initiator
-from pathfleet.core.report.users import BEFORE_BOOT, User
+from pathfleet.core.report.users import BEFORE_BOOT, STARTING, User
 from pathfleet.core.use.reports import UNNAMED, has_all_openers, last_reported
 
 #: The kind of harm on a silent node that an outage probably includes.
@@ -81,8 +81,12 @@ class Victims:
 
     @property
     def guests(self) -> UsedLuns:
-        """The running guests, and the last ones of the nodes that report none now."""
-        return guests_among(self.running | users_on(self.luns, self._unconfirmed))
+        """The running guests, and the last ones of the nodes that report none now, unless they have moved."""
+        last_users = self._examined.last_users
+        last = {
+            node: last_users[node].users if node in last_users else users for node, users in self._unconfirmed.items()
+        }
+        return guests_among(self.running | users_on(self.luns, last))
 
     def possible(self, earlier: Mapping[str, Column]) -> UsedLuns:
         """Return all that may use the LUNs. The kind `UNNAMED` stands for those that a node cannot report.
@@ -119,7 +123,9 @@ class Victims:
 
     @cached_property
     def _unconfirmed(self) -> dict[str, tuple[User, ...]]:
-        return {node: last_reported(self._examined.columns.get(node)).users for node in self.unreported_nodes}
+        starting = (node for node, report in self._reports.items() if report.unseen == STARTING)
+        nodes = self.unreported_nodes.union(starting)
+        return {node: last_reported(self._examined.columns.get(node)).users for node in nodes}
 
 
 def _possible_users(column: Column, earlier: Column | None) -> list[User]:

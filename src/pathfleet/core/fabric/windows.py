@@ -21,8 +21,11 @@ FILE: Final = "maintenance.json"
 VERSION: Final = 1
 LONGEST_DAYS: Final = 7
 REASON_LIMIT: Final = 200
-#: Ended windows stay for the history. The latest keep their connections, within `_ENDED_ROOM` bytes of JSON.
-ENDED_KEPT: Final = 100
+#: The last ended windows stay for the history, and up to `_MOST_ENDED` of them for as long as its incidents.
+_ENDED_KEPT: Final = 100
+_MOST_ENDED: Final = 1000
+_ENDED_SECONDS: Final = 400 * 86400
+#: The latest keep their connections, within this number of bytes of JSON.
 _ENDED_ROOM: Final = 1 << 20
 #: The bytes of the windows in the file. More JSON is packed, up to `_JSON_LIMIT`.
 _ROOM: Final = 380 * 1024
@@ -140,8 +143,9 @@ def _kept(latest: Iterable[Window], now: float, room: int) -> Iterator[Window]:
         elif window.has_uncleared_outage:
             room -= len(msgspec.json.encode(window))
             yield replace(window, connections=(), taken="0") if room < 0 else window
-        elif (ended := ended + 1) <= ENDED_KEPT:
+        elif (ended := ended + 1) <= (_MOST_ENDED if now - window.ended < _ENDED_SECONDS else _ENDED_KEPT):
             room -= len(msgspec.json.encode(window))
             is_spent = room < 0 or now - window.ended > KEPT_SECONDS
             outages = window.outages[:1] if room < 0 else window.outages
-            yield replace(window, connections=(), taken="0", outages=outages) if is_spent else window
+            spent = replace(window, connections=(), taken="0", worked=(), rejecting=(), past=None, outages=outages)
+            yield spent if is_spent else window

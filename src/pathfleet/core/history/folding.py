@@ -16,8 +16,9 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
-from pathfleet.core.history.changes import Entry
+from pathfleet.core.history.changes import CLOCK, Entry
 from pathfleet.core.history.episodes import PLANNED
+from pathfleet.core.history.spans import Span, length, within
 
 #: Path checkers and sessions notice a failure or a repair within this time of each other.
 _NEAR_SECONDS: Final = 40
@@ -49,7 +50,16 @@ def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = (
     # LUNs that failed or returned stay with their incident
     rest = [*_merged(filter(_is_loss_or_return, rest), _APART), *_merged(filterfalse(_is_loss_or_return, rest), 1)]
     unplanned = [each for each in reversed(causes) if not any(_includes(window, each) for window in planned)]
+    leaps = [(each.time - (each.missed or 0), each.time) for each in changes if each.tag == CLOCK]
+    unplanned = [_without_leaps(cause, leaps) for cause in unplanned]
     return sorted((*rest, *_merged(unplanned, _APART), *map(of_window, planned)), key=lambda each: -each.time)
+
+
+def _without_leaps(cause: Entry, leaps: Iterable[Span]) -> Entry:
+    """Return a cause whose duration lacks the times that the clock jumped over."""
+    if cause.seconds is None:
+        return cause
+    return replace(cause, seconds=cause.seconds - length(within(leaps, cause.time, cause.time + cause.seconds)))
 
 
 def _without_leftovers(causes: Sequence[Entry]) -> list[Entry]:

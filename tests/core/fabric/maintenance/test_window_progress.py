@@ -107,3 +107,9 @@ def test_an_ended_window_shows_whether_its_outage_was_seen(down, was_down, never
     entry = records.entry(records.closed(replace(WINDOW, down=down), NOW, "root"))
     assert (entry.state, entry.was_down, entry.never_down) == ("ended", was_down, never_down)
     assert entry.no_outage == "fabric A was never seen down"
+
+
+def test_a_loss_of_the_last_paths_for_less_than_a_second_is_an_outage():
+    report = n1(outages=(outage((0, 1), 10, 60), outage((2, 3), 30, 30)))
+    (lost,) = progress(started([n1()], "fabric:A"), [report]).outages
+    assert (lost.kind, lost.start, lost.end) == ("no-path", NOW + 30, NOW + 30)

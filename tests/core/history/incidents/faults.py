@@ -1,7 +1,10 @@
 """Faults of a history."""
 
+from functools import reduce
+
 from msgspec.structs import replace
 
+from pathfleet.core.history.episodes import Episode
 from pathfleet.core.history.faults import of_episode
 from pathfleet.core.report.log_events import LogEvent
 from tests.agent.outages import LUNS, episode
@@ -9,11 +12,14 @@ from tests.agent.outages import LUNS, episode
 POOL_FULL = (LogEvent("pve2", "pool-full", "the pool is full", 1),)
 
 
-def fault(name, start, end, harm="fewer", nodes=("pve2",), *, named=100, lost=None, luns=LUNS, **fields):
-    """Return a cause with one harm. `lost`: the start and the end of a time without a path on pve2."""
+def fault(name, start, end, harm="fewer", nodes=("pve2",), *, named=100, lost=(), luns=LUNS, **fields):
+    """Return a cause with one harm. `lost`: each start and end of a time without a path on pve2."""
     found = replace(episode(name, name, start, end, harm=harm, nodes=nodes, luns=luns), is_cause=True)
     if lost:
-        loss = episode(name, name, *lost, harm="no-path", nodes=("pve2",))
+        spans = zip(lost[::2], lost[1::2], strict=True)
+        loss = reduce(
+            Episode.continued, (episode(name, name, *span, harm="no-path", nodes=("pve2",)) for span in spans)
+        )
         found = replace(found, severity="error", hits=found.hits | loss.hits)
     return replace(of_episode(found, named), **fields)
 

@@ -23,9 +23,16 @@ def test_the_fault_that_took_the_last_path_leads_and_each_guest_counts_once():
 
 
 def test_the_time_between_two_outages_is_not_counted():
-    switch = fault("switch", 100, 9000, lost=(500, 4030))
+    switch = fault("switch", 100, 9000, lost=(500, 560, 4000, 4030))
     incident = incident_of(switch, fault("port", 500, 560, "no-path"), fault("port", 4000, 4030, "no-path"))
     assert incident.harm[0].seconds == 90
+
+
+def test_the_outages_of_different_guests_are_not_added_up():
+    turns = fault("port", 100, 160, "no-path", ["pve1"]), fault("port", 200, 240, "no-path", ["pve2"])
+    (harm,) = incident_of(fault("port", 90, 300, nodes=NODES), *turns).harm
+    assert (harm.guests, harm.guest_seconds) == (("VM 101 (web)", "VM 102 (mail)"), (60, 40))
+    assert (harm.shortest_seconds, harm.seconds) == (40, 60)
 
 
 def test_a_lasting_outage_counts_until_now():

@@ -211,11 +211,16 @@ def _all_down(paths: ConnectionSet, outages: Sequence[Outage]) -> Iterator[tuple
     outages = [outage for outage in outages if outage.over & paths]
     for start in {outage.start for outage in outages if not outage.found}:
         if _were_down(paths, outages, start):
-            yield start, min(outage.end for outage in outages if outage.start <= start < outage.end)
+            yield start, min(outage.end for outage in outages if _includes(outage, start))
 
 
 def _were_down(connections: ConnectionSet, outages: Iterable[Outage], time: int) -> bool:
-    return not connections & ~union(outage.over for outage in outages if outage.start <= time < outage.end)
+    return not connections & ~union(outage.over for outage in outages if _includes(outage, time))
+
+
+def _includes(outage: Outage, time: int) -> bool:
+    """Return whether an outage lasted at a time. A loss for less than a second ends when it starts."""
+    return outage.start <= time < outage.end or (outage.start == time and not outage.found)
 
 
 def _continued(stored: WindowOutage, seen: Collection[_Harm], now: float) -> _Harm:

@@ -12,8 +12,9 @@ from pathfleet.core.history.actions import AdminAction
 class IncidentHarm(Struct, frozen=True, rename="kebab"):
     """One `kind` of impact of an incident. `text` is the kind in words.
 
-    It first occurred at `start`, and has lasted for `seconds` in total. `guests` are the first of those counted.
-    So are `lun-names`, which has the label of each LUN, or else its WWID.
+    It first occurred at `start`. Each guest, and each other node, has had it for `shortest-seconds` to `seconds`.
+    `guests` are the first of those counted, each with its time in `guest-seconds`. So are `lun-names`, which has the
+    label of each LUN, or else its WWID. `is-upper-bound`: only its first start and last end were recorded.
     """
 
     kind: str
@@ -27,6 +28,9 @@ class IncidentHarm(Struct, frozen=True, rename="kebab"):
     guest_count: int
     lun_names: tuple[str, ...] = ()
     lun_count: int = 0
+    shortest_seconds: int = 0
+    guest_seconds: tuple[int, ...] = ()
+    is_upper_bound: bool = False
 
 
 class Incident(Struct, frozen=True, rename="kebab"):
@@ -36,7 +40,7 @@ class Incident(Struct, frozen=True, rename="kebab"):
     the other faults. `harm` has the worst kind, that of the main fault, all that interrupted I/O or goes on, and
     unknown state.
     `other-guests` counts the guests with a lesser impact. `is-incomplete`: some impact or guests were not recorded.
-    `remaining-title`: that of a fault which lasts although the main one has ended.
+    `remaining-title`: that of a fault which lasts although the main one has ended. `skipped`: as for a fault.
     `actions`: who acknowledged, muted or decommissioned one of its faults, and why.
 
     `faults`, the main one first, are places in the `outages` of the same answer. So are the single `drops` of a
@@ -58,3 +62,4 @@ class Incident(Struct, frozen=True, rename="kebab"):
     faults: tuple[int, ...] = ()
     drops: tuple[int, ...] = ()
     actions: tuple[AdminAction, ...] = ()
+    skipped: int = 0

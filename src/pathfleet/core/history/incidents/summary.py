@@ -2,20 +2,17 @@
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from operator import attrgetter
 from typing import Final
 
 from pathfleet.core.doctor.diagnosis import short_id_of
 from pathfleet.core.doctor.impacts import last_path_first
 from pathfleet.core.history.actions import AdminAction
 from pathfleet.core.history.episodes import HARMS
-from pathfleet.core.history.faults import Outage, PastHarm
+from pathfleet.core.history.faults import Outage, PastHarm, seconds_by_guest, seconds_by_node
 from pathfleet.core.history.incidents.document import Incident, IncidentHarm
 from pathfleet.core.history.incidents.grouping import (
-    SKEW_SECONDS,
     Group,
     Key,
     end_of,
@@ -28,7 +25,6 @@ from pathfleet.core.history.incidents.handling import actions_about
 from pathfleet.core.text.typed_names import in_order
 
 _SEVERITIES: Final = ("error", "warning", None, "info")
-_START: Final = attrgetter("start")
 _RANKS: Final = {kind: rank for rank, kind in enumerate(HARMS)}
 
 
@@ -53,8 +49,10 @@ def incidents_of(
 
 
 def lacks_names(group: Group) -> bool:
-    """Return whether the faults of a group name too few of their LUNs and guests to compare and count them."""
-    return len(group.members) > 1 and any(_unnamed(harm) or harm.lun_count > len(harm.luns) for harm in _harms(group))
+    """Return whether the faults of a group name too few of their LUNs and guests to compare, count and time them."""
+    if len(group.members) == 1:
+        return any(_unnamed(harm) and len(harm.intervals) > 1 for harm in _harms(group))
+    return any(_unnamed(harm) or harm.lun_count > len(harm.luns) for harm in _harms(group))
 
 
 def _incident(
@@ -90,6 +88,7 @@ def _incident(
         faults=listed((main, *others)),
         drops=listed(group.drops),
         actions=actions_about(group.members, actions),
+        skipped=max(member.skipped for member in group.members),
     )
 
 
@@ -143,20 +142,25 @@ def _joined(harms: Sequence[PastHarm], named: int, now: int, labels: Mapping[str
     """Return one kind of harm of several faults."""
     guests = in_order(_guests(harms))
     luns = {wwid for harm in harms for wwid in harm.luns}
-    by_start = sorted(harms, key=_START)
-    exact = [harm for harm in by_start if not _has_pause(harm, by_start)]
+    by_guest = seconds_by_guest(harms, now)
+    guest_seconds = [by_guest[name] for name in guests]
+    hosts = {node for harm in harms for _, node in harm.guests}
+    seconds = guest_seconds + [time for node, time in seconds_by_node(harms, now).items() if node not in hosts]
     return IncidentHarm(
         kind=harms[0].kind,
         text=harms[0].text,
         severity=harms[0].severity,
         start=min(harm.start for harm in harms),
-        seconds=_seconds(exact, now),
+        seconds=max(seconds, default=0),
         is_ongoing=any(harm.end is None for harm in harms),
         nodes=tuple(in_order({node for harm in harms for node in harm.nodes})),
         guests=tuple(guests[:named]),
         guest_count=len(guests) + sum(map(_unnamed, harms)),
         lun_names=tuple(in_order(labels.get(wwid, wwid) for wwid in luns)[:named]),
         lun_count=max(len(luns), *(harm.lun_count for harm in harms)),
+        shortest_seconds=min(seconds, default=0),
+        guest_seconds=tuple(guest_seconds[:named]),
+        is_upper_bound=any(times.is_upper_bound for harm in harms for times in harm.intervals),
     )
 
 
@@ -166,26 +170,3 @@ def _guests(harms: Iterable[PastHarm]) -> set[str]:
 
 def _unnamed(harm: PastHarm) -> int:
     return harm.guest_count - len(_guests([harm]))
-
-
-def _has_pause(harm: PastHarm, by_start: Sequence[PastHarm]) -> bool:
-    """Return whether other faults show that a harm came and went.
-
-    A long fault has one record from its first interruption to its last. The faults that caused them have one each.
-    """
-    first = bisect_left(by_start, harm.start - SKEW_SECONDS, key=_START)
-    last = bisect_right(by_start, max(end_of(harm), harm.start), key=_START)
-    alike = [other for other in by_start[first:last] if (other.nodes, other.luns) == (harm.nodes, harm.luns)]
-    first_end = min(end_of(other) for other in alike if abs(other.start - harm.start) <= SKEW_SECONDS)
-    last_start = max(other.start for other in alike if end_of(other) >= end_of(harm) - SKEW_SECONDS)
-    return first_end < last_start < end_of(harm)
-
-
-def _seconds(by_start: Iterable[PastHarm], now: int) -> int:
-    """Return for how long at least one of these harms lasted."""
-    seconds = counted_until = 0
-    for harm in by_start:
-        end = now if harm.end is None else harm.end
-        seconds += max(end - max(harm.start, counted_until), 0)
-        counted_until = max(counted_until, end)
-    return seconds
