@@ -29,6 +29,7 @@ from pathfleet.agent.io_errors.watches import (
     watch_unchecked,
 )
 from pathfleet.agent.load.recorder import LoadRecorder
+from pathfleet.agent.load.slow_publisher import SlowPublisher
 from pathfleet.agent.logs.watch import LogWatch
 from pathfleet.agent.maps.collector import Collector, Snapshot
 from pathfleet.agent.maps.device_names import DeviceNames
@@ -48,6 +49,7 @@ from pathfleet.api.client.forward import Peers
 from pathfleet.api.client.relay import Relay
 from pathfleet.api.history import operations as history
 from pathfleet.api.history.days import PeerDays
+from pathfleet.api.load.slow_times import diagnose
 from pathfleet.api.server.operation import Operation
 from pathfleet.api.server.server import OPERATIONS, Server
 from pathfleet.api.server.service import Service
@@ -165,6 +167,7 @@ class Member:
         self._add_history()
         self._add_days()
         self._add_io_history(collector)
+        self._add_slow_times()
         self._add_users(collector, own_report, users)
         self._add_examination(collector, tidy)
         self._add_api(collector, operations)
@@ -289,6 +292,16 @@ class Member:
             traffic.on_paths = self._loads.sample
             self._beside["load-history"] = self._loads.file.run
 
+    def _add_slow_times(self) -> None:
+        """Set up the tasks that tell the histories when a guest or LUN of this node is slow."""
+        self._slow: SlowPublisher | None = None
+        if self._loads:
+            in_cluster = partial(diagnose, node=self._settings.node, live=self._live, peers=self._peers)
+            slow = SlowPublisher(self._loads, in_cluster)
+            self._slow = slow
+            self._beside["slow-times"] = slow.follow
+            self._on_store["slow-times-store"] = lambda: slow.publish(self._store, self.agent.start)
+
     def _read_users(self, read: Reader, devices: Mapping[str, str]) -> Users:
         users = read(devices)
         if self._loads:
@@ -407,6 +420,8 @@ class Member:
     def _check(self, stored: Mapping[str, bytes]) -> None:
         self.agent.check(stored)
         self._log.check(stored)
+        if self._slow:
+            self._slow.check(stored)
 
     def _see(self, snapshot: Snapshot) -> None:
         self._log.see(snapshot)

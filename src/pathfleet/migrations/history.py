@@ -41,6 +41,12 @@ _TABLES: Final = (
     ),
     "CREATE INDEX IF NOT EXISTS share_reach ON share (reach)",
     "CREATE TABLE IF NOT EXISTS expired (time INTEGER NOT NULL)",
+    (
+        "CREATE TABLE IF NOT EXISTS slow_time (node TEXT, subject TEXT, start INTEGER, end INTEGER, is_open INTEGER,"
+        " content BLOB, UNIQUE (node, subject, start))"
+    ),
+    "CREATE INDEX IF NOT EXISTS slow_time_end ON slow_time (end, start, subject)",
+    "CREATE TABLE IF NOT EXISTS measured (node TEXT, start INTEGER, end INTEGER, PRIMARY KEY (node, start))",
     "CREATE TABLE IF NOT EXISTS watched_1 (start INTEGER PRIMARY KEY, end INTEGER)",
     "CREATE TABLE IF NOT EXISTS copied_1 (start INTEGER, end INTEGER)",
     "CREATE TABLE IF NOT EXISTS day_1 (scope TEXT, day INTEGER, rank INTEGER, content BLOB, UNIQUE (scope, day))",

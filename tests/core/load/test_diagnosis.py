@@ -197,6 +197,25 @@ def test_a_second_slow_lun_of_a_guest_is_named():
     assert "Its I/O to far is slow too" in sentence([guest, lun("data", 100, 9), lun("far", 100, 5)])
 
 
+def test_a_second_lun_without_a_path_is_stalled_and_not_slow():
+    guest = GuestLoad("VM 1", (DiskLoad("a", ("data",), Io()), DiskLoad("b", ("far",), Io())))
+    luns = (LunLoad(wwid, Io(), is_stalled=True) for wwid in ("data", "far"))
+    assert sentence([guest, *luns]) == "I/O to LUN data is stalled on a. Its I/O to far is stalled too."
+
+
+def test_the_first_minutes_are_compared():
+    minutes = replace(DAY, read_seconds=300)
+    assert sentence([vm(1, 100, 1), lun("data", 100, 1, usual=minutes)]).startswith(
+        "Storage is as fast as before: reads take 1.0 ms, and LUN data answers in 1.0 ms (1.0 ms over 5 min before)."
+    )
+
+
+def test_a_node_that_knows_a_lun_only_as_slow_does_not_set_the_usual_latency():
+    on_a = [vm(1, 100, 7), lun("data", 100, 7, usual=replace(DAY, read_seconds=300))]
+    on_b = [vm(2, 1900, 7), lun("data", 1900, 7, usual=replace(DAY, read_ms=7, read_seconds=900))]
+    assert answer(on_a, on_b) == ("lun", [("b", "VM 2")])
+
+
 def test_a_lun_is_judged_on_its_worst_node():
     diagnosis = of_lun("data", measured([lun("data", 100, 1)], [lun("data", 100, 1, queue_ms=9)]))
     assert (diagnosis.verdict, diagnosis.node) == ("host-queue", "b")

@@ -62,6 +62,18 @@ def test_a_slowdown_of_hours_does_not_become_usual():
     assert usual_of(rings, VM, NOW).read_ms == pytest.approx(1, rel=0.01)
 
 
+@pytest.mark.parametrize(
+    ("good_minutes", "slow_minutes", "usual"),
+    [(1, 5, (1, 100)), (2, 45, (1, 100)), (15, 200, (1, 100)), (90, 200, (1, 100)), (90, 300, (7, 2000))],
+)
+def test_a_slowdown_that_is_longer_than_the_past_becomes_usual_only_after_hours(good_minutes, slow_minutes, usual):
+    rings, slow_since = LoadRings(), NOW - slow_minutes * 60
+    for time in range(slow_since - good_minutes * 60, NOW, 20):
+        rings.add(time, {VM: point(100, 1) if time < slow_since else point(2000, 7)})
+    found = usual_of(rings, VM, NOW)
+    assert (found.read_ms, found.iops) == pytest.approx(usual, rel=0.02)
+
+
 def test_office_hours_are_usual_and_the_scans_of_the_night_are_not():
     rings, lun = LoadRings(), ("lun", "36")
     for step in SCALES["day"].steps(NOW):

@@ -7,7 +7,7 @@ from typing import Final
 
 import msgspec
 
-from pathfleet.agent.history import faults, tables
+from pathfleet.agent.history import faults, slow_times, tables
 from pathfleet.core.history.changes import Change, CopiedEntry, Copy, Present
 from pathfleet.core.history.spans import within
 
@@ -63,4 +63,5 @@ def append(db: Connection, copy: Copy) -> None:
             for lun in luns:
                 tables.set_present(db, lun, nodes, each.facts)
     faults.add(db, copy.episodes, copy.watched)
+    slow_times.add(db, copy.slow)
     tables.alive(db, copy.until)

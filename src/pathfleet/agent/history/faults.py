@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.agent.history import intervals, tables
+from pathfleet.agent.history import slow_times, intervals, tables
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
 from pathfleet.core.history import packing
@@ -205,6 +205,7 @@ def _forget(db: Connection, time: int) -> None:
     """Remove what ended before a time, which so becomes unrecorded."""
     _remove(db, db.execute("SELECT id, start FROM episode_1 WHERE end < ?", (time,)).fetchall())
     tables.trim_gaps(db, time)
+    slow_times.trim(db, time)
     db.execute("DELETE FROM copied_1 WHERE end < ?", (time,))
     db.execute("DELETE FROM watched_1 WHERE end < ?", (time,))
     db.execute("UPDATE OR REPLACE watched_1 SET start = ? WHERE start < ?", (time, time))

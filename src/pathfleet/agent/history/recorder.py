@@ -16,7 +16,7 @@ from typing import Final, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.agent.history import continuation, faults, gaps, intervals, node_events, tables
+from pathfleet.agent.history import continuation, faults, gaps, intervals, node_events, slow_times, tables
 from pathfleet.agent.history.peers import GapFiller
 from pathfleet.agent.history.tables import Seen
 from pathfleet.cluster.view.live import Live
@@ -30,6 +30,8 @@ from pathfleet.core.history.episodes import STORE, CauseState, Episode, Episodes
 from pathfleet.core.history.faults import Outages, Wanted
 from pathfleet.core.history.merge import Gap
 from pathfleet.core.history.no_alert import routing_of
+from pathfleet.core.load.slow_times import SlowRecord
+from pathfleet.core.load.slow_watch import LAG_SECONDS
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.matrix.change import CellChange, NodeChange
 from pathfleet.core.matrix.matrix import Document
@@ -112,6 +114,7 @@ class Recorder:
         self._correction: _Correction | None = None
         self._gap_filler = GapFiller(self._gaps, self._fill, self._now)
         self._own_outages = own_outages
+        self._slow = slow_times.SlowFollower(self.write)
         self._live = live
         self._size_limit = size_limit
         self._gather_seconds = gather_seconds
@@ -157,6 +160,7 @@ class Recorder:
                 async with asyncio.TaskGroup() as tasks:
                     tasks.create_task(self._gap_filler.run(self._peers))
                     tasks.create_task(self._follow_node_events())
+                    tasks.create_task(self._slow.run(self._live, self._now))
                     await self._follow(sources)
             else:
                 await self._worker.run(self._stop)
@@ -196,6 +200,11 @@ class Recorder:
         read = partial(intervals.availability, selection=replace(selection, until=until), idle_until=written_until)
         return await self._do(partial(self._file.read, read))
 
+    async def slow_times(self, since: int, until: int, is_wanted: Callable[[str], bool]) -> SlowRecord:
+        """Return the slow times of some guests and LUNs in a range. Raises StoreError."""
+        await self._slow.write()
+        return await self.read(lambda db: slow_times.find(db, since, until, is_wanted))
+
     async def names(self) -> list[str]:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
         return await self._do(lambda: self._file.read(faults.known_names))
@@ -205,7 +214,9 @@ class Recorder:
         now = self._now() if self._is_recording else None
         written_until = self._written_until()
         page = await self._do(lambda: self._file.read(lambda db: continuation.page(db, after, now)))
-        return migration.with_open_causes(replace(page, written_until=written_until))
+        # a crash loses measured times from before the gap
+        slow = await self.slow_times(after - slow_times.WRITE_SECONDS - LAG_SECONDS, page.until, bool)
+        return migration.with_open_causes(replace(page, written_until=written_until, slow=slow))
 
     async def read(self, work: Callable[[Connection], T]) -> T:
         """Return the result of `work` on the file, also while this node does not record. Raises StoreError."""
@@ -543,6 +554,7 @@ class Recorder:
             now = self._now()
             if not self._whole:
                 self._record(_changed(self._changes), False, db, now)
+            slow_times.add(db, self._slow.unwritten())
             tables.alive(db, now, stopped=True)
 
         if self._is_recording:

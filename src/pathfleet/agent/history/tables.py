@@ -55,6 +55,13 @@ SCHEMA: Final = (
     "CREATE INDEX share_reach ON share (reach)",
     # before this time, only the entries of gaps are kept
     "CREATE TABLE expired (time INTEGER NOT NULL)",
+    (
+        "CREATE TABLE slow_time (node TEXT, subject TEXT, start INTEGER, end INTEGER, is_open INTEGER,"
+        " content BLOB, UNIQUE (node, subject, start))"
+    ),
+    "CREATE INDEX slow_time_end ON slow_time (end, start, subject)",
+    # the times in which a node would have found a slow time
+    "CREATE TABLE measured (node TEXT, start INTEGER, end INTEGER, PRIMARY KEY (node, start))",
     # the times in which episodes were recorded
     "CREATE TABLE watched_1 (start INTEGER PRIMARY KEY, end INTEGER)",
     # the windows that were copied during a failure of the store, which stays in the history but is no longer a gap

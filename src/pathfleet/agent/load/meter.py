@@ -185,6 +185,11 @@ class LoadMeter:
         """Return the time until which the I/O of all these LUNs is known. Quiet ones take turns."""
         return min((self._luns[wwid].at for wwid in wwids if wwid in self._luns), default=self.sampled_at)
 
+    @property
+    def holds_io(self) -> bool:
+        """Whether a LUN is suspended, or has no usable path."""
+        return any(map(_holds_io, self._sampled.values()))
+
     def load(self, slow: Collection[Pair], stalled: Collection[str]) -> NodeLoad:
         """Return the last figures. `slow`: the connections with that verdict. `stalled`: likewise, the LUNs."""
         volumes_by_lun = defaultdict[str, list[Io]](list)

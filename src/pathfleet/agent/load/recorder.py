@@ -14,21 +14,26 @@ from pathfleet.agent.load.meter import LoadMeter, ReadStat
 from pathfleet.agent.traffic.path_samples import SampledLun
 from pathfleet.agent.traffic.sample_file import SampleFile, read_file
 from pathfleet.core.fabric.measured import Measured
-from pathfleet.core.load.flows import Io
+from pathfleet.core.load.flows import DIRECTIONS, Io
 from pathfleet.core.load.history import NodeLoadHistory
 from pathfleet.core.load.node_load import NodeLoad, Usual, guest_key
-from pathfleet.core.load.rings import SERIES_LIMIT, LoadRings, SeriesKey
+from pathfleet.core.load.rings import SERIES_LIMIT, LoadRings, Point, SeriesKey
 from pathfleet.core.load.totals import Totals
 from pathfleet.core.load.traffic.document import INTERVAL
 from pathfleet.core.load.traffic.history import SCALES, Span
-from pathfleet.core.load.usual import usual_of
+from pathfleet.core.load.usual import CONCLUSIVE_SECONDS, SLOW_MS, usual_of
 from pathfleet.core.report.users import Users
 from pathfleet.errors import CannotTell
 
 NAME: Final = "load-history.bin"
 _STALE_SECONDS: Final = 6 * INTERVAL
-#: Medians take a millisecond for each series, so they are kept for this time.
+#: Medians take a millisecond for each series, so they are kept for this time, and those of a long past for longer.
 _USUAL_SECONDS: Final = 60
+_CONCLUSIVE_USUAL_SECONDS: Final = 900
+#: No verdict is slow below this multiple of the usual latency.
+_SUSPECT_TIMES: Final = 1.5
+#: Without a usual latency, scans of LVM stay below this one.
+_UNKNOWN_SUSPECT_MS: Final = 20.0
 
 
 class LoadRecorder:
@@ -49,7 +54,8 @@ class LoadRecorder:
         self._meter = LoadMeter(stat)
         self._rings = read_file(state_directory / NAME, LoadRings)
         self._usual: dict[SeriesKey, Usual | None] = {}
-        self._usual_period = 0
+        self._usual_at = 0.0
+        self._points: Mapping[SeriesKey, Point] = {}
         self._had_luns = False
         self.file = SampleFile(state_directory / NAME, self._content)
 
@@ -62,16 +68,15 @@ class LoadRecorder:
         with self._lock:
             # without LUNs, the maps may be unknown, and a first reading has no rates
             has_rates, self._had_luns = self._had_luns and bool(luns), bool(luns)
-            points = self._meter.sample(luns, now)
+            self._points = self._meter.sample(luns, now)
             if has_rates:
-                self._rings.add(self._wall_clock(), points)
+                self._rings.add(self._wall_clock(), self._points)
                 self.file.has_news = True
 
     def load(self) -> NodeLoad:
         """Return the last figures, with the usual ones of the guests and LUNs that are busy. Raises CannotTell."""
         with self._lock:
-            if self._clock() - self._meter.sampled_at > _STALE_SECONDS:
-                raise CannotTell("the agent has no recent sample of I/O; it takes the first ones soon after its start")
+            self._require_samples()
             verdicts = self._verdicts()
             load = self._meter.load(verdicts.slow, verdicts.stalled_luns)
             former_keys = self._rings.guests().difference(guest_key(guest.name) for guest in load.guests)
@@ -84,14 +89,40 @@ class LoadRecorder:
         former_guests = {key: usual for key, usual in pasts.items() if usual and usual.iops}
         return NodeLoad(tuple(luns), tuple(guests), former_guests)
 
+    def may_be_slow(self) -> bool:
+        """Return whether the last sample is worth a diagnosis, which costs far more than this. Raises CannotTell."""
+        with self._lock:
+            self._require_samples()
+            verdicts = self._verdicts()
+            if verdicts.slow or verdicts.stalled_luns or self._meter.holds_io:
+                return True
+        return any(self._is_suspect(key, point.io) for key, point in self._points.items())
+
+    def _is_suspect(self, key: SeriesKey, io: Io) -> bool:
+        for direction in DIRECTIONS:
+            latency_ms = io.flow(direction).mean_ms
+            if latency_ms < SLOW_MS or not self._rings.has(key):
+                continue
+            usual_ms = (self._usual_of(key) or Usual()).latency_ms(direction)
+            if latency_ms >= (_SUSPECT_TIMES * usual_ms if usual_ms else _UNKNOWN_SUSPECT_MS):
+                return True
+        return False
+
+    def _require_samples(self) -> None:
+        if self._clock() - self._meter.sampled_at > _STALE_SECONDS:
+            raise CannotTell("the agent has no recent sample of I/O; it takes the first ones soon after its start")
+
     def _usual_if_busy(self, key: SeriesKey, io: Io | None) -> Usual | None:
         return self._usual_of(key) if io and io.both.is_measured else None
 
     def _usual_of(self, key: SeriesKey) -> Usual | None:
         now = self._wall_clock()
         with self._lock:
-            if (period := int(now // _USUAL_SECONDS)) != self._usual_period:
-                self._usual, self._usual_period = {}, period
+            if now // _CONCLUSIVE_USUAL_SECONDS != self._usual_at // _CONCLUSIVE_USUAL_SECONDS:
+                self._usual = {}
+            elif now // _USUAL_SECONDS != self._usual_at // _USUAL_SECONDS:
+                self._usual = {key: usual for key, usual in self._usual.items() if _is_conclusive(usual)}
+            self._usual_at = now
             if key not in self._usual:
                 self._usual[key] = usual_of(self._rings, key, now)
             return self._usual[key]
@@ -119,3 +150,7 @@ class LoadRecorder:
     def _content(self) -> bytes:
         with self._lock:
             return self._rings.content()
+
+
+def _is_conclusive(usual: Usual | None) -> bool:
+    return usual is not None and max(usual.read_seconds, usual.write_seconds) >= CONCLUSIVE_SECONDS

@@ -74,7 +74,7 @@ async def load_of_cluster(call: Call, query: LoadQuery) -> ClusterLoad:
     For a guest, `guests` also has the others on its LUNs.
     """
     live = call.service.live
-    selection = await _selection(call, query.name)
+    selection = await selection_of(call, query.name)
     loads, silent = await _loads(call, nodes_to_ask(live.view, selection), NODE_SECONDS)
     san = san_facts(live.view, live.labels, time.time())
     return await asyncio.to_thread(cluster_load, selection, loads, silent, san)
@@ -86,19 +86,20 @@ async def load_of_cluster(call: Call, query: LoadQuery) -> ClusterLoad:
 async def diagnosis(call: Call, query: DiagnosisQuery) -> list[LoadDiagnosis]:
     """Return only the `diagnoses`, within 4 seconds. For a guest, other nodes are queried only if they matter."""
     live = call.service.live
-    selection = await _selection(call, query.name)
+    selection = await selection_of(call, query.name)
     san = san_facts(live.view, live.labels, time.time())
     nodes = nodes_to_ask(live.view, selection)
     own_nodes = nodes.intersection(guest.node for guest in selection.guests)
     loads, silent = await _loads(call, own_nodes, _BRIEF_SECONDS)
     diagnoses = [*diagnoses_of(selection, loads, silent, san)]
-    if selection.guests and not any(map(_needs_other_nodes, diagnoses)):
+    if selection.guests and not any(map(needs_other_nodes, diagnoses)):
         return diagnoses
     more_loads, more_silent = await _loads(call, nodes - own_nodes, _BRIEF_SECONDS)
     return await asyncio.to_thread(lambda: [*diagnoses_of(selection, loads | more_loads, silent | more_silent, san)])
 
 
-def _needs_other_nodes(diagnosis: LoadDiagnosis) -> bool:
+def needs_other_nodes(diagnosis: LoadDiagnosis) -> bool:
+    """Return whether the load of other nodes can change a diagnosis."""
     return diagnosis.verdict in ("lun", "array", "host-queue") or diagnosis.doubt in ("no-past", "unexplained")
 
 
@@ -111,7 +112,7 @@ def _needs_other_nodes(diagnosis: LoadDiagnosis) -> bool:
 )
 async def history_of_cluster(call: Call, query: LoadHistoryQuery) -> LoadHistory:
     """Return IOPS, throughput and latency in the last hour or day. A guest has those of each node on which it ran."""
-    selection = await _selection(call, query.name)
+    selection = await selection_of(call, query.name)
     kind, key, present_on, nodes = _series(call, selection, query.node)
     scale = SCALES[query.span]
     start = scale.steps(time.time())[0] * scale.interval
@@ -163,7 +164,8 @@ async def history_of_node(call: Call, node: str, span: Span, kind: Kind, key: st
     return await _history_of_node(call, node, kind, key, span)
 
 
-async def _selection(call: Call, name: str | None) -> Selection:
+async def selection_of(call: Call, name: str | None) -> Selection:
+    """Return what a name stands for. Raises NotFound, BadRequest, CannotTell."""
     live = call.service.live
     ready(live)
     await live.read_guests()

@@ -28,6 +28,7 @@ from pathfleet.api.fabric import maintenance, san
 from pathfleet.api.history import days
 from pathfleet.api.history import operations as history
 from pathfleet.api.load import operations as load
+from pathfleet.api.load import slow_times
 from pathfleet.api.lookup import operations as lookup
 from pathfleet.api.metrics import metrics
 from pathfleet.api.review import operations as review
@@ -94,6 +95,7 @@ OPERATIONS: tuple[Operation, ...] = (
     *tasks.OPERATIONS,
     *current.OPERATIONS,
     *load.OPERATIONS,
+    *slow_times.OPERATIONS,
     *lookup.OPERATIONS,
     *metrics.OPERATIONS,
     document,

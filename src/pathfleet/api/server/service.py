@@ -27,6 +27,7 @@ from pathfleet.core.history.faults import Outages, Wanted
 from pathfleet.core.load.history import NodeLoadHistory
 from pathfleet.core.load.node_load import NodeLoad
 from pathfleet.core.load.rings import SeriesKey
+from pathfleet.core.load.slow_times import SlowRecord
 from pathfleet.core.load.totals import Totals
 from pathfleet.core.load.traffic.document import LunIo, NodeIo
 from pathfleet.core.load.traffic.history import NodeIoHistory, Span
@@ -64,6 +65,9 @@ class Records(Protocol):
 
     async def availability(self, selection: Selection) -> Availability:
         """Return the availability of guests and LUNs. Raises StoreError."""
+
+    async def slow_times(self, since: int, until: int, is_wanted: Callable[[str], bool]) -> SlowRecord:
+        """Return the slow times of some guests and LUNs in a range. Raises StoreError."""
 
     async def names(self) -> list[str]:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""

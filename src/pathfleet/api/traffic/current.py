@@ -76,9 +76,12 @@ def _with_names(port: _Port, fabric: Fabric) -> _Port:
 
 def _described(port: PortIo, fabric: Fabric) -> PortIo:
     named = _with_names(port, fabric)
-    if port.pace != "not-measured" or port.id not in fabric.parts:
+    part = fabric.parts.get(port.id)
+    if part and part.of and part.kind == "array-port":
+        named = replace(named, array=fabric.names.array(part.of))
+    if port.pace != "not-measured" or part is None:
         return named
-    state, text = fabric.state(fabric.parts[port.id])
+    state, text = fabric.state(part)
     return replace(named, outage=text) if state == "down" else named
 
 

@@ -15,16 +15,17 @@ from msgspec.structs import replace
 from pathfleet.api.client.client import Client
 from pathfleet.cli.client import this_node
 from pathfleet.cli.fabric.impact import complete_component, component_id
-from pathfleet.cli.load import tables
+from pathfleet.cli.load import past, tables
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.cells import lun_cell, port_cell
 from pathfleet.cli.terminal.render import Line
 from pathfleet.core.load.document import SLOW_VERDICTS, ClusterLoad
 from pathfleet.core.load.traffic.document import INTERVAL, ClusterIo, LunIo, Pace, PortIo, Series
 from pathfleet.core.load.traffic.rates import Rates
+from pathfleet.core.text import quantities
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
-from pathfleet.errors import NotFound, PathfleetError
+from pathfleet.errors import BadValue, NotFound, PathfleetError
 
 _RATES = ("IOPS", "READ MB/S", "WRITE MB/S", "MS")
 _STYLES = {"slow": "bold yellow", "lossy": "bold yellow", "partly-slow": "yellow", "not-measured": "dim"}
@@ -38,6 +39,7 @@ _Document = TypeVar("_Document", ClusterIo, ClusterLoad)
 
 @click.command()
 @click.argument("components", metavar="[NAME]...", nargs=-1, shell_complete=complete_component)
+@click.option("--at", metavar="TIME", help="Say why a guest or LUN was slow at a time, such as 'yesterday 14:00'.")
 @click.option("--guests", is_flag=True, help="List guests, the busiest first.")
 @click.option("--luns", is_flag=True, help="List LUNs, the busiest first.")
 @click.option("--paths", is_flag=True, help="List the paths of each LUN instead of ports.")
@@ -55,6 +57,7 @@ def top(
     once: bool,
     guests: bool = False,
     luns: bool = False,
+    at: str | None = None,
 ) -> None:
     """Show I/O and latency by guest, LUN, port or path.
 
@@ -76,6 +79,10 @@ def top(
     if (guests or luns) and components[1:]:
         raise click.UsageError("--guests and --luns take one NAME")
     client = Client(this_node.settings(ctx).api_socket_file, deadline_seconds=_DEADLINE_SECONDS)
+    if at is not None:
+        if len(components) != 1 or guests or luns or paths or stalls:
+            raise click.UsageError("--at takes one NAME, and excludes --guests, --luns, --paths and --stalls")
+        ctx.exit(past.show(client, components[0], _moment(at), output))
     names = tuple(component_id(this_node.settings(ctx), name) for name in components)
     follows = output == "table" and sys.stdout.isatty() and not (once or stalls)
     read_load = partial(_read_load, client, names)
@@ -94,6 +101,13 @@ def top(
         io = read_io()
     _show(io, read_io, _stalls if stalls else _paths if paths else _ports, output, follows=follows)
     ctx.exit(1 if any(port.pace in _BAD for port in io.ports) else 3 if io.silent else 0)
+
+
+def _moment(text: str) -> int:
+    try:
+        return quantities.start(text, int(time.time()))
+    except BadValue as error:
+        raise click.BadParameter(f"{error.value[:80]!r}: write {error.allowed}", param_hint="--at") from error
 
 
 def _read_io(client: Client, components: Sequence[str], *, with_luns: bool) -> ClusterIo:
@@ -184,11 +198,12 @@ def _ports(found: ClusterIo) -> list[Line]:
 
 
 def _port_label(port: PortIo) -> str:
-    """Return a port like `pve3 host2`."""
+    """Return a port like `pve3 host2` or `flash-01 ct0-a`."""
     if port.label is None:
         return port.name or port.id
     kind, _, address = port.id.partition(":")
-    return port.label if kind == "array-port" else f"{address.partition('/')[0]} {port.label}"
+    owner = port.array if kind == "array-port" else address.partition("/")[0]
+    return f"{owner} {port.label}" if owner else port.label
 
 
 def _name(lun: LunIo) -> str:

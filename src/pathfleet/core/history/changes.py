@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.model.ids import CauseId
 from pathfleet.core.history.episodes import Episode
 from pathfleet.core.history.spans import Span
+from pathfleet.core.load.slow_times import SlowRecord
 from pathfleet.core.maps.health import Flag
 from pathfleet.core.matrix.matrix import Cell, NodeHead, State
 from pathfleet.core.text.words import SHORT_DIGEST
@@ -130,6 +131,7 @@ class Copy(Struct, frozen=True, rename="kebab"):
     episodes: list[Episode] = []
     watched: list[Span] = []
     written_until: Time | None = None
+    slow: SlowRecord = SlowRecord()
 
 
 #: Returns a page of another node's history after a time. Raises PathfleetError.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Final, get_args
 
 from msgspec import Struct
@@ -26,6 +26,7 @@ from pathfleet.core.load.document import (
 from pathfleet.core.load.flows import DIRECTIONS, NO_IO, io_sum
 from pathfleet.core.load.node_load import LunLoad, NodeLoad
 from pathfleet.core.load.selection import Selection
+from pathfleet.core.load.slow_times import SlowTime
 from pathfleet.core.load.texts import Names, text_of
 from pathfleet.core.load.window import WINDOW_SECONDS
 from pathfleet.core.report.fabric import portal_of
@@ -91,12 +92,8 @@ def diagnoses_of(
     selection: Selection, loads: Mapping[str, NodeLoad], silent: Mapping[str, str], san: SanFacts
 ) -> Iterator[LoadDiagnosis]:
     """Yield a diagnosis for each selected guest, or one for the worst LUN of a storage."""
-    array_ids = {wwid: array_id for wwid, (array_id, _) in san.arrays.items()}
-    array_names = {wwid: name for wwid, (_, name) in san.arrays.items()}
-    measured = Measurements(
-        loads, tuple(in_order(silent)), array_ids, san.slow_parts, san.controllers, san.failing, san.full
-    )
-    names = Names(lambda wwid: san.labels.get(wwid, wwid), array_names, san.titles.__getitem__, silent)
+    measured = _measurements(loads, silent, san)
+    names = _names(san, silent)
     for guest in selection.guests[:_DIAGNOSED_GUESTS]:
         yield _of_guest(guest, measured, names)
     if selection.subject in ("lun", "storage"):
@@ -107,6 +104,40 @@ def diagnoses_of(
         if worst:
             worst = replace(worst, unheard=measured.unheard if worst.direction else ())
             yield replace(worst, text=text_of(worst, names))
+
+
+def slow_times_of(
+    subjects: Collection[str],
+    loads: Mapping[str, NodeLoad],
+    silent: Mapping[str, str],
+    san: SanFacts,
+    *,
+    node: str,
+    now: int,
+) -> list[SlowTime]:
+    """Return the diagnoses of these guests and LUNs of a node, in the form of the history."""
+    measured = _measurements(loads, silent, san)
+    names = _names(san, silent)
+    times = []
+    for subject in sorted(subjects):
+        if subject in loads[node].by_wwid:
+            found = diagnosis.of_lun_on(node, subject, measured)
+            found = replace(found, wwid=subject, unheard=measured.unheard if found.direction else ())
+        else:
+            found = diagnosis.of_guest(subject, node, measured)
+        times.append(SlowTime.of(found, names, now))
+    return times
+
+
+def _measurements(loads: Mapping[str, NodeLoad], silent: Mapping[str, str], san: SanFacts) -> Measurements:
+    array_ids = {wwid: array_id for wwid, (array_id, _) in san.arrays.items()}
+    unheard = tuple(in_order(silent))
+    return Measurements(loads, unheard, array_ids, san.slow_parts, san.controllers, san.failing, san.full)
+
+
+def _names(san: SanFacts, silent: Mapping[str, str]) -> Names:
+    array_names = {wwid: name for wwid, (_, name) in san.arrays.items()}
+    return Names(lambda wwid: san.labels.get(wwid, wwid), array_names, san.titles.__getitem__, silent)
 
 
 def _of_guest(guest: Located, measured: Measurements, names: Names) -> LoadDiagnosis:

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from functools import cache, cached_property, partial
 from typing import Final, NamedTuple, get_args
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.load.document import SLOW_VERDICTS, LoadDiagnosis, Trouble, Verdict
+from pathfleet.core.load.document import SLOW_VERDICTS, LoadDiagnosis, LoadShare, Trouble, Verdict
 from pathfleet.core.load.flows import DIRECTIONS, Direction, Flow, flow_sum, tells_latency_of_lun
 from pathfleet.core.load.node_load import DiskLoad, GuestLoad, LunLoad, NodeLoad, Usual
 from pathfleet.core.load.sources import leading, overloading, sources_on
 from pathfleet.core.load.traffic.siblings import SLOWEST_BYTES_PER_MS
-from pathfleet.core.load.usual import CONCLUSIVE_SECONDS
+from pathfleet.core.load.usual import CONCLUSIVE_SECONDS, SLOW_MS, is_slow
 
-#: A latency is slow at this multiple of another one, if it is also longer by this time.
-_SLOW_TIMES, _SLOW_MS = 2.0, 1.0
 #: A queue is full if requests wait in it for this time, and for as long as they then take in the SAN.
 _QUEUE_MS: Final = 2.0
 #: Slow paths are the cause if the LUN's latency is this multiple of that on its other paths.
@@ -28,7 +27,7 @@ _LONG_MS: Final = 100.0
 Way = tuple[str, str, str]
 
 
-class Measurements(Struct, frozen=True):
+class Measurements(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     """The `loads` of the nodes that have answered. `unheard`: the others.
 
     `arrays`: the id of each LUN's array by WWID. `slow_parts`: the id of the component that slows each connection.
@@ -43,6 +42,16 @@ class Measurements(Struct, frozen=True):
     failing: Collection[tuple[str, str]] = ()
     #: The nodes and LUNs with a full thin pool.
     full: Collection[tuple[str, str]] = ()
+
+    @cached_property
+    def overloading(self) -> Callable[[frozenset[str]], tuple[LoadShare, ...]]:
+        """Returns the sources that slow some LUNs. All guests of a slow array share the result."""
+        return cache(partial(overloading, self.loads))
+
+    @cached_property
+    def busy_luns(self) -> Callable[[frozenset[str], Direction], _BusyLuns]:
+        """Returns those of some LUNs that are busy and have a past."""
+        return cache(partial(_compare_with_usual, self.loads))
 
 
 class _Case(NamedTuple):
@@ -67,7 +76,7 @@ class _Case(NamedTuple):
 
     def exceeds(self, usual_ms: float) -> bool:
         """Return whether the requests are slow, even for their size."""
-        return _is_slow(self.flow.mean_ms - self.flow.request_bytes / SLOWEST_BYTES_PER_MS, usual_ms)
+        return is_slow(self.flow.mean_ms - self.flow.request_bytes / SLOWEST_BYTES_PER_MS, usual_ms)
 
 
 class _BusyLuns(NamedTuple):
@@ -75,6 +84,9 @@ class _BusyLuns(NamedTuple):
 
     slow: list[LunLoad]
     as_usual: list[LunLoad]
+
+    def without(self, wwid: str) -> _BusyLuns:
+        return _BusyLuns(*([lun for lun in luns if lun.wwid != wwid] for luns in self))
 
 
 def of_guest(name: str, node: str, measured: Measurements) -> LoadDiagnosis:
@@ -88,28 +100,50 @@ def of_guest(name: str, node: str, measured: Measurements) -> LoadDiagnosis:
 
 def of_lun(wwid: str, measured: Measurements) -> LoadDiagnosis | None:
     """Return where the time of a LUN goes on the node where it is worst, None if no node that has it has answered."""
-    by_node = []
-    for node, load in measured.loads.items():
-        if wwid in load.by_wwid:
-            by_node.append(_of_disks(GuestLoad("", (DiskLoad("", (wwid,), is_shared=True),)), node, measured))
-    return min((replace(diagnosis, is_shared=False) for diagnosis in by_node), key=urgency, default=None)
+    by_node = (of_lun_on(node, wwid, measured) for node, load in measured.loads.items() if wwid in load.by_wwid)
+    return min(by_node, key=urgency, default=None)
+
+
+def of_lun_on(node: str, wwid: str, measured: Measurements) -> LoadDiagnosis:
+    """Return where the time of a LUN goes on one node."""
+    diagnosis = _of_disks(GuestLoad("", (DiskLoad("", (wwid,), is_shared=True),)), node, measured)
+    return replace(diagnosis, is_shared=False)
 
 
 def trouble_of_guest(guest: GuestLoad, load: NodeLoad) -> Trouble | None:
     """Return whether a guest is stalled or slow, but not why. That is quick enough for all guests of a cluster."""
-    own_luns = NodeLoad(tuple(load.by_wwid[wwid] for wwid in load.by_wwid.keys() & guest.luns))
-    return _trouble(_of_disks(guest, "", Measurements({"": own_luns})))
+    return _trouble(_of_guest_alone(guest, load))
 
 
 def trouble_of_lun(lun: LunLoad) -> Trouble | None:
     """Return whether a LUN is stalled or slow on a node, but not why."""
+    return _trouble(_of_lun_alone(lun))
+
+
+def notable_subjects(load: NodeLoad) -> set[str]:
+    """Return the names of the guests and the WWIDs of the LUNs whose figures on a node are notable."""
+    guests = {guest.name for guest in load.guests if is_notable(_of_guest_alone(guest, load))}
+    return guests | {lun.wwid for lun in load.luns if is_notable(_of_lun_alone(lun))}
+
+
+def is_notable(diagnosis: LoadDiagnosis) -> bool:
+    """Return whether it would be wrong to say later that storage was not slow."""
+    return diagnosis.verdict in SLOW_VERDICTS or diagnosis.doubt not in (None, "no-samples", "no-past")
+
+
+def _of_guest_alone(guest: GuestLoad, load: NodeLoad) -> LoadDiagnosis:
+    own_luns = NodeLoad(tuple(load.by_wwid[wwid] for wwid in load.by_wwid.keys() & guest.luns))
+    return _of_disks(guest, "", Measurements({"": own_luns}))
+
+
+def _of_lun_alone(lun: LunLoad) -> LoadDiagnosis:
     if not (lun.paths or lun.is_stalled):
-        return None
-    return _trouble(of_lun(lun.wwid, Measurements({"": NodeLoad((lun,))})))
+        return LoadDiagnosis("idle", "")
+    return of_lun_on("", lun.wwid, Measurements({"": NodeLoad((lun,))}))
 
 
-def _trouble(diagnosis: LoadDiagnosis | None) -> Trouble | None:
-    if diagnosis is None or diagnosis.verdict not in SLOW_VERDICTS:
+def _trouble(diagnosis: LoadDiagnosis) -> Trouble | None:
+    if diagnosis.verdict not in SLOW_VERDICTS:
         return None
     return "stalled" if diagnosis.verdict == "stalled" else "slow"
 
@@ -117,8 +151,7 @@ def _trouble(diagnosis: LoadDiagnosis | None) -> Trouble | None:
 def urgency(diagnosis: LoadDiagnosis) -> tuple[int, float]:
     """Return a sort key: a stall first, then the slow ones, then those that are unknown. The longest latency leads."""
     verdict: Verdict = diagnosis.verdict
-    is_slow = verdict in SLOW_VERDICTS and verdict != "stalled"
-    return get_args(Verdict).index("path" if is_slow else verdict), -(diagnosis.latency_ms or 0)
+    return get_args(Verdict).index("path" if _trouble(diagnosis) == "slow" else verdict), -(diagnosis.latency_ms or 0)
 
 
 def _of_disks(guest: GuestLoad, node: str, measured: Measurements) -> LoadDiagnosis:
@@ -130,12 +163,14 @@ def _of_disks(guest: GuestLoad, node: str, measured: Measurements) -> LoadDiagno
         slowest_usual = max(diagnosis.latency_ms or 0 for diagnosis in diagnoses if diagnosis.verdict == "usual")
         diagnoses = [diagnosis for diagnosis in diagnoses if not _is_as_fast(diagnosis, slowest_usual)]
     worst = min(diagnoses, key=urgency, default=LoadDiagnosis("idle", node))
-    slow_luns = {diagnosis.wwid for diagnosis in diagnoses if diagnosis.wwid and diagnosis.verdict in SLOW_VERDICTS}
-    return replace(worst, also_slow=tuple(sorted(slow_luns.difference([worst.wwid]))))
+    others = [diagnosis for diagnosis in diagnoses if diagnosis.wwid != worst.wwid]
+    stalled = {other.wwid for other in others if other.wwid and _trouble(other) == "stalled"}
+    slow = {other.wwid for other in others if other.wwid and _trouble(other) == "slow"}
+    return replace(worst, also_slow=tuple(sorted(slow - stalled)), also_stalled=tuple(sorted(stalled)))
 
 
 def _is_as_fast(diagnosis: LoadDiagnosis, usual_ms: float) -> bool:
-    return diagnosis.doubt == "no-past" and not _is_slow(diagnosis.latency_ms or 0, usual_ms)
+    return diagnosis.doubt == "no-past" and not is_slow(diagnosis.latency_ms or 0, usual_ms)
 
 
 def _of_disk(disk: DiskLoad, own_usual: Usual | None, node: str, measured: Measurements) -> Iterator[LoadDiagnosis]:
@@ -183,14 +218,14 @@ def _diagnosis(case: _Case, measured: Measurements) -> LoadDiagnosis:
     if on_path := _on_slow_path(case, facts, measured):
         return on_path
     own_ms = case.own_usual_ms
-    is_lun_slow = usual_ms is not None and _is_slow(case.san_ms, usual_ms)
+    is_lun_slow = usual_ms is not None and is_slow(case.san_ms, usual_ms)
     expected_ms = own_ms or usual_ms or 0
     if usual_ms is not None and is_lun_slow and case.exceeds(expected_ms):
         in_san = _in_san(case, facts, usual_ms, measured)
         return _in_queue(case, facts, measured) if _fills_own_queue(case, in_san) else in_san
     if facts.queue_ms:
         return _in_queue(case, facts, measured)
-    if is_lun_slow and _is_slow(case.flow.mean_ms, expected_ms):
+    if is_lun_slow and is_slow(case.flow.mean_ms, expected_ms):
         return replace(facts, verdict="unknown", doubt="large-requests")
     if case.exceeds(own_ms or case.san_ms):
         return replace(facts, verdict="unknown", doubt="unexplained", compared_ms=own_ms and round(own_ms, 3))
@@ -199,16 +234,14 @@ def _diagnosis(case: _Case, measured: Measurements) -> LoadDiagnosis:
     return replace(facts, compared_ms=round(expected_ms, 3)) if is_lun_slow else facts
 
 
-def _is_slow(latency_ms: float, other_ms: float) -> bool:
-    return latency_ms >= max(_SLOW_TIMES * other_ms, other_ms + _SLOW_MS)
-
-
 def _usual_latency(case: _Case, measured: Measurements) -> tuple[float | None, int]:
     """Return the LUN's median latency and its time. After a migration, only other nodes may have a past of it."""
-    usual = case.lun.usual
-    if usual is None or usual.seconds(case.direction) < CONCLUSIVE_SECONDS:
+    usual = case.lun.usual or Usual()
+    if usual.seconds(case.direction) < CONCLUSIVE_SECONDS:
         pasts = [lun.usual for _, lun in _on_other_nodes(case, measured) if lun.usual]
-        usual = max([usual or Usual(), *pasts], key=lambda past: past.seconds(case.direction))
+        if own_ms := usual.latency_ms(case.direction):  # the node that brought the load knows the LUN only as slow
+            pasts = [past for past in pasts if not is_slow(past.latency_ms(case.direction) or 0, own_ms)]
+        usual = max([usual, *pasts], key=lambda past: past.seconds(case.direction))
     return usual.latency_ms(case.direction), usual.seconds(case.direction)
 
 
@@ -234,7 +267,7 @@ def _on_slow_path(case: _Case, facts: LoadDiagnosis, measured: Measurements) -> 
     slow_paths = [path for path in case.lun.paths if path.is_slow]
     slow = flow_sum(path.io.flow(case.direction) for path in slow_paths)
     others = flow_sum(path.io.flow(case.direction) for path in case.lun.paths if not path.is_slow)
-    if not slow.iops or case.san_ms < max(_PATH_TIMES * others.mean_ms, others.mean_ms + _SLOW_MS):
+    if not slow.iops or case.san_ms < max(_PATH_TIMES * others.mean_ms, others.mean_ms + SLOW_MS):
         return None
     parts = {measured.slow_parts.get((case.node, path.initiator, path.target)) for path in slow_paths}
     return replace(
@@ -259,10 +292,10 @@ def _in_san(case: _Case, facts: LoadDiagnosis, usual_ms: float, measured: Measur
     if _is_fast_beside(_latencies([elsewhere]), case.san_ms, usual_ms):
         sources = overloading({case.node: measured.loads[case.node]}, array_luns)
         return replace(facts, verdict="node", compared_ms=elsewhere.latency_ms, sources=sources)
-    others = _compare_with_usual(array_luns - {case.lun.wwid}, case.direction, measured)
+    others = measured.busy_luns(array_luns, case.direction).without(case.lun.wwid)
     controller = _slow_controller(case.lun, others, measured)
     is_whole_array = controller is not None or len(others.slow) > len(others.as_usual)
-    loaded = array_luns if is_whole_array else {case.lun.wwid}
+    loaded = array_luns if is_whole_array else frozenset([case.lun.wwid])
     return replace(
         facts,
         verdict="array" if is_whole_array else "lun",
@@ -270,7 +303,7 @@ def _in_san(case: _Case, facts: LoadDiagnosis, usual_ms: float, measured: Measur
         other_luns=len(others.slow) + len(others.as_usual),
         slow_luns=len(others.slow),
         has_one_path=len(of_paths) < 2,
-        sources=overloading(measured.loads, loaded),
+        sources=measured.overloading(loaded),
         unheard=measured.unheard,
     )
 
@@ -281,18 +314,17 @@ def _latencies(flows: Sequence[Flow]) -> list[float]:
 
 def _is_fast_beside(latencies: Sequence[float], slow_ms: float, usual_ms: float) -> bool:
     """Return whether one of some latencies is as usual, and far below a slow one."""
-    return any(_is_slow(slow_ms, latency) and not _is_slow(latency, usual_ms) for latency in latencies)
+    return any(is_slow(slow_ms, latency) and not is_slow(latency, usual_ms) for latency in latencies)
 
 
-def _luns_of_same_array(wwid: str, measured: Measurements) -> set[str]:
+def _luns_of_same_array(wwid: str, measured: Measurements) -> frozenset[str]:
     array = measured.arrays.get(wwid)
-    return {wwid, *(other for other, its_array in measured.arrays.items() if its_array == array)}
+    return frozenset([wwid, *(other for other, its_array in measured.arrays.items() if its_array == array)])
 
 
-def _compare_with_usual(wwids: set[str], direction: Direction, measured: Measurements) -> _BusyLuns:
-    """Return those of these LUNs that are busy and have a past."""
+def _compare_with_usual(loads: Mapping[str, NodeLoad], wwids: frozenset[str], direction: Direction) -> _BusyLuns:
     busiest: dict[str, tuple[LunLoad, Flow, float]] = {}
-    for load in measured.loads.values():
+    for load in loads.values():
         for wwid in load.by_wwid.keys() & wwids:
             lun = load.by_wwid[wwid]
             flow, usual_ms = lun.at_paths(direction), (lun.usual or Usual()).latency_ms(direction)
@@ -302,7 +334,7 @@ def _compare_with_usual(wwids: set[str], direction: Direction, measured: Measure
                 busiest[wwid] = lun, flow, usual_ms
     compared = _BusyLuns([], [])
     for lun, flow, usual_ms in busiest.values():
-        (compared.slow if _is_slow(flow.mean_ms, usual_ms) else compared.as_usual).append(lun)
+        (compared.slow if is_slow(flow.mean_ms, usual_ms) else compared.as_usual).append(lun)
     return compared
 
 

@@ -74,7 +74,7 @@ class LoadDiagnosis(Struct, frozen=True, rename="kebab"):
     `slow-ms`: that of the slow paths. `parts`: the ids of their slow components, or of a slow controller.
     `other-luns`: the busy LUNs of the same array, of which `slow-luns` are slow too. `sources`: those of most of the
     load, if that is the cause. `unheard`: the nodes whose load is unknown.
-    `also-slow`: the WWIDs of the guest's further LUNs that are slow.
+    `also-slow`, `also-stalled`: the WWIDs of the guest's further LUNs that are slow or stalled.
     """
 
     verdict: Verdict
@@ -101,6 +101,7 @@ class LoadDiagnosis(Struct, frozen=True, rename="kebab"):
     sources: tuple[LoadShare, ...] = ()
     unheard: tuple[str, ...] = ()
     also_slow: tuple[str, ...] = ()
+    also_stalled: tuple[str, ...] = ()
 
 
 class DiskLoadRow(Struct, frozen=True, rename="kebab"):

@@ -60,11 +60,11 @@ def _answer(diagnosis: LoadDiagnosis, names: Names) -> str:
     return f"{takes.capitalize()}{_place(diagnosis, lun, names)}."
 
 
-def _pace(latency_ms: float | None, usual_ms: float | None) -> str:
+def _pace(latency_ms: float | None, usual_ms: float | None, past: str = "usual") -> str:
     """Return the words for a latency that is too near the usual one to have a cause."""
     if latency_ms and usual_ms and latency_ms >= max(_SLOWER_TIMES * usual_ms, usual_ms + _SLOWER_MS):
-        return "somewhat slower than usual"
-    return "as fast as usual"
+        return f"somewhat slower than {past}"
+    return f"as fast as {past}"
 
 
 def _doubt(diagnosis: LoadDiagnosis, takes: str, lun: str) -> str:
@@ -84,8 +84,12 @@ def _doubt(diagnosis: LoadDiagnosis, takes: str, lun: str) -> str:
             f"Cannot tell why {takes}{instead}: no queue is known to be full,"
             f" and {lun} answers in {_against_usual(diagnosis)}."
         )
-    past = f"less than an hour of {diagnosis.direction}s"
-    return f"Cannot tell whether it is usual that {takes}: {lun} has {past} to compare."
+    if diagnosis.usual_ms is None:
+        return f"Cannot tell whether it is usual that {takes}: {lun} has no earlier {diagnosis.direction}s to compare."
+    return (
+        f"Storage is {_pace(diagnosis.san_ms, diagnosis.usual_ms, 'before')}: {takes}, and {lun} answers in"
+        f" {_against_usual(diagnosis)}. It takes an hour to know what is usual."
+    )
 
 
 def _place(diagnosis: LoadDiagnosis, lun: str, names: Names) -> str:
@@ -139,9 +143,7 @@ def _remarks(diagnosis: LoadDiagnosis, names: Names) -> Iterator[str]:
         yield f"Most of the load comes from {listed(_source(source, diagnosis) for source in diagnosis.sources)}."
     elif diagnosis.verdict in ("lun", "array", "node"):
         yield f"No guest stands out with unusual load on that {'LUN' if diagnosis.verdict == 'lun' else 'array'}."
-    if diagnosis.also_slow:
-        further = listed(map(names.lun, diagnosis.also_slow))
-        yield f"Its I/O to {further} is slow too, perhaps for another reason."
+    yield from _further_luns(diagnosis, names)
     if diagnosis.unheard:
         yield f"The load on {listed(diagnosis.unheard)} is unknown."
     if diagnosis.has_one_path:
@@ -152,6 +154,13 @@ def _remarks(diagnosis: LoadDiagnosis, names: Names) -> Iterator[str]:
         yield "Its disk is shared, so these are the figures of all I/O on the LUN."
     if diagnosis.guest and diagnosis.guest.startswith("VM") and diagnosis.verdict in ("usual", "idle"):
         yield "A limit or cache in QEMU does not show here."
+
+
+def _further_luns(diagnosis: LoadDiagnosis, names: Names) -> Iterator[str]:
+    if diagnosis.also_stalled:
+        yield f"Its I/O to {listed(map(names.lun, diagnosis.also_stalled))} is stalled too."
+    if diagnosis.also_slow:
+        yield f"Its I/O to {listed(map(names.lun, diagnosis.also_slow))} is slow too, perhaps for another reason."
 
 
 def _source(source: LoadShare, diagnosis: LoadDiagnosis) -> str:

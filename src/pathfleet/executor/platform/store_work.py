@@ -30,6 +30,7 @@ from pathfleet.core.report import (
     nvme,
     outages,
     report,
+    slow_times,
     users,
 )
 from pathfleet.core.storage import storagecfg
@@ -50,6 +51,7 @@ _VALUES: Final[Mapping[str, Callable[[bytes], object]]] = {
     boot.KEY: boot.decode,
     log.KEY: log.decode,
     outages.KEY: outages.decode,
+    slow_times.KEY: slow_times.decode,
     examination.KEY: examination.decode,
     detail.KEY: detail.decode,
     fabric.KEY: fabric.decode,

@@ -73,7 +73,7 @@ class PortIo(Struct, frozen=True):
 
     `device`: the SCSI host or the network interfaces of an initiator port.
     `outage`: its state in words, if it is not measured because it is down.
-    `label`: its name within its node or array.
+    `label`: its name within its node or `array`.
     """
 
     id: str
@@ -84,6 +84,7 @@ class PortIo(Struct, frozen=True):
     device: str | None = None
     outage: str | None = None
     label: str | None = None
+    array: str | None = None
 
 
 class ClusterIo(Struct, frozen=True):

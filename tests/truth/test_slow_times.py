@@ -1,0 +1,60 @@
+"""Every node tells afterward why a guest was slow, in the words that `top` had then."""
+
+import asyncio
+import time
+
+import pytest
+
+from pathfleet.api.client.forward import Peers
+from tests.truth.admin import rehearse, site
+
+
+def test_a_noisy_neighbor_in_the_first_minutes_is_known_on_a_node_that_was_stopped(monkeypatch):
+    asked_for_load = []
+
+    async def ask(peers, node, path, *arguments, ask=Peers.ask, **options):
+        if path[-1] == "load":
+            asked_for_load.append(node)
+        return await ask(peers, node, path, *arguments, **options)
+
+    monkeypatch.setattr(Peers, "ask", ask)
+
+    async def work(admin):
+        began = int(time.time())
+        await asyncio.sleep(170)
+        assert asked_for_load == []
+        await admin.breaks("pve3", "agent", wait=0)
+        start = int(time.time())
+        await admin.breaks("vm1", "noisy", "pve1", wait=300)
+        (live,) = (await admin.reads("top 102"))["diagnoses"]
+        assert "Most of the load comes from VM 101 (web) on pve1" in live["text"]
+        await admin.repairs("vm1", "noisy", "pve1", wait=0)
+        end = int(time.time())
+        await asyncio.sleep(820)  # the node has withdrawn it from the store
+        await admin.repairs("pve3", "agent", wait=0)
+        await admin.breaks("pve2", "agent", wait=90)
+
+        past = await admin.reads(f"top 102 --at @{start + 200}", code=1)
+        assert await admin.reads(f"top mail --at @{start + 200}", on="pve3") == past
+        assert (past["time"]["start"], past["time"]["end"]) == pytest.approx((start, end), abs=30)
+        stored = past["time"]["diagnosis"]
+        assert stored["text"].split()[3:8] == live["text"].split()[3:8]
+        assert (stored["verdict"], stored["sources"][0]["guests"]) == (live["verdict"], ["VM 101 (web)"])
+        assert stored["latency-ms"] == pytest.approx(live["latency-ms"], rel=0.15)
+        text = (await admin.types(f"top 102 --at @{start + 200}", code=1)).out
+        print(text)
+        assert stored["text"] in text
+        assert "slow on 1 of the last 7 days up to then (6 not recorded)" in text
+        assert "LUN vm1 was slow from" in (await admin.types(f"top vm1 --at @{start + 200}", code=1)).out
+
+        for node in ("pve1", "pve3"):
+            assert (await admin.reads(f"top 102 --at @{began + 30}", on=node, code=0))["state"] == "not-slow"
+        assert (await admin.reads(f"top 102 --at @{end + 200}", code=3))["unrecorded"] == ["pve3"]
+        assert "Not recorded" in (await admin.types("top 102 --at 'yesterday 14:00'", code=3)).out
+        assert "Not recorded yet" in (await admin.types("top 102 --at now", code=3)).out
+        for wrong in ("102 --at tomorrow", "102 --at never", "--at 1h", "102 --at 1h --paths"):
+            await admin.types(f"top {wrong}", code=64)
+        assert "not for a node" in (await admin.types("top pve1 --at 1h", code=None)).err
+        await admin.types("top nosuch --at 1h", code=69)
+
+    rehearse(site(), work)
