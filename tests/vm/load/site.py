@@ -170,10 +170,15 @@ class Site:
         """Return how many reports the fio of a guest has written."""
         return int(self._run(vm, f"grep -c '^}}' /run/fio{vm.number} || true") or 0)
 
-    def of_fio(self, seconds):
-        """Return the figures of the victim in its last reports, with the names of `top`."""
-        reports = self._run(VICTIM, f"tail -c 1000000 /run/fio{VICTIM.number}").split("\n}\n")[1:-1]
-        first, last = (json.loads(reports[place] + "}") for place in (-1 - seconds // REPORT_SECONDS, -1))
+    def now(self):
+        return int(self._run(VICTIM, "date +%s"))
+
+    def of_fio(self, seconds, until=None):
+        """Return the figures of the victim in its last reports, or those `until` a time, with the names of `top`."""
+        texts = self._run(VICTIM, f"tail -c 3000000 /run/fio{VICTIM.number}").split("\n}\n")[1:-1]
+        reports = [json.loads(text + "}") for text in texts]
+        reports = [report for report in reports if until is None or report["timestamp_ms"] <= until * 1000]
+        first, last = reports[-1 - seconds // REPORT_SECONDS], reports[-1]
         elapsed = (last["timestamp_ms"] - first["timestamp_ms"]) / 1000
         figures = {}
         for direction in ("read", "write"):

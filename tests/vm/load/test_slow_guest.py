@@ -8,6 +8,7 @@ from tests.patience import block_until
 from tests.vm import image, machine
 from tests.vm.cluster import cluster as clusters
 from tests.vm.defaults import SUITE
+from tests.vm.guest.slow_disks import DEPTH
 from tests.vm.load.site import (
     BYSTANDER,
     IDLE,
@@ -17,6 +18,7 @@ from tests.vm.load.site import (
     REPORT_SECONDS,
     SECONDS,
     SHARED_DISK,
+    USUAL_DEPTHS,
     VICTIM,
     Site,
 )
@@ -128,6 +130,32 @@ def test_a_neighbor_on_another_node(site):
     agrees_with_fio(site)
     assert blamed(site.until_verdict(VICTIM, "lun")) == [("node2", REMOTE.title)]
     site.until_verdict(BYSTANDER, "usual")
+
+
+def test_a_neighbor_is_still_named_afterward(site):
+    site.until_steady(2 * STEADY_SECONDS)  # an earlier slow time must have ended
+    start = site.now()
+    site.at_array("depth", 8)
+    site.load(REMOTE, 28)
+    loaded = site.now()
+    site.until_steady(100)
+    ending = site.now()
+    site.load(REMOTE, USUAL_DEPTHS[REMOTE])
+    site.at_array("depth", DEPTH)
+    end = site.now()
+    past = block_until(
+        lambda: site.top(f"{VICTIM.number} --at @{loaded + 60}"),
+        lambda past: past.get("time") and not past["time"]["is-open"],
+        seconds=SECONDS,
+        every=10,
+    )
+    slow, diagnosis = past["time"], past["time"]["diagnosis"]
+    of_fio = site.of_fio(WINDOW_SECONDS, until=slow["at"])[f"{diagnosis['direction']}-ms"]
+    print(f"\n{site.transport}: {slow['start'] - start} s to {slow['end'] - end} s, fio: {of_fio:.1f} ms:", diagnosis)
+    assert (past["state"], past["slow-days"] > 0, blamed(diagnosis)) == ("slow", True, [("node2", REMOTE.title)])
+    assert diagnosis["latency-ms"] == pytest.approx(of_fio, rel=0.15)
+    assert start - WINDOW_SECONDS <= slow["start"] <= loaded + WINDOW_SECONDS
+    assert ending - WINDOW_SECONDS <= slow["end"] <= end + WINDOW_SECONDS
 
 
 def test_a_slow_path(site):
