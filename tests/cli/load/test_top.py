@@ -56,6 +56,7 @@ async def test_a_neighbor_on_another_node_is_named_until_that_node_is_silent(tmp
         assert (guests.code, guests.out.splitlines()[1].startswith("VM 101 (web): slow")) == (1, True)
         assert (await command("top", "--luns")).out.splitlines()[1].startswith("vm-prod")
         assert {line.split()[0] for line in (await command("top", "102", "--paths")).out.splitlines()[1:]} == {"pve2"}
+        assert "\nflash-01 " in (await command("top")).out
         of_storage = await command("top", "vm-prod", "-o", "json")
         assert (of_storage.code, json.loads(of_storage.out)["diagnoses"][0]["verdict"]) == (1, "host-queue")
         assert "no running guest, LUN or storage has this name" in (await command("top", "nosuch")).err

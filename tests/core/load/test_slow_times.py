@@ -21,7 +21,7 @@ def slow(start, end, *, source="VM 2", verdict="lun", node="a", guest="VM 1", ms
 
 
 def watched(*phases):
-    """Return the value after phases with their seconds and the guest that causes them, and how often nodes were asked."""
+    """Return the value and the number of diagnoses after phases, each with its seconds and its noisy guest."""
     watch, now, diagnoses = SlowWatch(), NOW, 0
     for seconds, source in phases:
         for _ in range(seconds // 10):

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.agent.history import slow_times, intervals, tables
+from pathfleet.agent.history import intervals, slow_times, tables
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
 from pathfleet.core.history import packing

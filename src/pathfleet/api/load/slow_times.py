@@ -16,7 +16,7 @@ from pathfleet.api.server.service import Service
 from pathfleet.api.traffic.current import NODE_SECONDS, of_nodes
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.history.faults import uncovered
+from pathfleet.core.history.spans import uncovered
 from pathfleet.core.load.cluster_load import SanFacts, san_facts, slow_times_of
 from pathfleet.core.load.node_load import NodeLoad, guest_key
 from pathfleet.core.load.selection import Selection, nodes_to_ask, nodes_with
