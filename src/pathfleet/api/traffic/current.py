@@ -77,8 +77,9 @@ def _with_names(port: _Port, fabric: Fabric) -> _Port:
 def _described(port: PortIo, fabric: Fabric) -> PortIo:
     named = _with_names(port, fabric)
     part = fabric.parts.get(port.id)
-    if part and part.of and part.kind == "array-port":
-        named = replace(named, array=fabric.names.array(part.of))
+    if part and part.kind == "array-port":
+        arrays = (array for array in fabric.parts.values() if array.kind == "array" and array.through & part.through)
+        named = replace(named, array=next((fabric.names.array(array.name) for array in arrays), None))
     if port.pace != "not-measured" or part is None:
         return named
     state, text = fabric.state(part)
