@@ -60,8 +60,9 @@ def test_a_full_pool_and_a_loss_of_paths_are_two_problems_and_two_outages(pause)
         assert "no space left" in full["seen"]
         assert "space" not in lost["title"] + lost["seen"] + lost["action"] + lost["remedy"]
         assert (len(full["arrays"]), lost["arrays"]) == (1, [])
+        assert (full["title"].startswith("Array "), full["went-down"]) == (True, "")
+        assert (lost["title"].startswith("Array "), "array " in lost["went-down"]) == (False, True)
         for problem in full, lost:
-            assert problem["title"].startswith("Array ")
             assert f"pathfleet accept {problem['id']} " in problem["remedy"]
         await asyncio.sleep(30)
         outages = (await admin.reads("history --outages"))["outages"]

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import SEVERITIES, Examined
+from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match
 from pathfleet.core.doctor.io_errors.incidents import Incident
 from pathfleet.core.doctor.io_errors.reasons import LOST_PATHS
 from pathfleet.core.doctor.io_errors.together import as_one
@@ -61,26 +61,28 @@ def details_of(problem: Problem, examined: Examined) -> Details:
     """Return what the alert needs beyond its problem, which has no room for all users."""
     matches = [match for match in io_failed.find(examined) if match.incident in problem.incidents]
     evidence = " ".join([*(f"{match.seen}." for match in matches), problem.meaning])
-    diagnosis = _diagnosis(examined.incidents_of(problem), examined)
+    diagnosis = _diagnosis(examined.incidents_of(problem), matches, examined)
     if problem.severity == "warning":
         return Details(evidence, diagnosis, check=evidence)
     check = f"{to_check(unaccepted(examined))} {problem.meaning}"
     return Details(evidence, diagnosis, check, marks_of(failures(examined) | off_clock_failures(examined)))
 
 
-def _diagnosis(incidents: Sequence[Incident], examined: Examined) -> str:
+def _diagnosis(incidents: Sequence[Incident], matches: Iterable[Match], examined: Examined) -> str:
     """Return the line with the reason of the first incident, or an empty text if that is unknown."""
     if not incidents or not incidents[0].reasons:
         return ""
-    return f"Cause: {_reason(incidents[0], examined)}"
+    match = next(match for match in matches if match.incident == incidents[0].id)
+    reason = _reason(incidents[0], examined, has_refused=bool(match.arrays))
+    return f"Cause: {match.went_down}, so {reason}" if match.went_down else f"Cause: {reason}"
 
 
-def _reason(incident: Incident, examined: Examined) -> str:
+def _reason(incident: Incident, examined: Examined, *, has_refused: bool) -> str:
     """Return a clause such as `the array has no space left, for LUN bulk of array me5`."""
     meanings = (
         _LOST_PATHS if kind == LOST_PATHS else kind_of(Event(kind)).meaning for kind in sorted(incident.reasons)
     )
     labels = sorted({examined.label(wwid) for track in incident.tracks for wwid in track.luns})
     luns = f"{'LUNs' if labels[1:] else 'LUN'} {listed(labels)}"
-    arrays = f" of array {listed(incident.arrays.values())}" if incident.arrays else ""
+    arrays = f" of array {listed(incident.arrays.values())}" if has_refused else ""
     return f"{' and '.join(meanings)}, for {luns}{arrays}"

@@ -125,6 +125,8 @@ class Match(Struct, frozen=True):
     #: The id of its incident of failed I/O, and those of the arrays that have refused its requests.
     incident: str = ""
     arrays: tuple[str, ...] = ()
+    #: Of failed I/O, the parts that took all paths, as a clause.
+    went_down: str = ""
     #: The cause that is the same problem.
     cause: CauseEntry | None = None
     #: Once it stands for a whole problem, the matches that it joins.

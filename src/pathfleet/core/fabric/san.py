@@ -23,7 +23,7 @@ from pathfleet.core.fabric.maintenance.maintenance import Maintenance
 from pathfleet.core.fabric.maintenance.stopwatch import Stopwatch
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow, Planned
 from pathfleet.core.fabric.model.building import build
-from pathfleet.core.fabric.model.graph import Connection, Graph, Part, Weakness, members, set_of, union
+from pathfleet.core.fabric.model.graph import Connection, Graph, Outage, Part, Weakness, members, set_of, union
 from pathfleet.core.fabric.model.host import Host
 from pathfleet.core.fabric.model.ids import CauseId
 from pathfleet.core.fabric.model.naming import Names, device_of, part_name, ports_of, short_port_name
@@ -42,8 +42,10 @@ from pathfleet.core.text.words import count, listed
 from pathfleet.errors import Malformed, NotFound
 
 if TYPE_CHECKING:
+    from pathfleet.core.fabric.causes.blame import Blame
     from pathfleet.core.matrix.column import Column
     from pathfleet.core.matrix.expectation import Expectations
+    from pathfleet.core.report.failed_io import FailedIo
     from pathfleet.core.use.guests.stopped import Stopped
 
 _T = TypeVar("_T")
@@ -114,6 +116,7 @@ class Fabric:
         self._weakness_finder = WeaknessFinder()
         self._last_faults: _Cached[Mapping[str, tuple[str, ...]]] = _Cached({})
         self._weaknesses: _Cached[tuple[Weakness, ...]] = _Cached(())
+        self._blames: _Cached[dict[object, dict[Blame, Outage]]] = _Cached({})
 
     @property
     def _snapshot(self) -> Snapshot:
@@ -391,6 +394,19 @@ class Fabric:
             lambda: cause_list.causes(san, self.planned.windows if san.seen.causes else (), now),
         )
         return self._causes.result
+
+    def went_down(self, failures: Sequence[tuple[str, FailedIo]]) -> str:
+        """Return a clause with the parts that took all paths during failed I/O on some nodes, empty if unknown."""
+        from pathfleet.core.fabric.answers import lost_paths  # noqa: PLC0415 - failed I/O is rare
+
+        if self.is_alone:  # one node cannot tell its own cable from a switch
+            return ""
+        self._blames = self._blames.renewed(self._followed.maintenance, dict)
+        known = self._blames.result
+        key = tuple((node, failure.start, failure.end, failure.luns) for node, failure in failures)
+        if key not in known:
+            known[key] = lost_paths.blames_for(self._graph, failures)
+        return lost_paths.in_words(known[key].items(), self._graph, self.names)
 
     def appeared(self, cause: str) -> int | None:
         """Return since when a failed part has been visible as a cause, None for other problems."""

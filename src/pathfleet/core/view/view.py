@@ -327,6 +327,7 @@ class View:
             lun_labels=self.matrix.labels,
             is_partial=self.fabric.is_partial,
             find_arrays=self.fabric.lun_arrays,
+            went_down=self.fabric.went_down,
             is_store_unread=source.is_unread,
         )
 

@@ -81,7 +81,7 @@ def test_an_unmapped_lun_and_its_lost_paths_are_one_incident():
 def test_the_alert_has_the_open_errors_with_the_newest_first():
     examined = cluster(BOTH, failure("logs", "write-protected", ago=2000))
     lost, full, warning = failed_io(examined)
-    assert lost.title == "Array primera: I/O to LUN gold failed on n0: VM gold"
+    assert lost.title == "I/O to LUN gold failed on n0: VM gold"
     assert full.title.startswith("Array me5 is full: I/O failed on LUN bulk on n0 (VM bulk), first at ")
 
     for muted, described in (((), [lost, full]), ((lost,), [full]), ((full,), [lost]), ((lost, full), [warning])):
@@ -99,6 +99,16 @@ def test_the_alert_has_the_open_errors_with_the_newest_first():
         assert ("space" in words) == ("VM bulk" in condition.check) == (full in described)
         assert ("VM gold" in condition.check) == (lost in described)
     assert alert(acknowledged(examined, lost, full, warning)).muted
+
+
+def test_the_alert_names_what_went_down_and_only_an_array_that_refused():
+    unknown = alert(cluster(LOST))
+    known = alert(replace(cluster(LOST), went_down=lambda _: "switch 1 went down"))
+    assert known.diagnosis.startswith("Cause: switch 1 went down, so all paths were gone")
+    assert "primera" not in known.title + known.diagnosis + unknown.diagnosis
+    assert (known.id, known.marks, known.problem.incidents) == (unknown.id, unknown.marks, unknown.problem.incidents)
+    full = alert(replace(cluster(FULL), went_down=lambda _: "switch 1 went down"))
+    assert full.diagnosis == "Cause: the array has no space left, for LUN bulk of array me5"
 
 
 def test_the_acknowledgment_of_one_incident_does_not_cover_its_node_for_an_older_release():

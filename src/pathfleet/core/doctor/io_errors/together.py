@@ -31,6 +31,7 @@ def as_one(problems: Sequence[Problem]) -> Problem:
         meaning=_joined((problem.meaning for problem in problems), " "),
         remedy=_joined((problem.remedy for problem in problems), " "),
         action=_joined((problem.action for problem in problems), "; "),
+        went_down=_joined((problem.went_down for problem in problems), "; "),
         events=tuple(event for problem in problems for event in problem.events)[:MOST_EVENTS],
         mute=first.mute if all(problem.mute for problem in problems) else None,
         incidents=tuple(name for problem in problems for name in problem.incidents),

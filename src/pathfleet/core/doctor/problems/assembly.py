@@ -191,6 +191,7 @@ def _in_words(rule: Rule, match: Match, examined: Examined, *, in_doctor: bool) 
         silent=rule in (node_not_reporting, report_stale),
         incidents=(match.incident,) if match.incident else (),
         arrays=match.arrays,
+        went_down=match.went_down,
     )
     if cause := match.cause:
         problem = replace(

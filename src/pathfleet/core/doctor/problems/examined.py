@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cache, cached_property
 from typing import TYPE_CHECKING, Literal, Protocol
 
@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from pathfleet.core.doctor.io_errors.incidents import Incident
     from pathfleet.core.doctor.problems.hazards import Hazards
     from pathfleet.core.doctor.problems.outputs import Problem
+    from pathfleet.core.report.failed_io import FailedIo
     from pathfleet.core.use.states import Evidence
 
 #: What a rule needs: facts of a node, or the reports of the whole `cluster`. `answers`: the ids that disks gave.
@@ -216,6 +217,8 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     guests: _ConfiguredGuests | None = None
     #: Returns the `lun_arrays`, which are rarely needed.
     find_arrays: Callable[[], Mapping[str, tuple[str, str]]] = dict
+    #: Returns a clause with the parts that took all paths during failed I/O on some nodes.
+    went_down: Callable[[Sequence[tuple[str, FailedIo]]], str] | None = None
     #: A node judges itself without the store, so the other members and its own examination are unknown.
     is_store_unread: bool = False
     #: The routes whose secrets can travel without TLS, each with the reason. Only the doctor checks that.

@@ -97,7 +97,7 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     `offers`: always empty.
     `events`: the messages that show it or its reason.
     `incidents`: of failed I/O, an id that stays when `id` changes with the number of incidents. `arrays`: the ids of
-    the arrays that have refused its requests.
+    the arrays that have refused its requests. `went-down`: the components that took all its paths, as a clause.
     """
 
     id: str
@@ -118,6 +118,7 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     events: tuple[LogEvent, ...] = ()
     incidents: tuple[str, ...] = ()
     arrays: tuple[str, ...] = ()
+    went_down: str = ""
 
     @property
     def is_monitored(self) -> bool:

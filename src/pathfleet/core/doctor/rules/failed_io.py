@@ -290,7 +290,7 @@ def _of_incident(incident: Incident, examined: Examined) -> Match:
     recent = [failure for failure in failed if failure.is_recent]
     earlier = [failure for failure in failed if not (failure.is_recent or failure.is_accepted)]
     match = _without_words(incident, failed, examined)
-    array = array_in_title(incident, examined)
+    array = array_in_title(incident, examined) if match.arrays else ""
     if not recent:
         shown = earlier or failed
         return _explained(_as_warning(match, shown, array, examined), shown, examined)
@@ -307,6 +307,7 @@ def _without_words(incident: Incident, failed: Collection[NodeFailure], examined
     nodes = tuple(in_order({failure.node for failure in failed}))
     cells = _cells(failed)
     is_refused = any(is_answer(event) for failure in failed for event in failure.io.events)
+    pathless = [(failure.node, failure.io) for failure in failed if failure.io.lost_paths]
     match = Match(
         "cluster",
         "cluster",
@@ -318,6 +319,7 @@ def _without_words(incident: Incident, failed: Collection[NodeFailure], examined
         meaning=_OF_LOST_PATHS,
         incident=incident.id,
         arrays=tuple(incident.arrays) if is_refused else (),
+        went_down=examined.went_down(pathless) if pathless and examined.went_down else "",
     )
     if len(examined.io_incidents) == 1:
         return match

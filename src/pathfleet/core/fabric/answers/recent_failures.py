@@ -142,14 +142,19 @@ def _failures(graph: Graph, outages: Sequence[Outage], at_risk: ConnectionSet) -
         yield _Failure(blame, failed_connections, last=max(its_outages, key=lambda outage: outage.start))
 
 
+def blamed_name(blame: Blame, name: str) -> str:
+    """Return what has failed of the part with this name, for use within a sentence."""
+    if blame.partly:
+        return f"a part of {name}"
+    if blame.part.kind == "node":  # it has reported the outage, so it was running
+        return f"every storage connection of {name}"
+    return name
+
+
 def _described(failure: _Failure, kind: _Kind, graph: Graph, names: Names, now: float) -> RecentFailure:
     """Return a failure with its text, in which the part has the name that admins gave it."""
     part = failure.blame.part
-    name = names.own.get(part.id) or part_name(part, graph, names)
-    if failure.blame.partly:
-        name = f"a part of {name}"
-    elif part.kind == "node":  # it has reported the outage, so it was running
-        name = f"every storage connection of {name}"
+    name = blamed_name(failure.blame, names.own.get(part.id) or part_name(part, graph, names))
     last = failure.last
     if kind == "undated":
         return RecentFailure(part.id, last.start, f"{name} was down until {_age(now - last.end)} ago")
