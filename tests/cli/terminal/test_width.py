@@ -160,6 +160,8 @@ async def one_cable_fits_on_a_screen(admin) -> None:
         assert "VM 103" in text
         assert "other problem" not in text
     assert "after a reboot" in lines[2], "it follows the answer, which has two lines"
+    assert "Not checked" not in text
+    assert "In use now" not in text
 
 
 async def each_fault_has_its_own_guests(admin) -> None:

@@ -2,10 +2,11 @@ import pytest
 
 from pathfleet.cluster.storage import in_use
 from pathfleet.core.fabric.impact.answer import Impact, Loss
-from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.report.users import User, Users
 from pathfleet.core.storage.tasks import Holder
 from pathfleet.errors import Malformed, Refused, Unreachable
 from tests.cluster.hosts import WWID, San
+from tests.core.fabric.small_cluster import INFO, column, followed
 
 LEAVING = Impact(("node:a", "node:b"), "yes", leaving=(Loss(("a", "b"), (WWID,)),))
 GUEST = Holder("process", "kvm (pid 9)", "dm-3")
@@ -68,5 +69,18 @@ async def test_a_node_without_storage_tasks_gets_only_a_warning():
 async def test_the_users_of_a_leaving_node_follow_the_known_ones(error, line):
     san = San(fails={("b", "AllOpeners"): error})
     san.hosts["b"].holders = (Holder("mount", "/srv", "dm-3"),)
-    found = await in_use.with_use(LEAVING, Names({WWID: "db"}.get, {}), san, known=["VM 100"])
-    assert found.in_use == ("VM 100", line)
+    without_paths = column("a", {WWID: "----"})
+    found = await in_use.with_use(LEAVING, followed(without_paths, column("b"), labels={WWID: "db"}), san)
+    assert found.in_use == found.further_use == ("cannot list all that uses db on a: no paths are reported", line)
+
+
+@pytest.mark.parametrize(
+    ("holder", "used", "is_news"),
+    [(GUEST, WWID, False), (GUEST, "other", True), (Holder("volume", "vg/data", "dm-3"), "other", False)],
+)
+async def test_further_use_is_what_no_report_has(holder, used, is_news):
+    san = San()
+    san.hosts["b"].holders = (holder,)
+    users = Users(INFO.start, (User("guest", "VM 1", frozenset([used])),))
+    found = await in_use.with_use(LEAVING, followed(column("a"), column("b", users=users)), san)
+    assert (len(found.in_use), bool(found.further_use)) == (1, is_news)

@@ -28,7 +28,8 @@ def lines(part=PORT_A, *, fabric=None, has_warnings=False, **fields):
             id="no spare",
         ),
         pytest.param({"in_use": ()}, ["nothing uses them"], [], id="unused"),
-        pytest.param({"in_use": ("/srv",)}, ["/srv"], ["In use now: /srv"], id="in use"),
+        pytest.param({"in_use": ("/srv",)}, ["/srv"], [], id="reported use"),
+        pytest.param({"in_use": ("dd",), "further_use": ("dd",)}, ["dd"], ["In use now: dd"], id="further use"),
         pytest.param(
             {"pause": 5}, ["I/O pauses for up to about 5 s during the failover to another path"], [], id="a pause"
         ),

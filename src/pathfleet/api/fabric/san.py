@@ -118,7 +118,7 @@ async def impact(call: Call, query: ImpactQuery) -> Impact:
     found = await with_refusing_agents(san.impact(query.component, partner_online=query.partner_online), san)
     if not query.in_use:
         return found
-    return await in_use.with_use(found, san.names, Executors(call), known=san.use_without_maps(found.components))
+    return await in_use.with_use(found, san, Executors(call))
 
 
 @operation(

@@ -128,7 +128,7 @@ async def impact_words(call: Call, query: WordsQuery) -> WordedImpact:
     found = await with_refusing_agents(san.impact(query.component, partner_online=query.partner_online), san)
     known = san.use_without_maps(found.components)
     if (found.leaving or known) and (found.is_safe or not query.waits):
-        found = await in_use.with_use(found, san.names, Executors(call), known=known)
+        found = await in_use.with_use(found, san, Executors(call))
     return worded(found, san, time.time())
 
 

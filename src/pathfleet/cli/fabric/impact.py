@@ -215,4 +215,4 @@ def with_use(found: Impact, san: Fabric, current: Settings) -> Impact:
     from pathfleet.cli.client.peers import Peers
     from pathfleet.cluster.storage import in_use
 
-    return asyncio.run(in_use.with_use(found, san.names, Peers(current), known=known))
+    return asyncio.run(in_use.with_use(found, san, Peers(current)))

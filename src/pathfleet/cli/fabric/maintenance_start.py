@@ -151,9 +151,8 @@ def start(
 async def _print_check(ready: Readiness, san: Fabric, peers: Peers, *, details: bool) -> None:
     """Print whether the parts can go. Only their ports identify hardware that pathfleet has numbered itself."""
     found = ready.impact
-    known = san.use_without_maps(found.components)
-    if found.leaving or known:
-        found = await in_use.with_use(found, san.names, peers, known=known)
+    if found.leaving or san.use_without_maps(found.components):
+        found = await in_use.with_use(found, san, peers)
     render.print_lines(impact.lines(found, san, has_warnings=True, details=details))
     unnamed = (name for name in found.components if name not in san.own_names)
     if details or not render.terminal_width() or any(name.startswith(_NUMBERED) for name in unnamed):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 from msgspec import Struct
@@ -11,7 +11,8 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.client.node_tasks import Nodes, asked, named
 from pathfleet.core.fabric.impact.answer import Impact
-from pathfleet.core.fabric.model.naming import Names
+from pathfleet.core.fabric.impact.residents import last_users
+from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.storage.tasks import AllOpeners, Holder, Openers
 from pathfleet.core.text.words import listed
 from pathfleet.errors import CannotTell, Malformed, PathfleetError, Refused
@@ -112,11 +113,15 @@ async def _users_by_lun(nodes: Nodes, node: str, wwids: Sequence[str]) -> Mappin
         return {wwid: (await nodes.do(node, Openers(wwid))).users for wwid in wwids}
 
 
-async def with_use(found: Impact, names: Names, nodes: Nodes, *, known: Iterable[str] = ()) -> Impact:
-    """Return an answer with its `in_use`, which starts with the `known` lines and ends with the errors."""
+async def with_use(found: Impact, san: Fabric, nodes: Nodes) -> Impact:
+    """Return an answer with its `in_use`, which starts with the disks without a map and ends with the errors."""
     check = await node_users(found, nodes, seconds=_LISTING_SECONDS)
-    lines = [*known]
+    lines = list(san.use_without_maps(found.components))
+    repeated = set()
     for (node, wwid), users in check.users.items():
-        lines.append(f"{names.lun(wwid)} on {node}: {listed([f'{user.kind} {user.name}' for user in users])}")
+        lines.append(f"{san.names.lun(wwid)} on {node}: {listed([f'{user.kind} {user.name}' for user in users])}")
+        is_reported = any(wwid in user.luns for user in last_users(san.host(node)) or ())
+        if is_reported or all(user.kind == "volume" for user in users):
+            repeated.add(lines[-1])
     lines += (f"cannot list all that uses them: {named(node, error)}" for node, error in check.errors.items())
-    return replace(found, in_use=tuple(lines))
+    return replace(found, in_use=tuple(lines), further_use=tuple(line for line in lines if line not in repeated))

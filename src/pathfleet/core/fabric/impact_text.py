@@ -68,10 +68,10 @@ def _brief(impact: Impact, san: Fabric, *, caller_warns: bool) -> Iterator[Sente
         controllers = [part for part in _parts(impact, san) if part.kind == "controller"]
         unnamed = [part for part in controllers if part.id not in san.own_names]
         yield from _ports(unnamed, san)
-    if impact.in_use:
-        more = len(impact.in_use[_USES_IN_BRIEF:])
+    if impact.further_use:
+        more = len(impact.further_use[_USES_IN_BRIEF:])
         rest = f"; and {more} more (--details shows all)" if more else ""
-        yield Sentence(f"In use now: {'; '.join(impact.in_use[:_USES_IN_BRIEF])}{rest}")
+        yield Sentence(f"In use now: {'; '.join(impact.further_use[:_USES_IN_BRIEF])}{rest}")
 
 
 def _parts(impact: Impact, san: Fabric) -> list[Part]:

@@ -31,7 +31,10 @@ def test_slow_paths_are_no_way_out():
 
 def test_only_work_on_their_node_moves_guests():
     fabric = followed(BUSY, column("n2"))
-    assert "Migration targets for VM 1 and VM 2: n2." in fabric.impact(["node:n1"]).cautions
+    impact = fabric.impact(["node:n1"])
+    assert "Migration targets for VM 1 and VM 2: n2." in impact.cautions
+    assert "only multipath" in impact.affected[-1]
+    assert impact.affected[-1] not in impact.cautions
     assert not fabric.impact([PORT_A]).destinations
     assert fabric.guests(["node:n1", "node:n2", "node:n9"]) == ("VM 1 and VM 2 still run on n1",)
 

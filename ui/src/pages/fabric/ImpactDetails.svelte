@@ -10,13 +10,14 @@
   const MOST = 60;
   const kinds = Object.keys(t.losses) as (keyof typeof t.losses)[];
   const losses = $derived(kinds.flatMap((kind) => found[kind].map((loss) => ({ kind, loss }))));
+  const remarks = $derived(new Set([...found.affected, ...found.limits].filter((text) => !found.cautions?.includes(text))));
   const name = (wwid: string) => status.nameOf(wwid);
 </script>
 
 <details>
   <summary>{texts.problems.details}</summary>
   <p><strong>{t.answers[found.answer]}.</strong> {t.reason(found.reason)}</p>
-  {#each found.affected.filter((text) => !found.cautions?.includes(text)) as text (text)}<p>{text}</p>{/each}
+  {#each remarks as text (text)}<p>{text}</p>{/each}
   {#if found.pause !== null}<p>{texts.io.pause(found.pause)}</p>{/if}
   {#each losses as { kind, loss }, place (place)}
     <p>

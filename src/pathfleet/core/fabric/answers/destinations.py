@@ -60,7 +60,7 @@ _REASONS: Final[Mapping[str, _Reason]] = {
 _RANKS: Final = {reason: rank for rank, reason in enumerate(_REASONS)}
 _MOST_SENTENCES: Final = 6
 _MOST_NAMED: Final = 4
-_ONLY_MULTIPATH: Final = "This covers only multipath, not memory, networks or other storage."
+ONLY_MULTIPATH: Final = "This covers only multipath, not memory, networks or other storage."
 
 
 class Evidence(Struct, frozen=True):
@@ -302,7 +302,7 @@ def sentences(found: Iterable[Destinations]) -> Iterator[str]:
     if unlisted:
         yield f"{count(unlisted, 'further guest')} not listed."
     if answers:
-        yield _ONLY_MULTIPATH
+        yield ONLY_MULTIPATH
 
 
 def _guests_by_answer(entries: Iterable[Destinations]) -> dict[str, list[str]]:

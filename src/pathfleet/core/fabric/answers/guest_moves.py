@@ -95,12 +95,13 @@ def with_destinations(san: Snapshot, effect: Impact, parts: Sequence[Part]) -> I
     nodes = [part.name for part in parts if part.kind == "node"]
     if not nodes:
         return effect
-    from pathfleet.core.fabric.answers.destinations import sentences  # noqa: PLC0415
+    from pathfleet.core.fabric.answers.destinations import ONLY_MULTIPATH, sentences  # noqa: PLC0415
 
     moves = destinations(san, nodes, parts, guest_names=())
     texts = tuple(sentences(moves))
+    cautions = tuple(text for text in texts if text != ONLY_MULTIPATH)
     return replace(
-        effect, destinations=moves[:LISTED], affected=effect.affected + texts, cautions=effect.cautions + texts
+        effect, destinations=moves[:LISTED], affected=effect.affected + texts, cautions=effect.cautions + cautions
     )
 
 

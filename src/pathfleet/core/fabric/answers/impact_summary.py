@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
@@ -10,6 +11,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.impact.answer import Impact, Loss, harmful_losses, luns_of, nodes_of
 from pathfleet.core.fabric.impact.impact import hits_of, needing
+from pathfleet.core.fabric.impact.reboot import NOT_CHECKED
 from pathfleet.core.fabric.impact.takeover import Takeover, takeover
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric.model import ids
@@ -92,7 +94,7 @@ class Summarizer(Struct, frozen=True):
             users_to_stop=self._user_names(self.impact.leaving, with_volume_groups=False),
             doubts=[*self.unknown_node_reasons, *doubts],
             repairs=[cause for cause in self.causes_to_repair if cause.maintenance is None],
-            limits=self.impact.limits,
+            limits=[limit for limit in self.impact.limits if limit != NOT_CHECKED],
         )
 
     def _yes(self, statements: _Statements) -> _Summary:
@@ -283,6 +285,11 @@ class Summarizer(Struct, frozen=True):
             parts = (part_name(self.graph.parts[cause.id], self.graph, self.names) for cause in causes)
             return f"repair {listed(parts, _MOST_NAMED)} first"
         return f"repair this first: {_clauses(cause.title for cause in causes)}"
+
+
+def without_answer(summary: str) -> str:
+    """Return a summary without its opening words and its last period, for a table that has the answer beside it."""
+    return re.sub(r"^(Yes\.|Yes, but|No\.|Cannot tell:) ", "", summary).removesuffix(".")
 
 
 def _paths_of(loss: Loss, graph: Graph) -> ConnectionSet:

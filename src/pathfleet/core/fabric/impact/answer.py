@@ -80,10 +80,11 @@ class Impact(Struct, frozen=True, rename="kebab"):
     paths of a LUN.
 
     `summary`: the answer for people, in a line or two. `cautions`: further sentences that bear on safety. Show them
-    with the summary, and so `in_use` and `after_reboot`. `conditional`: the summary is a "yes, but", for example
+    with the summary, and so `further-use` and `after_reboot`. `conditional`: the summary is a "yes, but", for example
     because guests must move first. `partner-question`: what an admin must check on the array, if only that leaves the
     answer for a controller open. The parameter `partner-online` answers it with yes.
     `past-outages`: those during earlier work on these components. They make the answer `no`.
+    `further-use`: the lines of `in_use`, except those of LUNs that have reported `users` or only idle volumes.
     """
 
     components: tuple[str, ...]
@@ -120,6 +121,7 @@ class Impact(Struct, frozen=True, rename="kebab"):
     conditional: bool = False
     partner_question: str | None = None
     past_outages: tuple[PastOutage, ...] = ()
+    further_use: tuple[str, ...] = ()
 
     @property
     def is_safe(self) -> bool:

@@ -20,7 +20,8 @@ _MOST_COMMANDS = 4
 _NAME_LENGTH = 100
 _REPAIR_MAPS = "Repair the maps of its LUNs."
 _SEE_DOCTOR = "`pathfleet doctor` has all changes."
-_NOT_CHECKED = (
+#: It holds for every node, so only the details of an answer have it.
+NOT_CHECKED = (
     "Not checked for the reboot: the network, access at the array, secrets and keys, drop-ins and mount units, swap, "
     "the new names of disks, LVM's host tags, and changes in LVM since the last doctor."
 )
@@ -67,7 +68,7 @@ def with_reboots(found: Impact, nodes: Iterable[RebootingNode], names: Names) ->
         for reason in _doubts(host, boot, names):
             nodes_by_doubt[reason].append(host.node)
     doubts = tuple(Doubt(tuple(doubted), reason) for reason, doubted in nodes_by_doubt.items())
-    limits = found.limits if losses or doubts else (*found.limits, _NOT_CHECKED)
+    limits = found.limits if losses or doubts else (*found.limits, NOT_CHECKED)
     return replace(found, after_reboot=tuple(losses), after_reboot_unknown=doubts, limits=limits)
 
 
