@@ -323,8 +323,27 @@ class TestProblems:
         status = self.with_switch()
         advice = replace(status.problems[0], advice=True, title="Upgrade")
         lines = page(replace(status, advice=(advice,), unexamined=(Unchecked("LVM", "it hangs", ("a",)),)))
-        assert (lines[5], lines[8]) == ("advice   1 suggestion", "not examined: LVM on a: it hangs")
-        assert "`pathfleet accept ID`" in lines[9]
+        assert lines[5:7] == [
+            "advice   1 suggestion; see `pathfleet status --problems`",
+            "not examined: LVM on a: it hangs",
+        ]
+        assert "`pathfleet accept ID`" in lines[7]
+
+    def test_state_the_same_impact_once(self) -> None:
+        switch = broken_switch("1")
+        status = status_of(replace(self.HALF, causes=(switch, replace(switch, id="switch:A/2", title="Other"))))
+        text = "\n".join(page(status))
+        assert text.count("a runs on half its paths") == 1
+        assert f"impact   adds to the impact under {status.problems[0].short_id}" in text
+        assert "\n".join(page(status, Choice(details=True))).count("impact   a runs on half its paths") == 2
+
+    def test_list_acknowledged_failed_io_once(self) -> None:
+        failed = replace(
+            advised("io-failed", "error"), advice=False, mute=Mute("io-failed", FOREVER, "", accepted="error")
+        )
+        harm = (Harm("info", "acknowledged: a had I/O errors", "io-failed"),)
+        status = replace(status_of(SOME), problems=(failed,), harm=harm)
+        assert "\n".join(page(status)).count("acknowledged") == 1
 
     def test_of_one_kind_do_not_hide_others(self) -> None:
         found = document(nodes=[node(f"n{place}", daemon="not-responding") for place in range(40)], warnings=("old",))
@@ -332,6 +351,42 @@ class TestProblems:
         assert "  and 35 more; to show them: `pathfleet status --problems`" in lines
         assert any("The cluster needs attention" in line for line in lines)
         assert sum("does not respond" in line for line in page(found, Choice(problems=True))) == 40
+
+
+def advised(code: str, severity: str = "warning") -> Problem:
+    return Problem(
+        code, severity, "cluster", "cluster", (), "", "", "", id=code, title=code, detail="", plugin="OK", advice=True
+    )
+
+
+class TestAdvice:
+    ADVICE = (
+        advised("no-map"),
+        replace(advised("known"), mute=Mute("known", FOREVER, "", accepted="warning")),
+        advised("untidy", "info"),
+    )
+    STATUS = replace(status_of(document(lun("1", a=cell()))), advice=ADVICE)
+
+    def above_matrix(self, status: Status) -> list[str]:
+        lines = page(status)
+        return [" ".join(line.split()) for line in lines[1 : lines.index("")]]
+
+    def test_has_rows_only_for_open_warnings(self) -> None:
+        rest = "and 2 more; to show them: `pathfleet status --problems`"
+        assert self.above_matrix(self.STATUS) == ["advice 3 suggestions", "- no-map", rest]
+        many = tuple(advised(f"risk{number}") for number in range(9))
+        assert len(self.above_matrix(replace(self.STATUS, advice=many))) == 5
+        assert len(self.above_matrix(replace(self.STATUS, advice=self.ADVICE[1:]))) == 1
+
+    @pytest.mark.parametrize(("plugin", "has_row"), [("WARNING", False), ("UNKNOWN", False), ("OK", True)])
+    def test_has_no_row_beside_a_fault(self, plugin: str, has_row: bool) -> None:
+        problem = replace(advised("other"), advice=False, plugin=plugin)
+        assert ("- no-map" in self.above_matrix(replace(self.STATUS, problems=(problem,)))) == has_row
+
+    @pytest.mark.parametrize("choice", [Choice(everything=True), Choice(problems=True), Choice(details=True)])
+    def test_is_complete_on_request(self, choice: Choice) -> None:
+        text = "\n".join(page(self.STATUS, choice))
+        assert all(problem.title in text for problem in self.ADVICE)
 
 
 def test_the_page_fits_the_screen() -> None:

@@ -609,7 +609,13 @@ export const texts = {
   problems: {
     title: "Problems",
     flapping: ", and flapping",
-    shares: { last: "This took the last path, after", equal: "Together with", earlier: "Adds to the outage of" },
+    wentDown: (clause: string) => `Cause: ${clause}`,
+    shares: {
+      last: "This took the last path, after",
+      equal: "Together with",
+      earlier: "Adds to the outage of",
+      same: "Adds to the impact of",
+    },
     together: (share: string, titles: string[]) => `${share}: ${titles[0]}${titles.length > 1 ? `, and ${titles.length - 1} more` : ""}`,
     total: "All problems together",
     queue: {

@@ -76,8 +76,8 @@ def doctor(ctx: click.Context, output: str, *, node: str | None, fresh: bool = F
 
     In a large cluster, it asks this node and a few others. For the rest, their own last examination counts.
 
-    Exit code: 0 no problems, or only infos; 1 warnings; 2 errors; 3 no problems found, but some checks did not run;
-    69 the node of `--node` is unknown.
+    Exit code: 0 no problems, or only infos; 1 warnings, including those among the advice; 2 errors; 3 no problems
+    found, but some checks did not run; 69 the node of `--node` is unknown.
     """
     if ctx.invoked_subcommand is None:
         current = this_node.settings(ctx)

@@ -29,6 +29,7 @@ _LABEL: Final = 9
 #: A list that is cut has this many lines, and this many problems with one code. Advice has one.
 _MOST, _MOST_ALIKE = 15, 5
 _UNEXAMINED_SHOWN: Final = 2
+_ADVICE_SHOWN: Final = 3
 _NOUNS: Final = {"advice": "suggestion", "info": "notice"}
 
 
@@ -55,6 +56,9 @@ def problem_lines(
     stated = {row.id for problems in shown.values() for row in problems if row.id in by_id and row.short_id}
     harmful = {problem.id for problems in sections.values() for problem in problems if needs_impact(problem)}
     short_ids = {problem.id: problem.short_id for problem in found}
+    if not details:  # the row of acknowledged failed I/O has the same
+        harm = [line for line in harm if (line.severity, line.kind) != ("info", IO_FAILED)]
+    said: dict[str, str] = {}
     for name, problems in sections.items():
         totals = [line for line in harm if line.severity == name] if name == "info" or harmful - stated else []
         heads = [_harm_text(line, details=details) for line in totals]
@@ -63,7 +67,7 @@ def problem_lines(
             yield from labeled(name, STYLES.get(name, "cyan"), text, width, style="bold")
         for problem in shown[name]:
             impact = (
-                _impact_texts(by_id[problem.id], short_ids, details=details)
+                _impact_texts(by_id[problem.id], short_ids, {} if details else said, details=details)
                 if problem.id in stated and name in SEVERITIES
                 else ()
             )
@@ -71,6 +75,20 @@ def problem_lines(
             yield from _details(problem, width) if details else ()
         if more := len(rows[name]) - len(shown[name]):
             yield [(f"  and {more} more; to show them: `{rest}`", "dim")]
+
+
+def advice_that_matters(advice: Sequence[Problem], problems: Iterable[Problem], width: int | None) -> Iterator[Line]:
+    """Yield the first few warnings among the advice, and count the rest. Beside a current fault, all is counted."""
+    has_fault = any(problem.plugin != "OK" and not problem.mute for problem in problems)
+    shown = _some(problem for problem in advice if problem.severity != "info" and not problem.mute)[:_ADVICE_SHOWN]
+    if has_fault or not shown:
+        yield from advice_in_brief(advice, width)
+        return
+    yield from labeled("advice", "cyan", count(len(advice), "suggestion"), width, style="bold")
+    for problem in shown:
+        yield from _row(problem, (), width)
+    if more := len(advice) - len(shown):
+        yield [(f"  and {more} more; to show them: `pathfleet status --problems`", "dim")]
 
 
 def advice_in_brief(advice: Sequence[Problem], width: int | None) -> Iterator[Line]:
@@ -106,12 +124,23 @@ def _harm_text(harm: Harm, *, details: bool) -> str:
     return harm.text if details else harm.brief or harm.text
 
 
-def _impact_texts(impact: ProblemImpact, short_ids: Mapping[str, str], *, details: bool) -> Iterator[tuple[str, str]]:
-    """Yield the sentences about the impact of a problem, each with its style."""
+def _impact_texts(
+    impact: ProblemImpact, short_ids: Mapping[str, str], said: dict[str, str], *, details: bool
+) -> Iterator[tuple[str, str]]:
+    """Yield the sentences about the impact of a problem, each with its style.
+
+    `said` has the sentences of the rows above, each with its short id. These are not repeated, and new ones are added.
+    """
     partners = listed(short_ids.get(other, other) for other in impact.together_with)
     lines = impact.harm if impact.harm_once is None else impact.harm_once
     if partners and all(harm.kind != "no-path" for harm in lines):
         yield f"adds to the outage under {partners}", ""
+    repeated = {harm.text: said[harm.text] for harm in lines if harm.text in said}
+    if repeated:
+        yield f"adds to the impact under {listed(dict.fromkeys(repeated.values()))}", ""
+    lines = tuple(harm for harm in lines if harm.text not in repeated)
+    # each outage has its own deadline, and `harm_once` has joined those of the same LUNs
+    said |= {harm.text: short_ids[impact.problem] for harm in lines if harm.kind != "no-path"}
     share = "this took the last path, after" if impact.took_last_path else "together with"
     for harm in lines:
         is_outage = harm.kind == "no-path"
@@ -237,6 +266,8 @@ def _row(problem: Problem, impact: Iterable[tuple[str, str]], width: int | None)
     yield from _title(problem, width)
     for place, (text, style) in enumerate(impact):
         yield from labeled("" if place else "impact", "dim", text, width, style=style, indent=indent)
+    if problem.went_down:
+        yield from labeled("cause", "dim", problem.went_down, width, indent=indent)
     if problem.action:
         yield from labeled("action", "dim", problem.action, width, indent=indent)
 

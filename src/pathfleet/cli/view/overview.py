@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from pathfleet.cli.doctor.problem_lines import (
     advice_in_brief,
+    advice_that_matters,
     io_errors,
     other_sizes,
     problem_lines,
@@ -100,13 +101,16 @@ def _headline(document: Status) -> Line:
 
 
 def _problems(document: Status, choice: Choice, width: int | None) -> Iterator[Line]:
-    found = document.problems if choice.brief else (*document.problems, *document.advice)
+    has_all_advice = choice.everything or choice.problems or choice.details
+    found = (*document.problems, *document.advice) if has_all_advice else document.problems
     rest = None if choice.everything or choice.problems else "pathfleet status --problems"
     yield from problem_lines(
         found, document.harm, width, impacts=document.impacts, details=choice.details, rest=rest, folds=bool(rest)
     )
     if choice.brief:
         yield from advice_in_brief(document.advice, width)
+    elif not has_all_advice:
+        yield from advice_that_matters(document.advice, document.problems, width)
     yield from unexamined_lines(document.unexamined, width, details=choice.details)
     if found and not choice.details:
         hint = "; ".join(_HINTS)

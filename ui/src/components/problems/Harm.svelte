@@ -16,7 +16,8 @@
   let { harm, impacts, problems = [], limit = Infinity, list }: Props = $props();
   const rows = $derived(onePerFault(problems).slice(0, limit));
   const totals = $derived.by(() => {
-    const lines = harm ?? status.harm;
+    // acknowledged failed I/O has a row among the silenced problems
+    const lines = (harm ?? status.harm).filter(({ severity, kind }) => severity !== "info" || kind !== "io-failed");
     const withImpact = new Set((impacts ?? status.impacts).map(({ problem }) => problem));
     const stated = new Set(rows.filter(({ id }) => withImpact.has(id)).flatMap(({ id }) => [id, status.flapping.get(id)?.id]));
     const isStated = stated.size && lines.every((line) => line.severity === "info" || line.problems?.every((id) => stated.has(id)));

@@ -1,13 +1,19 @@
-<!-- What one problem means for LUNs and guests. `full`: with the disclaimers. -->
+<!-- What one problem means for LUNs and guests. `full`: with the disclaimers, and with what the rows `above` state. -->
 <script lang="ts">
   import { clock } from "../../lib/clock.svelte";
   import { status, type Impact } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
 
-  let { impact, full = false }: { impact: Impact; full?: boolean } = $props();
+  let { impact, above = [], full = false }: { impact: Impact; above?: Impact[]; full?: boolean } = $props();
   const t = texts.problems;
-  const partners = $derived(status.problems.filter(({ id }) => impact["together-with"].includes(id)).map(({ title }) => title));
-  const lines = $derived(impact["harm-once"] ?? impact.harm);
+  const titles = (ids: string[]) => status.problems.filter(({ id }) => ids.includes(id)).map(({ title }) => title);
+  const linesOf = (row: Impact) => row["harm-once"] ?? row.harm;
+  /** Each outage has its own deadline, so it never counts as a repetition. */
+  const states = (row: Impact, line: Impact["harm"][number]) =>
+    line.kind !== "no-path" && linesOf(row).some(({ text }) => text === line.text);
+  const partners = $derived(titles(impact["together-with"]));
+  const alike = $derived(full ? [] : above.filter((row) => linesOf(impact).some((line) => states(row, line))));
+  const lines = $derived(linesOf(impact).filter((line) => !alike.some((row) => states(row, line))));
   const queue = $derived.by(() => {
     const until = impact["queued-until"];
     if (impact["queued-indefinitely"]) return t.queue.endless;
@@ -28,6 +34,7 @@
     {/if}
   {/each}
   {#if partners.length && !lines.some(({ kind }) => kind === "no-path")}<p class="dim">{t.together(t.shares.earlier, partners)}</p>{/if}
+  {#if alike.length}<p class="dim">{t.together(t.shares.same, titles(alike.map(({ problem }) => problem)))}</p>{/if}
 </div>
 
 <style>

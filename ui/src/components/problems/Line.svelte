@@ -13,13 +13,15 @@
   interface Props {
     problem: Problem;
     impact: Impact | undefined;
+    /** The impacts of the rows above. */
+    above: Impact[];
     printed: boolean;
     /** Takes the place of the action. */
     below: Snippet<[Problem]> | undefined;
     actions: Snippet<[Problem]> | undefined;
     more: Snippet<[Problem]> | undefined;
   }
-  let { problem, impact, printed, below, actions, more }: Props = $props();
+  let { problem, impact, above, printed, below, actions, more }: Props = $props();
   const t = texts.problems;
   let open = $state(false);
   const cause = $derived(status.causeOf(problem));
@@ -39,7 +41,8 @@
         <Opener {problem} bind:open><strong>{problem.title}{status.flapping.has(problem.id) ? t.flapping : ""}</strong></Opener>
       {/if}
     </span>
-    {#if impact?.harm.length}<div class="note"><ImpactText {impact} full={open || printed} /></div>{/if}
+    {#if impact?.harm.length}<div class="note"><ImpactText {impact} {above} full={open || printed} /></div>{/if}
+    {#if problem["went-down"]}<span class="note">{t.wentDown(problem["went-down"])}</span>{/if}
     <span class="action">
       {#if problem.mute}<MuteText mute={problem.mute} subject={problem.subject} />{:else if !below}<Commands text={problem.action} />{/if}
     </span>

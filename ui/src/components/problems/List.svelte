@@ -22,13 +22,14 @@
   let { problems, label, impacts, below, printed = false, actions, more }: Props = $props();
   let limit = $state(50);
   const shown = $derived(printed ? problems : problems.slice(0, limit));
+  const stated = $derived(shown.flatMap(({ id }) => (impacts ?? status.impacts).find((own) => own.problem === id) ?? []));
 </script>
 
 {#if problems.length}
   <ul aria-label={label}>
     {#each shown as problem (`${problem.advice} ${problem.id} ${problem.mute?.subject}`)}
-      {@const impact = (impacts ?? status.impacts).find((own) => own.problem === problem.id)}
-      <Line {problem} {impact} {printed} {actions} {more} {below} />
+      {@const place = stated.findIndex((own) => own.problem === problem.id)}
+      <Line {problem} impact={stated[place]} above={stated.slice(0, place)} {printed} {actions} {more} {below} />
     {/each}
   </ul>
   <More bind:limit shown={shown.length} all={problems.length} />

@@ -18,20 +18,21 @@
   const joined = $derived(new Set([...status.flapping.values()].map(({ cause }) => cause)));
   const causes = $derived(status.causes.filter(({ id }) => !joined.has(id)));
   const others = $derived(status.counted.filter((problem) => !status.causeOf(problem)));
+  const stated = $derived(causes.flatMap(({ id }) => status.impacts.find(({ problem }) => problem === id) ?? []));
   const OTHERS_SHOWN = 5;
 </script>
 
 <Section title={t.causes(causes.length + others.length, !silent.length && feed.state === "live")}>
   {#if causes.length}<Harm problems={status.problems.filter(({ cause }) => cause)} />{/if}
   {#each causes as cause (cause.id)}
-    {@const impact = status.impacts.find(({ problem }) => problem === cause.id)}
+    {@const impact = stated.find(({ problem }) => problem === cause.id)}
     <div>
       {#if model.parts.has(partOf(cause))}
         <button type="button" onclick={() => onchoose(partOf(cause))}><CauseText {cause} titled /></button>
       {:else}
         <CauseText {cause} titled />
       {/if}
-      {#if impact}<Impact {impact} />{/if}
+      {#if impact}<Impact {impact} above={stated.slice(0, stated.indexOf(impact))} />{/if}
     </div>
   {/each}
   {#each others.slice(0, OTHERS_SHOWN) as problem (problem.id)}
