@@ -37,7 +37,7 @@ NO_PLAN = {
     "it only reads": "status, doctor explain, doctor mutes, impact, maintenance list, maintenance wait, alerts list, "
     "config diff, config history, config lint, config lun list, config overrides show, config properties, "
     "config show, config status, storage content, storage list, storage path, storage status, causes, top, node, "
-    "maps, events, "
+    "maps, events, maintenance plan, "
     "history, inspect, audit, baseline show, fabric list, name list, cluster members, cluster settings, store check, "
     "store show, token list, completion, POST /cluster/multipath/overrides/lint",
     "it writes only the file that the admin names": "bundle, store backup",

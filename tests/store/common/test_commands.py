@@ -57,6 +57,7 @@ READING = (
     "fabric list",
     "name list",
     "maintenance list",
+    "maintenance plan fabric:B",
     "maintenance wait --timeout 0",
     "storage list",
     "storage status",

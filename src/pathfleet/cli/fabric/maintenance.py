@@ -6,6 +6,7 @@ import click
 
 from pathfleet.cli.client import this_node
 from pathfleet.cli.fabric.maintenance_end import end, wait, window_argument
+from pathfleet.cli.fabric.maintenance_plan import plan
 from pathfleet.cli.fabric.maintenance_start import for_option, start
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
@@ -17,7 +18,7 @@ from pathfleet.core.fabric.san import Fabric
 from pathfleet.store import Store
 
 
-@click.group(commands=[start, wait, end])
+@click.group(commands=[plan, start, wait, end])
 def maintenance() -> None:
     """Announce work on a component, and wait until its paths are back."""
 

@@ -86,21 +86,35 @@ class Start:
 
     async def run(self) -> MaintenanceWindow:
         """Return the open window, or in a dry run the one that it would be. Raises Refused, StoreError, Malformed."""
-        await self._live.refresh()
-        await self._live.read_guests()
-        self._check(self._live.fabric)
-        self._ha_steps = await ha.before_work(self._store, self.ready.impact.components)
-        await self._query_users()
+        await self._gather()
         if not await self._is_allowed():
             return self._preview()
         await self._check_agents()
         self.opened = await self._open()
         return self._announced(self.opened)
 
+    async def rehearse(self) -> Readiness:
+        """Return the last check of `run`, and store nothing. Unlike a dry run, it also checks the agents."""
+        await self._gather()
+        self._check(self._live.fabric)
+        if not self.refusals:
+            await self._check_agents()
+            await self._live.read()
+            self._check(self._live.fabric)
+        return self.ready
+
     @property
     def refusals(self) -> tuple[Obstacle, ...]:
         """Why the work must not begin."""
         return self.ready.firm_obstacles if self._is_forced else self.ready.obstacles
+
+    async def _gather(self) -> None:
+        """Read all that a check needs from the store and the executors."""
+        await self._live.refresh()
+        await self._live.read_guests()
+        self._check(self._live.fabric)
+        self._ha_steps = await ha.before_work(self._store, self.ready.impact.components)
+        await self._query_users()
 
     async def _query_users(self) -> None:
         """Query the executors, because a report lacks the guests of its last 30 s."""
