@@ -56,6 +56,7 @@ def step_of(name: str, ready: Readiness) -> Step:
         answers.add("move-guests" if are_guests_running else obstacle.answer)
     reboot_losses = tuple(loss.text for loss in ready.impact.after_reboot or ())
     warnings = tuple(text for text in ready.warnings if not text.startswith(reboot_losses))
+    warnings += tuple(limit for limit in ready.impact.limits if limit in ready.impact.cautions)
     return Step(name, _worst(answers), "; ".join(_clauses(ready)), ready.obstacles, warnings)
 
 
