@@ -9,7 +9,7 @@ from pathfleet.agent.history.peers import GapFiller
 from pathfleet.core.history.changes import entries_of
 from pathfleet.core.history.faults import Wanted
 from tests.agent.gaps import NOW, START, assert_complete, failures_of, write
-from tests.agent.outages import empty
+from tests.agent.outages import DAY, empty
 from tests.truth import timelapse
 
 
@@ -54,6 +54,16 @@ def test_a_new_file_gets_the_earlier_history_page_by_page(monkeypatch, seed):
     with empty() as own, empty() as peer:
         write(own, failures, first=NOW - 500)
         write(peer, failures)
+        assert_complete(filled(own, peer), failures)
+
+
+def test_a_new_file_gets_the_episodes_whose_entries_have_expired(monkeypatch):
+    monkeypatch.setattr(continuation, "_EPISODES", 6)
+    failures = failures_of(1)
+    with empty() as own, empty() as peer:
+        write(own, failures, first=NOW - 500)
+        write(peer, failures)
+        faults.trim(peer, 200 * DAY, size_limit=tables.SIZE_LIMIT)
         assert_complete(filled(own, peer), failures)
 
 

@@ -14,6 +14,7 @@ import pytest
 from pathfleet.agent.history import faults, tables
 from pathfleet.agent.history.recorder import NAME, Recorder
 from pathfleet.cluster.view.live import Live
+from pathfleet.core.history.availability import Selection
 from pathfleet.core.history.changes import Change, Entry, History, Query
 from pathfleet.core.history.episodes import CauseState
 from pathfleet.core.history.faults import Wanted
@@ -309,6 +310,27 @@ async def test_a_jump_of_the_clock_deletes_nothing_and_leaves_nothing_in_the_fut
     ]
     assert any(entry.text.startswith("2 of 4") for entry in found.entries)
     assert all(cluster.now - DAY < entry.time <= cluster.now + DEADLINE for entry in found.entries)
+
+
+@pytest.mark.parametrize(("steps", "unrecorded"), [((3600,), 3600), ((3600, -3600), 0), ((-3600,), 0)])
+async def test_a_step_of_the_clock_adds_no_time_to_an_outage(cluster, steps, unrecorded):
+    await cluster.reports(0)
+    async with cluster.recording() as recorder:
+        await recorded(recorder, lambda found: found.entries and not found.unseen)
+        start = int(cluster.now) + min(sum(steps), 0)
+        for number, step in enumerate(steps):
+            cluster.now += step
+            await cluster.reports(0)
+            await cluster.reports(4, node=f"new{number}")
+            await recorded(recorder, lambda found, jumps=number + 1: str(words(found)).count("jumped") == jumps)
+        cluster.now += 30
+        await cluster.reports(4)
+        await until(lambda: cluster.live.lun(WWID).nodes["a"].paths_active == 4, seconds=DEADLINE)
+        cluster.live.review()
+        await recorded(recorder, lambda found: not found.unseen)
+        found = await recorder.availability(Selection(start, start + DAY))
+    assert found.until - start - found.recorded_seconds == pytest.approx(unrecorded, abs=10)
+    assert found.luns[0].without_io_seconds == pytest.approx(30, abs=10)
 
 
 @pytest.mark.parametrize("wrong", [365 * DAY, -365 * DAY])

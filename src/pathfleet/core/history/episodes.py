@@ -20,10 +20,11 @@ from pathfleet.core.doctor.rules import BY_CODE, OF_STORE
 from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, array_in_title, at_one_time
 from pathfleet.core.fabric.model.ids import Mode, mode_of
+from pathfleet.core.history.failed_io import evidence_of, going_on, one_per_node, own_events
 from pathfleet.core.history.hits import Hit, Part, Share, ended_hits, reach_of, retimed
 from pathfleet.core.history.no_alert import Alerting, Routing
 from pathfleet.core.history.spans import OpenSpan
-from pathfleet.core.logs.kinds import STOPPED, as_evidence, kind_of, rank
+from pathfleet.core.logs.kinds import STOPPED, kind_of, rank
 from pathfleet.core.matrix.causes import CauseEntry, LunsByNode, add_luns
 from pathfleet.core.report.cause_users import UsedLuns, guests_among, users_on
 from pathfleet.core.report.failed_io import FailedIo
@@ -62,8 +63,6 @@ _PASSING_SECONDS: Final[Mapping[Severity, int]] = {"error": 10, "warning": 25, "
 #: A node with a wrong clock can date its failed I/O back by at most this time.
 _BACKDATED_SECONDS: Final = 86_400
 _EVENTS_KEPT: Final = 12
-#: The array's answer can be logged this long before the error that it explains.
-_ANSWER_SECONDS: Final = 5
 
 
 class CauseState(Struct, frozen=True):
@@ -372,7 +371,7 @@ class Episodes:
 
     def _new_failures(self, problem: Problem, examined: Examined, now: int) -> Iterator[Episode]:
         for incident in examined.incidents_of(problem):
-            groups = [group for new in _one_per_node(self._new(incident, examined)) for group in at_one_time(new)]
+            groups = [group for new in one_per_node(self._new(incident, examined)) for group in at_one_time(new)]
             for group in groups:
                 failure = _of_failure(problem, group, now)
                 failure = replace(failure, reasons=incident.reasons, array=array_in_title(incident, examined))
@@ -389,25 +388,15 @@ class Episodes:
                 grown = [event for event in io.events if event not in old.events]
                 stops = [event for event in io.events if event.kind == STOPPED]
                 if stops and old.stopped and old != io:
-                    yield node, replace(_going_on(io, [*grown, *stops]), end=examined.now, stopped=old.stopped)
+                    yield node, replace(going_on(io, [*grown, *stops]), end=examined.now, stopped=old.stopped)
                 elif grown:
-                    yield node, _going_on(io, grown)
+                    yield node, going_on(io, grown)
                 continue
             old = old if old and io.times > 1 and old.end >= io.start else None
             if io.last and (not self._has_looked or (old and io.times <= old.times + 1)):
                 yield node, replace(io.last, events=io.events, stopped=io.stopped)
             else:
                 yield node, replace(io, start=min(old.end + (io.times > old.times), io.end)) if old else io
-
-
-def _one_per_node(failed: Iterable[tuple[str, FailedIo]]) -> list[dict[str, FailedIo]]:
-    """Return failures by node, in as many mappings as a node has failures."""
-    mappings: list[dict[str, FailedIo]] = []
-    for node, io in failed:
-        if all(node in mapping for mapping in mappings):
-            mappings.append({})
-        next(mapping for mapping in mappings if node not in mapping)[node] = io
-    return mappings
 
 
 def _only_seemed_in_use(old: Episode, new: Episode) -> bool:
@@ -427,26 +416,12 @@ def _is_another_fault(old: Episode, new: Episode) -> bool:
     return has_lasted and old.title != new.title and old.luns.isdisjoint(new.luns)
 
 
-def _going_on(io: FailedIo, grown: Sequence[Event]) -> FailedIo:
-    """Return the part of a failure that has further messages. Its times overlap those of its episode."""
-    luns = {wwid for event in grown for wwid in event.luns}
-    users = tuple(replace(user, luns=user.luns & luns) for user in io.users if user.luns & luns)
-    start = max(min(event.first or io.end for event in grown), io.start)
-    return replace(io, start=min(start, io.end), users=users, events=tuple(grown))
-
-
-def _own_events(io: FailedIo) -> list[Event]:
-    """Return the events of a failure without those of earlier ones."""
-    luns, start = io.luns, io.start - _ANSWER_SECONDS
-    return [event for event in io.events if luns.intersection(event.luns) and (event.last or start) >= start]
-
-
 def _of_failure(problem: Problem, failed: Mapping[str, FailedIo], now: int) -> Episode:
     start = max(min(now, *(io.start for io in failed.values())), now - _BACKDATED_SECONDS)
     ends = {node: min(max(start, io.end), now) for node, io in failed.items()}
-    logged = [(node, event) for node, io in failed.items() for event in _own_events(io)]
+    logged = [(node, event) for node, io in failed.items() for event in own_events(io)]
     logged.sort(key=lambda pair: rank(pair[1]))
-    events = _one_of_each_kind_first([_evidence(node, event, failed[node]) for node, event in logged])
+    events = _one_of_each_kind_first([evidence_of(node, event, failed[node]) for node, event in logged])
     first_over = min(ends.values())
     for node, event in logged:
         ends[node] = max(ends[node], min(event.last or 0, now))
@@ -459,13 +434,6 @@ def _of_failure(problem: Problem, failed: Mapping[str, FailedIo], now: int) -> E
     unknown = frozenset(node for node, io in failed.items() if io.cut)
     found = replace(found, luns=frozenset(hit.luns), hits={IO_FAILED: hit}, guests_unknown=unknown)
     return replace(found, muted=problem.mute is not None, over=hit.end, first_over=first_over, events=events)
-
-
-def _evidence(node: str, event: Event, io: FailedIo) -> LogEvent:
-    evidence = as_evidence(node, event)
-    if event.kind != STOPPED or not io.stopped:
-        return evidence
-    return replace(evidence, text=f"{evidence.text} [{listed(io.stopped)}]")
 
 
 def _with_silent_guests(failure: Episode, problem: Problem, examined: Examined) -> Episode:
