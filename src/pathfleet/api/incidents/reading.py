@@ -44,7 +44,7 @@ async def incidents_in(service: Service, found: Outages, wanted: Wanted, now: in
         context = await _during(service, partial, wanted, now)
         known = _members(_distinct((*known, *context.outages)), found.outages)
         groups = grouped(known)
-    uncounted = [member for group in groups if lacks_names(group) for member in group.members]
+    uncounted = [fault for group in groups if lacks_names(group) for fault in group.faults]
     whole = await _with_all_guests(service, uncounted, wanted, now)
     return await _summed_up(service, found.outages, (*known, *whole), wanted.named, now)
 
@@ -71,7 +71,8 @@ async def around(service: Service, found: Outages, now: int) -> Outages:
         context = await _during(service, grouped(found.outages), wanted, now)
         found = replace(context, outages=_members(context.outages, found.outages))
     # only all their LUNs show which faults share one
-    whole = _members(await _with_all_guests(service, found.outages, wanted, now), given)
+    faults = [fault for group in grouped(found.outages) for fault in group.faults]
+    whole = _members(_distinct((*found.outages, *await _with_all_guests(service, faults, wanted, now))), given)
     return replace(found, outages=whole, incidents=await _summed_up(service, whole, (), ALL, now))
 
 
@@ -106,7 +107,7 @@ async def _during(service: Service, groups: Iterable[Group], wanted: Wanted, now
 
 
 async def _with_all_guests(service: Service, faults: Sequence[Outage], wanted: Wanted, now: int) -> tuple[Outage, ...]:
-    """Read faults again with all their LUNs and guests, which is slow in a large cluster."""
+    """Read faults again with all their LUNs and guests, which is too slow for each drop of a flapping port."""
     if not faults:
         return ()
     starts = tuple((fault.start, fault.start) for fault in faults)

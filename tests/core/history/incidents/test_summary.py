@@ -55,6 +55,13 @@ def test_short_lists_of_guests_are_counted_from_the_context():
         assert (len(incident.harm[0].guests), incident.harm[0].guest_count) == (3, 4)
 
 
+def test_the_drops_of_a_flapping_port_need_not_name_their_guests():
+    drops = [fault("host-port:1", start, start + 20, "last", ["pve3"], named=3) for start in (100, 200, 300)]
+    flapping = fault("unsteady:host-port:1", 100, 900, "unreliable", ["pve3"])
+    last = incident_of(flapping, *drops, named=3).harm[0]
+    assert (last.kind, last.guest_count, last.guest_seconds) == ("last", 4, (60, 60, 60))
+
+
 def test_failed_io_leads_unless_another_fault_interrupted_io():
     store = fault("store", 100, 300, "unknown", severity="error")
     assert incident_of(store, failed_io(120, 200)).id == "io-failed:cluster"

@@ -72,6 +72,9 @@ def _incident(
     further = [fault for fault in others if fault is not remaining and _adds_a_fact(fault, main)]
     shown, lesser = _shown_and_lesser(_harms(group), main)
     named_guests = _guests(harm for same_kind in shown for harm in same_kind)
+    lesser_kinds = {harm.kind for harm in lesser}
+    # drops have the guests of their flapping fault
+    unnamed = sum(_unnamed(harm) for fault in group.faults for harm in fault.harm or () if harm.kind in lesser_kinds)
     return Incident(
         id=main.id,
         short_id=short_id_of(main.id),
@@ -82,7 +85,7 @@ def _incident(
         end=group.end,
         severity=main.severity,
         harm=tuple(_joined(same_kind, named, now, labels) for same_kind in shown),
-        other_guests=len(_guests(lesser) - named_guests) + sum(map(_unnamed, lesser)),
+        other_guests=len(_guests(lesser) - named_guests) + unnamed,
         is_incomplete=any(member.harm is None or member.guests_unknown for member in group.members),
         remaining_title=remaining.title if remaining else None,
         faults=listed((main, *others)),
@@ -155,7 +158,7 @@ def _joined(harms: Sequence[PastHarm], named: int, now: int, labels: Mapping[str
         is_ongoing=any(harm.end is None for harm in harms),
         nodes=tuple(in_order({node for harm in harms for node in harm.nodes})),
         guests=tuple(guests[:named]),
-        guest_count=len(guests) + sum(map(_unnamed, harms)),
+        guest_count=max(len(guests), *(harm.guest_count for harm in harms)),
         lun_names=tuple(in_order(labels.get(wwid, wwid) for wwid in luns)[:named]),
         lun_count=max(len(luns), *(harm.lun_count for harm in harms)),
         shortest_seconds=min(seconds, default=0),
