@@ -54,7 +54,7 @@ class Uptime(Struct, frozen=True, rename="kebab"):
 
     A guest is without I/O while any of its LUNs is, and a LUN while it is on any node. `planned-seconds` are a part of
     that time. `available` is the share (0 to 1) of `available-seconds` in the `counted-seconds`, which are the
-    recorded ones and all without I/O. `is-upper-bound`: of some harm, only the first start and last end are known.
+    recorded ones and all without I/O. `is-upper-bound`: of an impact, only the first start and last end are known.
     """
 
     name: str

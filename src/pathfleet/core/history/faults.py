@@ -41,9 +41,9 @@ _BEST_FIRST: Final[tuple[_Told, ...]] = ("sent", "partly", "unconfirmed", "waiti
 
 
 class HarmIntervals(Struct, frozen=True, rename="kebab"):
-    """The `spans` in which these nodes and guests had a harm. The end of one that lasts is null.
+    """The `spans` in which these nodes and guests had an impact. The end of one that lasts is null.
 
-    `guests` are no more than its harm can list. `is-upper-bound`: only its first start and last end were recorded.
+    `guests` has no more than the impact lists. `is-upper-bound`: only its first start and last end were recorded.
     """
 
     spans: tuple[OpenSpan, ...]
