@@ -9,6 +9,8 @@ import pytest
 from pathfleet import member
 from pathfleet.api.history.days import trends
 from pathfleet.core.history.days.rows import DAY_SECONDS, day_of
+from tests.lab.demos import furnished
+from tests.lab.site.test_site import visit
 from tests.truth.admin import rehearse, site
 
 
@@ -66,6 +68,12 @@ def test_all_nodes_have_the_same_days_after_a_stop_and_without_the_node_that_mea
         assert rows[first].link_errors[damaged] == row.link_errors[damaged]
         assert rows[first + 1].seconds.keys() == {"pve1", "pve2"}
 
+        for step in (500 * DAY_SECONDS, -1000 * DAY_SECONDS, 500 * DAY_SECONDS):
+            asyncio.get_running_loop().ahead += step
+            await asyncio.sleep(20)
+            after_step = await rows_on(services, ["pve3", "pve2"], days)
+        assert after_step == rows
+
         now = int(time.time())
         found = await trends(SimpleNamespace(service=services["pve3"]), now - 7 * DAY_SECONDS, now)
         assert (found.verdict, found.compared) == ("cannot-tell", 0)
@@ -74,3 +82,19 @@ def test_all_nodes_have_the_same_days_after_a_stop_and_without_the_node_that_mea
         assert (array.luns, array.size, array.size_growth) == (3, 19 << 30, None)
 
     rehearse(site(), work)
+
+
+def test_a_demo_has_trends_that_end_at_its_present(services, tmp_path):
+    async def steps(admin):
+        now = int(time.time())
+        found = await trends(SimpleNamespace(service=services["pve2"]), now - 90 * DAY_SECONDS, now)
+        assert found.simulated
+        assert [(item.label[:10], item.measure) for item in found.worse] == [
+            ("pve3 host2", "link-errors"),
+            (services["pve2"].live.labels[admin.wwid("vm2")][:10], "read-latency"),
+        ]
+        for array in found.arrays:
+            assert (array.size_growth, array.allocations[-1]) == (0, array.allocations[-2])
+        assert any(array.allocated_growth for array in found.arrays)
+
+    visit(furnished(tmp_path), tmp_path, steps)

@@ -56,7 +56,7 @@ from pathfleet.lab.host.connections import LabConnections
 from pathfleet.lab.host.node import Node
 from pathfleet.lab.host.sysfs_tree import Tree
 from pathfleet.lab.host.traffic import LabCounters
-from pathfleet.lab.site import history, samples, story
+from pathfleet.lab.site import days, history, samples, story
 from pathfleet.lab.storage import executor
 from pathfleet.lab.storage.lvm import Groups
 from pathfleet.lab.storage.volume_devices import VolumeDevices
@@ -133,7 +133,9 @@ class Demo:
         """Give the built-in SAN `demo` its names and its simulated past. Call it once, before `running`."""
         now, fabric = int(time.time()), self.san.fabric
         incidents = story.last_night(fabric, now)
+        past_days = days.past_days(self.san, incidents, now)
         for host, nexuses in fabric.nexuses.items():
+            days.write_days(self._directory / host, past_days)
             history.write_history(self._directory / host, self.san, incidents, now)
             write_samples(self._directory / host, samples.past_of_ports(nexuses, incidents, now))
             write_file(self._directory / host / LOAD_FILE, samples.past_of_luns(self.san, host, now).content())

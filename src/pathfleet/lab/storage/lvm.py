@@ -16,6 +16,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.report.examination import mark
+from pathfleet.core.report.lun_contents import Range
 from pathfleet.core.report.users import GROUP, GUEST, PROGRAM, User, Users, guest
 from pathfleet.core.storage import storagecfg, volumes
 from pathfleet.errors import BadRequest
@@ -46,13 +47,17 @@ _WITH_VALUE: Final = frozenset(
 
 
 class Volume(Struct, eq=False):
-    """A logical volume. `active`: the hosts where it is active. `guest`: a guest there uses it."""
+    """A logical volume. `active`: the hosts where it is active. `guest`: a guest there uses it.
+
+    Only the disks of the first guests have `ranges`.
+    """
 
     name: str
     size: int
     tags: tuple[str, ...] = ()
     active: set[str] = set()
     guest: bool = False
+    ranges: tuple[Range, ...] = ()
 
     @property
     def owner(self) -> int:
@@ -153,6 +158,7 @@ class Groups:
         size = _rounded(lun.size // (2 * len(hosts)))
         for number, host in enumerate(hosts, 100):
             volume = Volume(f"vm-{number}-disk-0", size, (f"pve-vm-{number}",), {host} if host else set(), bool(host))
+            volume.ranges = (Range(lun.wwid, (_METADATA_BYTES + len(group.volumes) * size) // 512, size // 512),)
             group.volumes[volume.name] = volume
 
 

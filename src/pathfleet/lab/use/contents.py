@@ -47,7 +47,8 @@ def objects_of(san: San, groups: Groups, host: str, luns: Mapping[str, str]) -> 
         for volume in tools.active(group):
             guest = guest_title(volume.owner) if volume.guest else ""
             name = mapped_name(group, volume)
-            yield LunObject(VOLUME, name, tuple(sorted(group.disks)), _uuid(name), is_open=volume.guest, guest=guest)
+            wwids = tuple(sorted(group.disks))
+            yield LunObject(VOLUME, name, wwids, _uuid(name), volume.ranges, is_open=volume.guest, guest=guest)
     for case in [*san.applied]:
         if case.fault not in _FAULTS or case.value != host:
             continue

@@ -10,12 +10,13 @@ from pathfleet.core.history.days.document import Measure
 from pathfleet.core.load.texts import milliseconds
 from pathfleet.core.text.words import count
 
-#: Each side of a comparison needs this many known days.
+#: Each side of a comparison needs this many known days. With so few earlier ones, a noisy LUN could seem slower.
 _FEWEST_DAYS: Final = 7
+_FEWEST_FIRST_LUN_DAYS: Final = 14
 #: The last days of a LUN are compared with its first ones, so that a slow rise shows too.
 _RECENT_LUN_DAYS: Final = 14
 _FIRST_LUN_DAYS: Final = 30
-#: The better recent days must be this much slower than the worse earlier ones.
+#: The better recent days must be this much slower than the worse earlier ones, and more if the days vary more.
 _SLOWER_FACTOR: Final = 1.5
 _SLOWER_MS: Final = 0.3
 _RECENT_PORT_DAYS: Final = 30
@@ -40,9 +41,7 @@ class Comparison(NamedTuple):
     def is_worse(self) -> bool:
         """Whether the recent days are worse by more than chance explains."""
         if self.is_latency:
-            worse_before = quantiles(self.before, n=4)[-1]
-            better_recent = quantiles(self.recent, n=4)[0]
-            return better_recent >= max(worse_before * _SLOWER_FACTOR, worse_before + _SLOWER_MS)
+            return _is_slower(self.before, self.recent)
         if self.measure == "drops":
             return sum(self.recent) >= _FEWEST_EVENTS and _has_risen(self.before, self.recent)
         # one burst can have millions of errors: it is no trend, and must hide none
@@ -66,8 +65,18 @@ class Comparison(NamedTuple):
         if self.is_latency:
             requests = "reads" if self.measure == "read-latency" else "writes"
             return f"{requests} take {milliseconds(recent)} (before: {milliseconds(before)})"
+        earlier = f"{before:,.0f}" if before else "none"
         events = count(int(recent), "drop" if self.measure == "drops" else "link error")
-        return f"{events} in {len(self.recent)} days ({int(before) or 'none'} in the {len(self.before)} before)"
+        return f"{events} in {len(self.recent)} days ({earlier} in the {len(self.before)} before)"
+
+
+def _is_slower(before: Sequence[float], recent: Sequence[float]) -> bool:
+    low_before, _, high_before = quantiles(before, n=4)
+    low_recent, _, high_recent = quantiles(recent, n=4)
+    if low_recent < high_before + _SLOWER_MS:
+        return False
+    noise = max(high_before / max(low_before, 0.001), high_recent / low_recent)
+    return low_recent >= high_before * max(_SLOWER_FACTOR, noise)
 
 
 def _has_risen(before: Sequence[float], recent: Sequence[float]) -> bool:
@@ -82,6 +91,7 @@ def compare(measure: Measure, series: Sequence[float | None]) -> Comparison | No
     border = len(series) - recent_days
     before = [value for value in series[:border] if value is not None]
     recent = [value for value in series[border:] if value is not None]
-    if min(len(before), len(recent)) < _FEWEST_DAYS:
+    fewest_before = _FEWEST_DAYS if is_of_port else _FEWEST_FIRST_LUN_DAYS
+    if len(before) < fewest_before or len(recent) < _FEWEST_DAYS:
         return None
     return Comparison(measure, before if is_of_port else before[:_FIRST_LUN_DAYS], recent)
