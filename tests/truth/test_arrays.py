@@ -2,8 +2,10 @@
 
 import asyncio
 
-from tests.truth.admin import FC, rehearse, site
-from tests.truth.storages import san
+import pytest
+
+from tests.truth.admin import FC, ISCSI, rehearse, site
+from tests.truth.storages import SECOND, san
 
 
 async def array_of(admin, lun):
@@ -61,3 +63,41 @@ def test_the_requirement_of_a_vendor_stands_only_under_its_luns():
         assert await titles("other") == []
 
     rehearse(san(FC), work)
+
+
+@pytest.mark.parametrize("transport", [FC, ISCSI], ids=["fc", "iscsi"])
+def test_a_retired_array_is_forgotten_until_it_returns(transport):
+    async def work(admin):
+        async def parts():
+            return str(await admin.reads("impact"))
+
+        async def refusal():
+            name = (await admin.problem("part-down"))["short-id"]
+            return (await admin.types(f"accept {name} --decommission --yes", code=69)).err
+
+        array = await array_of(admin, "other")
+        (port, *_) = (each["id"] for each in (await admin.reads("impact"))["array-ports"] if each["array"] == array)
+        await admin.breaks("array2", wait=12)
+        assert "still has LUNs on pve1 and pve2" in await refusal()
+        await admin.repairs("array2", wait=20)
+        await admin.types(f"storage retire {admin.wwid('other')} --yes")
+        await admin.breaks("array2", wait=12)
+        await admin.breaks("pve2", "agent", wait=20)
+        assert "pve2 may still use a LUN" in await refusal()
+        await admin.repairs("pve2", "agent", wait=10)
+
+        name = (await admin.problem("part-down"))["short-id"]
+        with admin.hurrying():
+            assert (await admin.reads(f"accept {name} --decommission --yes", code=0))["done"]
+        await admin.restarts("pve2")
+        assert await admin.problems("part-down") == []
+        assert array not in await parts()
+        assert port not in await parts()
+
+        await admin.repairs("array2", wait=12)
+        assert port in await parts()
+        await admin.breaks("array2", wait=12)
+        assert (await admin.problem("part-down"))["short-id"] == name
+
+    lasting = site(hosts=2).replace("[[arrays]]", 'defaults = {dev_loss_tmo = "infinity"}\n[[arrays]]')
+    rehearse(lasting + SECOND.format(transport), work)

@@ -204,6 +204,12 @@ class Connections:
         self._made_of = ()
         await self._storage_ports.keep()
 
+    async def forget_ports(self, ports: tuple[str, ...]) -> None:
+        """Stop publishing the target ports of a retired array. Raises SettingsError, CannotTell."""
+        self._storage_ports.retire(ports)
+        self._made_of = ()
+        await self._storage_ports.keep()
+
     def _recall(self, connections: Collection[Pair]) -> frozenset[Pair]:
         """Make the ports of a layout's connections known again. Return the connections with their published names."""
         stored, portals = self._storage_ports, self.portals()
@@ -450,7 +456,8 @@ class Connections:
         last = {} if complete else {wwid: paths for wwid, paths in self._letters.items() if wwid not in letters}
         unread = {pair for paths in last.values() for pair in paths} | for_later_luns
         closed = self._closed(last.values())
-        sessions = self._all_sessions(devices)
+        working = (pair for pair, state in self._states.items() if state == UP)
+        sessions = self._storage_ports.without_retired(self._all_sessions(devices), alive=(*working, *devices))
         found = observation.observe(
             sessions, letters, expected, before, read.idle, unmapped=mapless, unread=unread, closed=closed
         )

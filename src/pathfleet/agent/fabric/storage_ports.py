@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from pathfleet.core.fabric import layouts as _layouts
 from pathfleet.core.fabric.layouts import Layout, layout_of
-from pathfleet.core.fabric.observation import Known, Observation
+from pathfleet.core.fabric.observation import Known, Observation, Session
 from pathfleet.core.report.fabric import GONE, UP, Initiator, Pair, Target, is_iscsi_connection, portal_of
 from pathfleet.system.process.state_file import KeptFile
 
@@ -28,6 +28,7 @@ class _Content(Struct, frozen=True):
     arrivals: dict[str, float] = {}
     decommissioned: tuple[str, ...] = ()
     version: int = 1
+    retired: tuple[tuple[str, ...], ...] = ()
 
 
 class StoragePorts:
@@ -44,6 +45,8 @@ class StoragePorts:
         self.arrivals = stored.arrivals
         #: The iSCSI portals whose loss an administrator has accepted.
         self.decommissioned = stored.decommissioned
+        #: The target ports of each decommissioned array. The kernel can list their sessions until a reboot.
+        self._retired = stored.retired
         self._observed = Observation(Known(), {}, {})
 
     def learn(self, observed: Observation, earlier_luns: Collection[str], now: float) -> None:
@@ -92,13 +95,31 @@ class StoragePorts:
         else:
             of_luns = layout_of(pair for wwid in wwids for pair in known.luns.get(wwid, ()))
             lost = of_luns - self._in_state(UP)
+        self._forget(lost)
+
+    def retire(self, ports: tuple[str, ...]) -> None:
+        """Forget the connections to the target ports of an array."""
+        self._retired = (ports, *self._retired)[:_MOST_DECOMMISSIONED]
+        connections = self._connections() | layout_of(self._observed.states)
+        self._forget(frozenset((near, far) for near, far in connections if far in ports))
+
+    def without_retired(self, sessions: Iterable[Session], *, alive: Iterable[Pair]) -> list[Session]:
+        """Return the sessions except those to retired arrays. An array with a connection that is `alive` is back."""
+        reached = {portal_of(far) for _, far in alive}
+        self._retired = tuple(ports for ports in self._retired if reached.isdisjoint(ports))
+        retired = set[str]().union(*self._retired)
+        return [session for session in sessions if portal_of(session.target.name) not in retired]
+
+    def _forget(self, lost: Layout) -> None:
         portals = sorted(far for near, far in lost if self._is_iscsi(near, far))
         self.decommissioned = tuple(dict.fromkeys((*portals, *self.decommissioned)))[:_MOST_DECOMMISSIONED]
         self._layouts = _layouts.without(self._layouts, lost)
 
     async def keep(self) -> None:
         """Write the file if something changed. Raises SettingsError, CannotTell."""
-        content = _Content(self._layouts, self.initiators, self.targets, self.arrivals, self.decommissioned)
+        content = _Content(
+            self._layouts, self.initiators, self.targets, self.arrivals, self.decommissioned, retired=self._retired
+        )
         await self._file.write(content)
 
     def _is_iscsi(self, initiator: str, portal: str) -> bool:

@@ -429,6 +429,12 @@ class Collector:
         log.info("luns-accepted wwids=%s", ",".join(lun.wwid for lun in accepted))
         return accepted
 
+    async def forget_ports(self, ports: tuple[str, ...]) -> None:
+        """Stop reporting the target ports of a retired array. Raises SettingsError, CannotTell."""
+        if self._connections:
+            await self._connections.forget_ports(ports)
+        log.info("ports-forgotten ports=%s", ",".join(ports))
+
     async def keep(self, snapshot: Snapshot) -> None:
         """Write the current maps and their highest path counts to the state directory. Logs errors."""
         await self._kept("failures", self.failures.keep())

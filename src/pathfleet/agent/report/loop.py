@@ -272,6 +272,11 @@ class Agent:
         self._wake.set()
         return accepted
 
+    async def forget_ports(self, ports: tuple[str, ...]) -> None:
+        """Stop reporting the target ports of a retired array until it returns. Raises SettingsError, CannotTell."""
+        await self._collector.forget_ports(ports)
+        self._wake.set()
+
     def _running(self) -> Snapshot:
         """Return the last snapshot. Raises NotRunning or CannotTell if it has no maps because of multipathd."""
         found = self.snapshot

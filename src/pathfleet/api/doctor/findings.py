@@ -12,7 +12,7 @@ from msgspec.structs import asdict, replace
 
 from pathfleet.api.client.tasks import PEER_SECONDS, Executors
 from pathfleet.api.server.operation import Call, DryRun, operation
-from pathfleet.api.view.expected_luns import accept_on, record
+from pathfleet.api.view.expected_luns import accept_on, forget_on, record
 from pathfleet.api.view.matrix import ready
 from pathfleet.api.view.nodes import forwarded
 from pathfleet.cluster.doctor import diagnosis
@@ -211,7 +211,7 @@ async def accept(call: Call, body: KnownProblem) -> Acceptance:
     async def lower(node: str, wwids: tuple[str, ...]) -> None:
         await record(call, node, await accept_on(call, node, wwids))
 
-    acceptor = Acceptor(call.service.store, look, Executors(call).facts, lower)
+    acceptor = Acceptor(call.service.store, look, Executors(call).facts, lower, partial(forget_on, call))
     if body.undo:
         return await acceptor.withdraw(body.id, call.consent)
     return await acceptor.accept(body.id, body.until, body.reason, body.action or "acknowledge", call.consent)

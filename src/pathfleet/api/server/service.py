@@ -53,6 +53,9 @@ class Expected(Protocol):
     async def accept(self, wwids: Collection[str] | None) -> tuple[ExpectedLun, ...]:
         """Accept the current state of these LUNs, or of all, and return their previous state."""
 
+    async def forget_ports(self, ports: tuple[str, ...]) -> None:
+        """Stop reporting the target ports of a retired array, until it returns."""
+
 
 class Records(Protocol):
     """The recorded changes of the cluster."""

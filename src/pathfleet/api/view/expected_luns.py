@@ -15,23 +15,31 @@ from pathfleet.cluster.config import record as config_record
 from pathfleet.cluster.doctor.accept import cover_following, not_covered
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.doctor.baseline_plan import plan_baseline
+from pathfleet.core.report.fabric import TARGETS
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.volumes import Wwid
 from pathfleet.core.text import typed_names
+from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.words import listed
-from pathfleet.errors import PathfleetError, StoreError
+from pathfleet.errors import BadRequest, PathfleetError, StoreError
 
 log = logging.getLogger(__name__)
 
 #: The node writes to its disk before it responds.
 _DEADLINE_SECONDS: Final = 15.0
 
+_Port = Annotated[str, Meta(max_length=256)]
+
 
 class Accepted(Struct, frozen=True, rename="kebab", forbid_unknown_fields=True):
-    """The LUNs to accept. Null means all LUNs, and also forgets removed ones."""
+    """The LUNs to accept. Null means all LUNs, and also forgets removed ones.
+
+    `ports`: accept no LUN, but stop reporting these target ports of a retired array, until one works or has a disk.
+    """
 
     wwids: Annotated[tuple[Wwid, ...], Meta(min_length=1, max_length=10_000)] | None = None
     dry_run: DryRun = False
+    ports: Annotated[tuple[_Port, ...], Meta(min_length=1, max_length=TARGETS)] | None = None
 
 
 @operation(
@@ -64,6 +72,12 @@ async def accept(call: Call, node: str, body: Accepted) -> tuple[ExpectedLun, ..
 
     That the LUNs then have fewer paths than on other nodes, or a single point of failure, is acknowledged too.
     """
+    if body.ports and body.wwids:
+        raise BadRequest({"ports": "enter either `ports` or `wwids`"})
+    if body.ports:
+        if call.consent.allows(ChangePlan(changes=(f"{node}: forget the target ports {listed(body.ports)}",))):
+            await forget_on(call, node, body.ports)
+        return ()
     chosen = await _expected(call, node)
     if body.wwids:
         wwids = _meant(body.wwids, chosen)
@@ -103,6 +117,16 @@ async def accept_on(call: Call, node: str, wwids: tuple[str, ...] | None) -> tup
     return await forwarded(
         call, node, path, tuple[ExpectedLun, ...], content=content, deadline_seconds=_DEADLINE_SECONDS
     )
+
+
+async def forget_on(call: Call, node: str, ports: tuple[str, ...]) -> None:
+    """Have a node stop reporting the target ports of a retired array. Raises PathfleetError."""
+    if node == call.service.node:
+        await call.service.expected.forget_ports(ports)
+        return
+    path = ("multipath", "expected", "accept")
+    content = msgspec.json.encode({"ports": ports})
+    await forwarded(call, node, path, tuple[ExpectedLun, ...], content=content, deadline_seconds=_DEADLINE_SECONDS)
 
 
 def _meant(texts: tuple[str, ...], luns: Iterable[ExpectedLun]) -> tuple[str, ...]:

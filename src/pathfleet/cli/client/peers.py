@@ -74,6 +74,11 @@ class Peers:
             warn(warning)
         return reply.data
 
+    async def forget_ports(self, node: str, ports: tuple[str, ...]) -> None:
+        """Have a node stop reporting the target ports of a retired array."""
+        content = msgspec.json.encode({"ports": ports})
+        await self._post(node, ("multipath", "expected", "accept"), tuple[ExpectedLun, ...], content, _WAY_SECONDS)
+
     async def effective(self, node: str) -> Effective:
         """Return the effective configuration of a node's multipathd."""
         if node == self._settings.node:

@@ -22,7 +22,7 @@ from pathfleet.store import Store
 @click.command()
 @click.argument("name", metavar="ID")
 @click.option("--acknowledge", is_flag=True, help="Silence the problem, and change no health.")
-@click.option("--decommission", is_flag=True, help="Stop expecting paths or LUNs that are gone for good.")
+@click.option("--decommission", is_flag=True, help="Stop expecting paths, LUNs or an array that are gone for good.")
 @click.option("--reason", help="Why the problem can stay. Others see it with the problem.")
 @click.option(
     "--until", metavar="TIME", help="Acknowledge until the end of the day YYYY-MM-DD, until a time, or for 12h."
@@ -51,9 +51,9 @@ def accept(
     ends or gets worse, it sends no alert and is OK in `status --one-line`. An error needs a date, except for failed
     I/O.
 
-    Decommissioning ends the problem. Paths and LUNs that are gone are no longer expected, which cannot be undone. A
-    flapping component counts as replaced. Unfinished work is given up. The cause of an outage during maintenance
-    counts as gone.
+    Decommissioning ends the problem. Paths and LUNs that are gone are no longer expected, which cannot be undone. An
+    array without LUNs is forgotten. A flapping component counts as replaced. Unfinished work is given up. The cause of
+    an outage during maintenance counts as gone.
 
     The default is to acknowledge. `pathfleet acknowledge` is another name of this command.
 
@@ -72,7 +72,7 @@ def accept(
     lower = partial(peers.accept_luns, warn=render.warn)
 
     async def work(store: Store) -> Acceptance:
-        acceptor = Acceptor(store, lambda: Asker(current).view(store), peers.facts, lower)
+        acceptor = Acceptor(store, lambda: Asker(current).view(store), peers.facts, lower, peers.forget_ports)
         if undo:
             return await acceptor.withdraw(name, consent)
         action: Action = "decommission" if decommission else "acknowledge"

@@ -105,6 +105,7 @@ class Acceptor:
     """Accepts one problem. All methods raise PathfleetError.
 
     `look` returns the current view. `ask` examines a node. `lower` accepts the current paths of LUNs on a node.
+    `forget` has a node stop reporting target ports.
     """
 
     def __init__(
@@ -113,11 +114,13 @@ class Acceptor:
         look: Callable[[], Awaitable[Live]],
         ask: diagnosis.Ask,
         lower: Callable[[str, tuple[str, ...]], Awaitable[object]],
+        forget: Callable[[str, tuple[str, ...]], Awaitable[object]],
     ) -> None:
         self._store = store
         self._look = look
         self._ask = ask
         self._lower = lower
+        self._forget = forget
         self._needs_doctor = False
 
     async def accept(
@@ -172,6 +175,10 @@ class Acceptor:
         elif plan.how == "replaced":
             san, now = (await self._look()).fabric, int(time.time())
             await notes.change(self._store, san, lambda graph: edits.replaced(graph, plan.problem.id, now))
+        elif plan.ports:
+            await self._keep_parts()
+            _, errors = await asked(plan.ports, lambda node: self._forget(node, plan.ports[node]))
+            failed = [f"Not done on {node}: {error}." for node, error in errors.items()]
         else:
             await diagnosis.muted(self._store)  # nothing may change if the mutes cannot be written afterward
             await self._keep_parts()

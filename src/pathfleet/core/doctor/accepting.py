@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from copy import copy
 from typing import Final, Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.doctor import acknowledged_guests
+from pathfleet.core.doctor import acknowledged_guests, retired_arrays
 from pathfleet.core.doctor.diagnosis import acceptance, run, stands_for
 from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule
 from pathfleet.core.doctor.harmed import Victims
@@ -19,6 +19,7 @@ from pathfleet.core.doctor.problems.outputs import Concerned, Problem
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, covered
 from pathfleet.core.fabric.answers import edits
+from pathfleet.core.fabric.model.graph import Part
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix.causes import CauseEntry, LunsByNode, luns_by_node, overlap, without_io
 from pathfleet.core.matrix.column import Column
@@ -51,6 +52,7 @@ class Plan(Struct, frozen=True):
 
     `thinned`: those of them that still have paths. `needs_date`: it mutes an error.
     `can_decommission`: the problem can be decommissioned now, whatever this plan does.
+    `ports`: by node, the target ports of the arrays that it forgets.
     """
 
     problem: Problem
@@ -61,6 +63,7 @@ class Plan(Struct, frozen=True):
     mute: Mute | None = None
     needs_date: bool = False
     can_decommission: bool = False
+    ports: Mapping[str, tuple[str, ...]] = {}
 
     @property
     def change(self) -> ChangePlan:
@@ -72,7 +75,7 @@ class Plan(Struct, frozen=True):
         """Return whether two plans do the same. The steps of a mute also have hints, which a repair changes."""
         if self.how == other.how == "mute":
             return self.mute == other.mute
-        return (self.steps, self.luns, self.mute) == (other.steps, other.luns, other.mute)
+        return (self.steps, self.luns, self.ports) == (other.steps, other.luns, other.ports)
 
 
 class _Refusal(Struct, frozen=True):
@@ -164,11 +167,30 @@ def _decommission(problem: Problem, examined: Examined, san: Fabric) -> Plan | _
         step = f"Mark the component as replaced, so that its {len(cause.losses)} past losses no longer count."
         return Plan(problem, "replaced", (step, _IF_IN_REPAIR), can_decommission=True)
     luns = _gone(problem, cause, examined, san)
+    if not luns and cause and (arrays := retired_arrays.arrays_down(cause, san)):
+        return _forgetting(problem, cause, arrays, examined, san)
     if not luns:
         return _Refusal()
     if obstacle := next(_obstacles(problem, luns, examined, san), None):
         return _Refusal(obstacle)
     return _lowering(problem, luns, examined)
+
+
+def _forgetting(
+    problem: Problem, cause: CauseEntry, arrays: Sequence[Part], examined: Examined, san: Fabric
+) -> Plan | _Refusal:
+    """Return the plan to forget arrays that are down, unless a node may use one of their LUNs."""
+    ports = retired_arrays.ports_by_node(arrays, san)
+    without_luns = dict.fromkeys(ports, frozenset[str]())
+    obstacles = (*retired_arrays.possible_uses(arrays, cause, san), *_obstacles(problem, without_luns, examined, san))
+    if obstacles:
+        return _Refusal(obstacles[0])
+    steps = (
+        *(f"Forget {san.title(array)} with its controllers and ports on {listed(ports, 6)}." for array in arrays),
+        "No node has a LUN of it. The history keeps its incidents.",
+        f"This cannot be undone, but an array that returns is watched again. {_IF_IN_REPAIR}",
+    )
+    return Plan(problem, "baseline", steps, can_decommission=True, ports=ports)
 
 
 def _cause_of(problem: Problem, examined: Examined) -> CauseEntry | None:
