@@ -399,6 +399,10 @@ class Member:
         """Accept the current state of these LUNs, or of all, as expected. Raises PathfleetError."""
         return await self.agent.accept(wwids)
 
+    async def forget_ports(self, ports: tuple[str, ...]) -> None:
+        """Stop reporting the target ports of a retired array, until it returns. Raises PathfleetError."""
+        await self.agent.forget_ports(ports)
+
     def _snapshot(self) -> Snapshot | None:
         return self.agent.snapshot
 

@@ -160,6 +160,9 @@ class Had:
         self.luns = [lun for lun in self.luns if lun not in accepted]
         return accepted
 
+    async def forget_ports(self, ports: tuple[str, ...]) -> None:
+        """Do nothing, because this node has no connections."""
+
 
 def answer(*found: Fields, facts: Facts | None = None) -> Answer:
     """Return the response of a node with these maps."""
