@@ -6,7 +6,6 @@ import asyncio
 import csv
 import io
 import json
-import re
 import time
 from collections.abc import AsyncIterator
 
@@ -182,9 +181,7 @@ async def test_a_filter_or_a_range_does_not_hide_the_failed_io_of_an_incident(tm
         for options in (f"--cause host-port:1 --since @{port}", f"--since @{port} --until @{port + 5}"):
             lines = (await ask(served, "--outages", *options.split())).out.splitlines()
             rows = [line for line in lines if "not recorded for" not in line]  # the agent can start a second later
-            assert re.search(
-                r"; failed I/O on pve3: VM 103 .wiki.; LUNs .*; no path for 540 s on pve3: VM 103", rows[-1]
-            )
+            assert "; failed I/O on pve3: VM 103 (wiki); no path for 540 s on pve3: VM 103" in rows[-1]
 
 
 async def test_a_main_fault_that_began_later_than_its_incident_has_its_own_time(tmp_path):

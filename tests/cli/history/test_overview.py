@@ -55,6 +55,12 @@ async def test_an_old_error_is_listed_and_so_is_an_old_warning_under_a_filter(hi
     assert "An old warning, ongoing" in (await history(faults=(replace(FAULTS[0], severity="error"),)))[0]
 
 
+async def test_each_guest_has_its_own_time(history):
+    faults = fault("array", 2000, 2040, "no-path", ["pve1"]), fault("array", 2100, 2161, "no-path", ["pve1", "pve2"])
+    text = "no path for 61 s to 101 s on pve1 and pve2: VM 101 (web) for 101 s, VM 102 (mail) for 61 s"
+    assert text in " ".join(" ".join(await history("--outages", faults=faults)).split())
+
+
 async def test_the_long_rows_have_tokens_and_each_view_has_who_acknowledged(history):
     assert "added token ci" in "".join(await history("--outages"))
     action = AdminAction(5020, "acknowledged", "port", "ann", "ticket 4711")
