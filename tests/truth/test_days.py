@@ -2,13 +2,18 @@
 
 import asyncio
 import time
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
 
 from pathfleet import member
+from pathfleet.agent.history import day_tables
 from pathfleet.api.history.days import trends
-from pathfleet.core.history.days.rows import DAY_SECONDS, day_of
+from pathfleet.core.history.days.rows import DAY_SECONDS, DayRow, Requests, day_of
+from pathfleet.core.history.days.trends import _of_ports
+from pathfleet.core.history.faults import Wanted
+from tests.cluster.holders import large_cluster
 from tests.lab.demos import furnished
 from tests.lab.site.test_site import visit
 from tests.truth.admin import rehearse, site
@@ -98,3 +103,32 @@ def test_a_demo_has_trends_that_end_at_its_present(services, tmp_path):
         assert any(array.allocated_growth for array in found.arrays)
 
     visit(furnished(tmp_path), tmp_path, steps)
+
+
+def test_each_drop_of_a_flapping_port_counts_once_and_a_switch_counts_for_no_port(services):
+    async def work(admin):
+        await next_morning()
+        await admin.flaps("pve1-hba0")
+        await admin.flaps("pve1-hba0")
+        await admin.breaks("switch-b")
+        await admin.repairs("switch-b")
+        now = int(time.time())
+        faults = await services["pve2"].history.outages(Wanted(0, now))
+        ports = _of_ports([], range(day_of(now), day_of(now) + 1), faults, (), None)
+        assert [(port[:15], measures["drops"]) for port, measures in ports] == [("host-port:pve1/", [6])]
+
+    rehearse(site(hosts=2), work)
+
+
+@pytest.mark.system
+async def test_a_holder_adds_the_share_of_a_node_without_the_view(services, tmp_path, monkeypatch):
+    async with large_cluster(tmp_path, monkeypatch) as cluster:
+        await cluster.pair()
+        day = day_of(time.time()) - 1
+        for node, service in services.items():
+            share = DayRow({node: DAY_SECONDS}, {"a": Requests(1, 2, 3, 4)})
+            await service.history.write(partial(day_tables.put, scope="own", day=day, row=share))
+        rows, silent = await services["real1"].days.days(range(day, day + 1))
+        assert rows[day].requests == {"a": Requests(2, 4, 6, 8)}
+        assert (len(silent), len(rows[day].nodes)) == (31, 33)
+        assert rows[day].recorded == round(2 / 33, 3)
