@@ -34,3 +34,19 @@ class SanReport(Struct, frozen=True, kw_only=True, rename="kebab"):
     warnings: tuple[str, ...]
     redundancy: Redundancy
     open: OpenItems
+
+
+class PageElement(Struct, frozen=True):
+    """An element of HTML or SVG. A string among its `children` is text, and never markup."""
+
+    tag: str
+    attributes: dict[str, str]
+    children: tuple[PageElement | str, ...]
+
+
+class ReportPage(Struct, frozen=True):
+    """A report as an HTML `file`. The web UI may not parse markup, so it gets the `body` and the `style` apart."""
+
+    file: str
+    body: PageElement
+    style: str

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
@@ -14,11 +14,30 @@ class Table(Struct, frozen=True):
     rows: Sequence[Sequence[str]]
 
 
+class Bars(Struct, frozen=True):
+    """A chart with a bar for each day, from zero. None is a day without a figure. `ends` name the first and last."""
+
+    caption: str
+    values: Sequence[float | None]
+    ends: tuple[str, str]
+
+
+class Timeline(Struct, frozen=True):
+    """A chart with a lane of spans for each label. `ends` name the start and the end of its `range`."""
+
+    range: tuple[int, int]
+    lanes: Mapping[str, Sequence[tuple[int, int]]]
+    ends: tuple[str, str]
+
+
+Block = str | Table | Bars | Timeline
+
+
 class Section(Struct, frozen=True):
     """A heading with its paragraphs, tables and charts."""
 
     title: str
-    blocks: Sequence[str | Table]
+    blocks: Sequence[Block]
 
 
 class Outline(Struct, frozen=True):
