@@ -3,10 +3,28 @@
 from __future__ import annotations
 
 import time
-from typing import Annotated, Final
+from collections.abc import Awaitable
+from typing import Annotated, Final, TypeVar
 
 from msgspec import Meta, Struct
+from msgspec.structs import replace
 
+from pathfleet.api.history import days
+from pathfleet.api.history.names import Meant
+from pathfleet.api.history.operations import recording
+from pathfleet.api.incidents.reading import ALL, errors_since, incidents_in
+from pathfleet.api.load.slow_times import slow_times_in
+from pathfleet.api.server.service import Service
+from pathfleet.core.fabric.model.ids import PartId
+from pathfleet.core.fabric.model.parts import KINDS
+from pathfleet.core.history.availability import Selection
+from pathfleet.core.history.components import Component
+from pathfleet.core.history.faults import Wanted
+from pathfleet.core.review.document import PastIncidents, ReportPage
+from pathfleet.core.review.scope import Scope
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import listed
+from pathfleet.errors import NotFound, PathfleetError, StoreError
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.view.matrix import ready
 from pathfleet.cluster.store.tokens import Role
@@ -17,6 +35,7 @@ from pathfleet.core.text import quantities
 from pathfleet.core.wire.wire import Time
 
 _Moment = Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None
+_T = TypeVar("_T")
 _DEFAULT_SECONDS: Final = 30 * 86400
 
 
@@ -33,28 +52,96 @@ class ReportQuery(Struct, frozen=True):
 )
 async def report(call: Call, query: ReportQuery) -> SanReport:
     """Return what `pathfleet report` prints."""
-    live, now = call.service.live, int(time.time())
+    return await _made(call, query)
+
+
+@operation(
+    "GET", "/cluster/multipath/report/page", needs=Role.AUDITOR, summary="The report for the web UI", tag="internal"
+)
+async def report_page(call: Call, query: ReportQuery) -> ReportPage:
+    """Return what `pathfleet report --html` writes."""
+    from pathfleet.core.review.page import page  # noqa: PLC0415 - an idle agent does not need it
+
+    return page(await _made(call, query))
+
+
+async def _made(call: Call, query: ReportQuery) -> SanReport:
+    """Return a report. What cannot be read of the past is left out with its reason. Raises PathfleetError."""
+    service, now = call.service, int(time.time())
+    live = recording(call)
     ready(live)
     since, until = _range(query, now)
+    scope = await _scope(service, query.component) if query.component else Scope()
+    unread: dict[str, str] = {}
+
+    async def read(name: str, reading: Awaitable[_T]) -> _T | None:
+        try:
+            return await reading
+        except PathfleetError as error:
+            unread[name] = str(error)
+            return None
+
+    selection = Selection(since, until, scope.luns, scope.nodes)
+    availability = await read("availability", service.history.availability(selection))
+    past = await read("past", _incidents(service, scope, since, until, now))
+    trends = await read("trends", days.trends(call, since, until, scope.luns, scope.parts))
+    wwids = {wwid for wwid, _ in live.view.known_luns()} if scope.luns is None else scope.luns
+    slow = await read("slow", slow_times_in(service, since, until, wwids.__contains__))
+
     status, san = live.document(), live.fabric
-    parts = san.named(query.component) if query.component else None
-    only = (
-        {other.id for part in parts for other in san.parts.values() if not other.through & ~part.through}
-        if parts
-        else None
-    )
-    windows = None if san.windows_trouble else san.planned.windows
+    running, guests_unknown = scope.guests(live.columns)
+    harmed = availability.guests if availability else ()
+    names = san.names
     return SanReport(
         cluster=status.name,
-        component=san.title(parts[0]) if parts else None,
+        component=scope.title,
         since=since,
         until=until,
         time=now,
-        node=call.service.node,
+        node=service.node,
         warnings=status.warnings,
-        redundancy=redundancy(san, only),
-        open=OpenItems(status.problems, status.advice, status.unexamined, windows),
+        unread=unread,
+        redundancy=redundancy(san, scope.parts),
+        availability=availability,
+        other_guests=tuple(in_order(running.difference(guest.name for guest in harmed))),
+        guests_unknown=guests_unknown,
+        lun_names={lun.name: names.lun(lun.name) for lun in availability.luns} if availability else {},
+        past=past,
+        trends=trends,
+        slow=slow,
+        open=OpenItems(
+            status.problems, status.advice, status.unexamined, None if san.windows_trouble else san.planned.windows
+        ),
     )
+
+
+async def _scope(service: Service, typed: str) -> Scope:
+    """Return the scope of a component that exists, or that the history has. Raises NotFound."""
+    try:
+        meant = await Meant.of(service)
+    except StoreError:  # each section reports that
+        meant = Meant(service.live, ())
+    san = service.live.fabric
+    try:
+        parts = san.named(typed)
+    except NotFound:
+        former = meant.component(typed)
+        if meant.unknown or not former.parts or PartId.parse(former.names[0]).kind not in KINDS:
+            raise
+        return Scope(former.names[0], former, luns=former.luns)
+    if len(parts) > 1:
+        raise NotFound(f"{typed!r} stands for several components; name one of {listed(part.id for part in parts)}")
+    return Scope.of(parts[0], meant.component(parts[0].id), san)
+
+
+async def _incidents(service: Service, scope: Scope, since: int, until: int, now: int) -> PastIncidents:
+    component = scope.component or Component()
+    wanted = Wanted(since, until, limit=ALL, errors_since=errors_since(service.live))
+    wanted = replace(wanted, any_of=component.names, refused_luns=component.luns)
+    found = await service.history.outages(wanted)
+    incidents = await incidents_in(service, found, wanted, now)
+    # their places refer to a list of faults, which a report does not have
+    return PastIncidents(tuple(replace(incident, faults=(), drops=()) for incident in incidents), found.cut)
 
 
 def _range(query: ReportQuery, now: int) -> tuple[int, int]:
@@ -75,4 +162,4 @@ def _moment(given: int | str, now: int, not_before: int = 0) -> int:
     return quantities.past_moment(f"@{text}" if text.isdecimal() else text, now, not_before=not_before)
 
 
-OPERATIONS = (report,)
+OPERATIONS = (report, report_page)

@@ -6,6 +6,10 @@ from msgspec import Struct
 
 from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
+from pathfleet.core.history.availability import Availability
+from pathfleet.core.history.days.document import Trends
+from pathfleet.core.history.incidents.document import Incident
+from pathfleet.core.load.slow_times import SlowTimes
 from pathfleet.core.review.redundancy import Redundancy
 
 
@@ -18,11 +22,21 @@ class OpenItems(Struct, frozen=True):
     windows: tuple[MaintenanceWindow, ...] | None
 
 
+class PastIncidents(Struct, frozen=True):
+    """The incidents that reach into a range, the newest first. `cut`: those that ended by this time are left out."""
+
+    incidents: tuple[Incident, ...]
+    cut: int | None
+
+
 class SanReport(Struct, frozen=True, kw_only=True, rename="kebab"):
     """A report from `since` to `until`, which the `node` made at a `time`. Times are epoch seconds.
 
-    `cluster`: its given name. `component`: the title of the only one that it covers. `redundancy` and `open` are as of
-    its `time`. `warnings`: why it may be out of date or incomplete.
+    `cluster`: its given name. `component`: the title of the only one that it covers, with the LUNs that have a path
+    through it. `redundancy` and `open` are as of its `time`. `warnings`: why it may be out of date or incomplete.
+    `availability`, `past`, `trends` and `slow` are null if they are `unread`, which has the reason for each.
+    `other-guests` run now, and `availability` does not have them. `guests-unknown`: nodes that may run more.
+    `lun-names`: by WWID, the labels of the LUNs in `availability`.
     """
 
     cluster: str | None
@@ -32,7 +46,15 @@ class SanReport(Struct, frozen=True, kw_only=True, rename="kebab"):
     time: int
     node: str
     warnings: tuple[str, ...]
+    unread: dict[str, str]
     redundancy: Redundancy
+    availability: Availability | None
+    other_guests: tuple[str, ...]
+    guests_unknown: tuple[str, ...]
+    lun_names: dict[str, str]
+    past: PastIncidents | None
+    trends: Trends | None
+    slow: SlowTimes | None
     open: OpenItems
 
 

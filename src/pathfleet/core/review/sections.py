@@ -4,31 +4,35 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from datetime import UTC, datetime
 
 from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.review import past_sections as past
 from pathfleet.core.review.document import OpenItems, SanReport
-from pathfleet.core.review.outline import Outline, Section, Table
+from pathfleet.core.review.outline import Block, Outline, Section, Table
 from pathfleet.core.review.redundancy import Redundancy
 from pathfleet.core.text.words import count, listed
 
-_Blocks = Iterator[str | Table]
 
-
-def outline(review: SanReport, most: int) -> Outline:
+def outline(report: SanReport, most: int) -> Outline:
     """Return a report in words and local time. A table has at most this number of rows."""
-    subject = ": ".join(filter(None, (review.cluster or "SAN", review.component)))
+    subject = ": ".join(filter(None, (report.cluster or "SAN", report.component)))
     sections = {
-        "Not redundant now": _redundancy(review.redundancy),
-        "Open now in the cluster": _open(review.open),
+        "Coverage": _coverage(report),
+        "Not redundant now": _redundancy(report.redundancy),
+        "Availability": past.availability(report, most),
+        "Incidents": past.incidents(report),
+        "Getting worse": past.worse(report, most),
+        "Slow times": past.slow_times(report),
+        "Capacity": past.capacity(report),
+        "Open now in the cluster": _open(report.open),
     }
     return Outline(
-        title=f"{subject}, {_moment(review.since)} to {_moment(review.until, ' %Z')}",
+        title=f"{subject}, {past.moment(report.since)} to {past.moment(report.until)}",
         sections=[Section(title, [*_shortened(blocks, most)]) for title, blocks in sections.items()],
     )
 
 
-def _shortened(blocks: _Blocks, most: int) -> _Blocks:
+def _shortened(blocks: Iterator[Block], most: int) -> Iterator[Block]:
     """Yield blocks without empty tables, and with the number of the rows that long ones leave out."""
     for block in blocks:
         if not isinstance(block, Table):
@@ -37,10 +41,16 @@ def _shortened(blocks: _Blocks, most: int) -> _Blocks:
         if block.rows:
             yield Table(block.heads, block.rows[:most])
         if len(block.rows) > most:
-            yield f"and {len(block.rows) - most:,} more; `-o json` has all"
+            yield f"and {len(block.rows) - most:,} more, which the report has in JSON"
 
 
-def _redundancy(redundancy: Redundancy) -> _Blocks:
+def _coverage(report: SanReport) -> Iterator[Block]:
+    yield from past.recorded(report)
+    yield from (f"Warning: {warning}" for warning in report.warnings)
+    yield f"Made on {report.node} at {past.moment(report.time, '%Y-%m-%d %H:%M %Z')}."
+
+
+def _redundancy(redundancy: Redundancy) -> Iterator[Block]:
     needed = []
     doubted = defaultdict[str, list[str]](list)
     for point in redundancy.weak_points:
@@ -66,7 +76,7 @@ def _redundancy(redundancy: Redundancy) -> _Blocks:
         yield f"Cannot tell what {listed(doubt.nodes)} would lose at a reboot: {doubt.reason}."
 
 
-def _open(items: OpenItems) -> _Blocks:
+def _open(items: OpenItems) -> Iterator[Block]:
     windows = "unreadable maintenance windows"
     if items.windows is not None:
         windows = _number(items.windows, "maintenance window")
@@ -93,7 +103,3 @@ def _problem_text(problem: Problem) -> str:
 
 def _number(things: Sequence[object], noun: str) -> str:
     return count(len(things), noun) if things else f"no {noun}"
-
-
-def _moment(seconds: int, zone: str = "") -> str:
-    return datetime.fromtimestamp(seconds, UTC).astimezone().strftime(f"%Y-%m-%d %H:%M{zone}")

@@ -1,0 +1,285 @@
+"""The sections of a report about the past, in words. No figure is rounded to look better."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from datetime import UTC, datetime
+from typing import Final
+
+from pathfleet.core.history.availability import Availability, Uptime
+from pathfleet.core.history.days.document import ArrayCapacity, Trends
+from pathfleet.core.history.incidents.document import Incident, IncidentHarm
+from pathfleet.core.history.spans import Span, length
+from pathfleet.core.load.slow_times import SlowTime
+from pathfleet.core.report.cause_users import name_or_count
+from pathfleet.core.review.document import SanReport
+from pathfleet.core.review.outline import Bars, Block, Table, Timeline
+from pathfleet.core.text.quantities import duration_text, size_text
+from pathfleet.core.text.words import and_more, count, listed
+
+#: A shorter time is given to the second.
+_EXACT_SECONDS: Final = 600
+#: The history is usually written within this time.
+_WRITE_SECONDS: Final = 120
+_DAY_SECONDS: Final = 86400
+#: The word for each severity of an incident, the worst first.
+_KINDS: Final = {"error": "error", None: "unrated", "warning": "warning", "info": "planned"}
+_UPTIME_HEADS: Final = ("No I/O", "Planned", "Failed I/O", "Last path", "Unknown", "Available")
+_MEASURES: Final = {
+    "drops": "drops a day",
+    "link-errors": "link errors a day",
+    "read-latency": "ms for a read",
+    "write-latency": "ms for a write",
+}
+
+
+def moment(seconds: int, form: str = "%Y-%m-%d %H:%M") -> str:
+    """Return a local time."""
+    return datetime.fromtimestamp(seconds, UTC).astimezone().strftime(form)
+
+
+def percent(part: int, whole: int) -> str:
+    """Return a share, rounded down to four decimals."""
+    if not whole:
+        return "unknown"
+    return f"{part * 1_000_000 // whole / 10_000:.4f}".rstrip("0").rstrip(".") + "%"
+
+
+def _time(seconds: int) -> str:
+    return f"{seconds} s" if seconds < _EXACT_SECONDS else duration_text(seconds)
+
+
+def _unread(report: SanReport, name: str) -> str:
+    return f"Cannot tell: {report.unread[name]}"
+
+
+def _is_recorded(report: SanReport) -> bool:
+    return report.availability is not None and report.availability.recorded_seconds > 0
+
+
+def recorded(report: SanReport) -> Iterator[Block]:
+    """Yield how much of the range was recorded."""
+    record = report.availability
+    if record is None:
+        yield _unread(report, "availability")
+        return
+    if not record.recorded_seconds:
+        yield "Nothing was recorded in this range."
+        return
+    share = percent(record.recorded_seconds, record.until - record.since)
+    yield f"Recorded: {_time(record.recorded_seconds)}, which is {share} of the range."
+    if record.unrecorded:
+        longest = sorted(record.unrecorded, key=lambda span: span[0] - span[1])
+        gaps = (f"{_time(end - start)} from {moment(start)}" for start, end in longest)
+        yield f"Not recorded: {listed(gaps)}."
+    if report.until - record.until > _WRITE_SECONDS:
+        yield f"The figures end at {moment(record.until)}, because the history has nothing later."
+
+
+def availability(report: SanReport, most: int) -> Iterator[Block]:
+    """Yield the figures of guests, and of the LUNs that had an outage. A table has at most this number of rows."""
+    record = report.availability
+    if record is None:
+        yield _unread(report, "availability")
+        return
+    if not (record.recorded_seconds or record.guests or record.luns):
+        yield "Cannot tell: nothing was recorded."
+        return
+    named = most // 3
+    rows = _uptime_rows(record.guests, str, named)
+    if report.other_guests:
+        rows.insert(most - 1, _other_guests(report, record))  # the last row that is shown
+    yield Table(("Guest", *_UPTIME_HEADS), rows)
+    if not rows:
+        yield "No guest is known."
+    luns = [lun for lun in record.luns if lun.without_io_seconds]
+    yield Table(("LUN", *_UPTIME_HEADS), _uptime_rows(luns, report.lun_names.__getitem__, named))
+    if not luns:
+        yield "No outage of a LUN was recorded."
+    if rows or luns:
+        yield "Shares are of the recorded time. Planned time without I/O and unknown time are not available."
+    if report.component:
+        yield "This covers the LUNs with a path through the component, whatever caused their outage."
+    if record.incomplete_nodes:
+        yield f"Further guests on {listed(record.incomplete_nodes)} may have had an outage."
+    if report.guests_unknown:
+        yield f"Not all guests on {listed(report.guests_unknown)} are known now."
+
+
+def _uptime_rows(uptimes: Iterable[Uptime], label: Callable[[str], str], named: int) -> list[Sequence[str]]:
+    """Return one row for all that have the same figures."""
+    names_by_figures = defaultdict[tuple[str, ...], list[str]](list)
+    for uptime in uptimes:
+        names_by_figures[_figures(uptime)].append(label(uptime.name))
+    return [(listed(names, named), *figures) for figures, names in names_by_figures.items()]
+
+
+def _figures(uptime: Uptime) -> tuple[str, ...]:
+    def time(seconds: int) -> str:
+        if not seconds:
+            return "0"
+        return f"up to {_time(seconds)}" if uptime.is_upper_bound else _time(seconds)
+
+    return (
+        time(uptime.without_io_seconds - uptime.planned_seconds),
+        time(uptime.planned_seconds),
+        {0: "never", 1: "once"}.get(uptime.failed_io_count, f"{uptime.failed_io_count} times"),
+        time(uptime.last_path_seconds),
+        time(uptime.unknown_seconds),
+        percent(uptime.available_seconds, uptime.counted_seconds),
+    )
+
+
+def _other_guests(report: SanReport, record: Availability) -> Sequence[str]:
+    """Return the row of the guests without harm. Any of them can have run on a node that did not report all."""
+    title = f"{count(len(report.other_guests), 'other' if record.guests else 'guest')} running now"
+    if record.incomplete_nodes or not record.recorded_seconds:
+        return title, "?", "?", "?", "?", "?", "unknown"
+    return title, "0", "0", "never", "0", "0", "100%"
+
+
+def incidents(report: SanReport) -> Iterator[Block]:
+    """Yield the totals, a time line, and the incidents: the worst first, and then the newest."""
+    if report.past is None:
+        yield _unread(report, "past")
+        return
+    order = [*_KINDS]
+    ranked = sorted(report.past.incidents, key=lambda incident: (order.index(incident.severity), not incident.actions))
+    totals = Counter(_KINDS[incident.severity] for incident in ranked)
+    if totals:
+        kinds = (
+            count(number, kind) if kind in ("error", "warning") else f"{number:,} {kind}"
+            for kind, number in totals.items()
+        )
+        yield f"{count(len(ranked), 'incident')}: {', '.join(kinds)}."
+    else:
+        yield "No incident was recorded." if _is_recorded(report) else "Cannot tell: nothing was recorded."
+    if report.past.cut:
+        yield f"Those that ended by {moment(report.past.cut)} are left out; choose a shorter range."
+    yield _timeline(report, ranked)
+    rows = [(moment(one.start), one.short_id, _KINDS[one.severity], _incident_text(one)) for one in ranked]
+    yield Table(("Start", "ID", "Kind", "What"), rows)
+
+
+def _timeline(report: SanReport, ranked: Iterable[Incident]) -> Timeline:
+    lanes = defaultdict[str, list[Span]](list)
+    for incident in ranked:
+        lanes[_KINDS[incident.severity]].append((incident.start, incident.end or report.until))
+    for time in report.slow.times if report.slow else ():
+        lanes["slow"].append((time.start, time.end))
+    if report.availability and report.availability.unrecorded:
+        lanes["not recorded"] += report.availability.unrecorded
+    return Timeline((report.since, report.until), lanes, (moment(report.since), moment(report.until)))
+
+
+def _incident_text(incident: Incident) -> str:
+    extent = "ongoing" if incident.end is None else f"for {_time(incident.end - incident.start)}"
+    notes = [f"{incident.title}, {extent}"]
+    if incident.other_titles:
+        notes.append(f"also {listed(incident.other_titles, 2)}")
+    notes += (_harm_text(harm) for harm in incident.harm if harm.severity == "error")
+    if incident.is_incomplete:
+        notes.append("not all of its impact was recorded")
+    notes += (action.text for action in incident.actions)
+    return "; ".join(notes)
+
+
+def _harm_text(harm: IncidentHarm) -> str:
+    """Return who had a harm. It has no duration, because that differs between guests."""
+    text = f"{harm.text} on {name_or_count(harm.nodes)}" if harm.nodes else harm.text
+    if not harm.guests:
+        return text
+    return f"{text}: {', '.join(harm.guests)}{and_more(harm.guest_count - len(harm.guests))}"
+
+
+def worse(report: SanReport, most: int) -> Iterator[Block]:
+    """Yield the LUNs and ports that became worse, with what admins noted about them, and at most that many charts."""
+    trends = report.trends
+    if trends is None:
+        yield _unread(report, "trends")
+        return
+    notes = defaultdict[str, list[str]](list)
+    for incident in reversed(report.past.incidents) if report.past else ():
+        for action in incident.actions:
+            notes[action.part_id].append(f"{moment(action.time, '%Y-%m-%d')} {action.text}")
+    rows = [(trend.label, "; ".join((trend.text, *notes[trend.id][-1:]))) for trend in trends.worse]
+    yield Table(("LUN or port", "Change"), rows)
+    for trend in trends.worse[:most]:
+        highest = max(filter(None, trend.series), default=0)
+        figure = f"{highest:,.0f}" if highest >= 100 else f"{highest:.3g}"
+        yield _bars(f"{trend.label}: up to {figure} {_MEASURES[trend.measure]}", trend.series, trends)
+    if trends.verdict != "worse":
+        yield "Nothing that was compared." if trends.verdict == "steady" else "Cannot tell."
+    yield f"LUNs and ports compared: {trends.compared:,}. Idle or with too few recorded days: {trends.not_compared:,}."
+    if trends.silent:
+        yield f"Figures of {listed(trends.silent)} may be missing."
+    if trends.simulated:
+        yield "This includes the simulated past of the demo."
+
+
+def _bars(caption: str, series: Sequence[float | None], trends: Trends) -> Bars:
+    last_day = trends.start + (len(series) - 1) * _DAY_SECONDS
+    first, last = (str(datetime.fromtimestamp(day, UTC).date()) for day in (trends.start, last_day))
+    return Bars(caption, series, (first, last))
+
+
+def slow_times(report: SanReport) -> Iterator[Block]:
+    """Yield each LUN that was slow, with the diagnosis of its longest time."""
+    slow = report.slow
+    if slow is None:
+        yield _unread(report, "slow")
+        return
+    times_by_lun = defaultdict[str, list[SlowTime]](list)
+    for time in slow.times:
+        times_by_lun[time.subject].append(time)
+    rows = []
+    for times in sorted(times_by_lun.values(), key=_slow_seconds, reverse=True):
+        longest = max(times, key=lambda time: time.end - time.start)
+        diagnosis = f"{moment(longest.start)}, for {_time(longest.end - longest.start)}: {longest.diagnosis.text}"
+        rows.append((longest.title, f"{len(times):,}", _time(_slow_seconds(times)), diagnosis))
+    yield Table(("LUN", "Times", "In total", "Longest"), rows)
+    if not rows:
+        yield "No slow time was recorded."
+    if slow.cut:
+        yield f"Those that ended by {moment(slow.cut)} are left out."
+    if slow.unrecorded:
+        longest_gap = max(map(length, slow.unrecorded.values()))
+        yield f"Latency was not measured for up to {_time(longest_gap)} on {listed(slow.unrecorded)}."
+
+
+def _slow_seconds(times: Iterable[SlowTime]) -> int:
+    return length((time.start, time.end) for time in times)
+
+
+def capacity(report: SanReport) -> Iterator[Block]:
+    """Yield the size and the allocated space of each array's LUNs, with their growth."""
+    trends = report.trends
+    if trends is None:
+        yield _unread(report, "trends")
+        return
+    if not trends.arrays:
+        yield "No size of a LUN is known for the end of the range."
+        return
+    yield Table(("Array", "LUNs", "Size", "Growth", "Allocated", "Growth"), [*map(_capacity_row, trends.arrays)])
+    yield "Growth is for 30 days. Hosts see neither the free space of an array, nor what thin LUNs take there."
+    for array in trends.arrays:
+        for measure, series in (("size", array.sizes), ("allocated", array.allocations)):
+            if highest := max(filter(None, series), default=0):
+                yield _bars(f"{array.label}, {measure}: up to {size_text(highest)}", series, trends)
+
+
+def _capacity_row(array: ArrayCapacity) -> Sequence[str]:
+    size = "unknown"
+    if array.size is not None:
+        size = f"at least {size_text(array.size)}" if array.unsized else size_text(array.size)
+    allocated = "unknown"
+    if array.allocated is not None:
+        allocated = f"at least {size_text(array.allocated)} of {size_text(array.allocatable)}"
+    return array.label, f"{array.luns:,}", size, _growth(array.size_growth), allocated, _growth(array.allocated_growth)
+
+
+def _growth(size_bytes: int | None) -> str:
+    if not size_bytes:
+        return "unknown" if size_bytes is None else "0"
+    return f"{'+' if size_bytes > 0 else '-'}{size_text(abs(size_bytes))}"

@@ -1,0 +1,45 @@
+"""What a report covers: everything, or a component with its parts and with the LUNs that have a path through it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec import Struct
+
+from pathfleet.core.fabric.model.graph import Part
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.history.components import Component
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.report.cause_users import incomplete
+from pathfleet.core.report.users import GUEST
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.use.reports import active_users
+
+
+class Scope(Struct, frozen=True):
+    """A component with the only WWIDs and nodes that count. None stands for all."""
+
+    title: str | None = None
+    component: Component | None = None
+    luns: frozenset[str] | None = None
+    nodes: frozenset[str] | None = None
+
+    @classmethod
+    def of(cls, part: Part, component: Component, san: Fabric) -> Scope:
+        """Return the scope of a part that exists."""
+        luns = component.luns.union(*san.luns_through(part).values())
+        return cls(san.title(part), component, luns, frozenset([part.node]) if part.node else None)
+
+    @property
+    def parts(self) -> frozenset[str] | None:
+        """The ids of the component and its parts."""
+        return self.component.parts if self.component else None
+
+    def guests(self, columns: Mapping[str, Column]) -> tuple[set[str], tuple[str, ...]]:
+        """Return the names of the guests that run on its LUNs now, and the nodes that may have more."""
+        nodes = {node for node in columns if self.nodes is None or node in self.nodes}
+        reports = active_users(columns[node] for node in nodes)
+        guests = [user for report in reports.values() for user in report.users if user.kind == GUEST]
+        names = {guest.name for guest in guests if self.luns is None or guest.luns & self.luns}
+        unknown = nodes.difference(reports).union(incomplete(nodes, reports))
+        return names, tuple(in_order(unknown))
