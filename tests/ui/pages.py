@@ -21,6 +21,7 @@ PAGES = (
     "problems",
     "settings",
     "history",
+    "report",
     "fabric",
     "configuration",
     "nodes",

@@ -3,17 +3,122 @@
 from __future__ import annotations
 
 import json
+import time
+from collections.abc import AsyncIterator
 
 import pytest
 
+from pathfleet.agent.history import faults, tables
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.review.past_sections import percent
+from pathfleet.errors import StoreError
+from tests.agent import outages
+from tests.agent.outages import DAY
 from tests.api.site import Site, site
 from tests.cli.api import answering
 from tests.cli.commands import Ran, run_beside
 from tests.core.fabric.san import Fault, stored
+from tests.fakes import MemoryStore
 
 
 async def ask(here: Site, *arguments: str) -> Ran:
     return await run_beside("report", *arguments, api_socket=str(here.settings.api_socket_file))
+
+
+MARKUP = "<img src=x onerror=alert(1)>"
+
+
+@pytest.fixture
+async def recorded(tmp_path) -> AsyncIterator[Site]:
+    """A node that has recorded 10 days, in which a guest had no path for 112 s."""
+    now = int(time.time())
+
+    def write(db):
+        start = now - 5 * DAY
+        guests = [(f"VM 104 {MARKUP}", "pve3")]
+        title = f"Switch {MARKUP} is down"
+        outages.record(db, "switch:A/1", title, start, start + 112, harm="no-path", nodes=("pve3",), guests=guests)
+        faults.add(db, [], [(now - 10 * DAY, now)])
+        tables.alive(db, now)
+
+    with outages.opened(tmp_path) as file:
+        file.write(write)
+    async with site(name="pve1", memory=await stored(), directory=tmp_path) as here:
+        yield here
+
+
+def line_with(text: str, words: str) -> str:
+    return " ".join(next(line for line in text.splitlines() if words in line).split())
+
+
+async def test_availability_is_a_share_of_the_recorded_time(recorded: Site) -> None:
+    text = (await ask(recorded, "--since", "21d", "--until", "1d")).out
+    print(text)
+    assert "Not recorded: 11 d 0 h from" in text or "Not recorded: 10 d 23 h from" in text
+    assert line_with(text, "VM 104").endswith("112 s 0 never 0 0 99.9855%")
+    assert "1 incident: 1 error." in text
+
+
+async def test_a_range_before_the_recording_has_no_all_clear(recorded: Site) -> None:
+    ran = await ask(recorded, "--since", "90d", "--until", "60d")
+    assert "Nothing was recorded in this range." in ran.out
+    assert ran.out.count("Cannot tell: nothing was recorded.") == 2
+    assert "%" not in ran.out
+
+
+@pytest.mark.parametrize(("component", "incidents"), [("fabric:A", 1), ("fabric:B", 0)])
+async def test_a_component_has_the_incidents_and_the_redundancy_of_its_parts(recorded, component, incidents) -> None:
+    report = json.loads((await ask(recorded, component, "-o", "json")).out)
+    assert len(report["past"]["incidents"]) == incidents
+    assert ("switch:A/1" in report["redundancy"]["can-fail"]) == bool(incidents)
+
+
+async def test_the_page_keeps_names_as_text_and_replaces_only_an_earlier_page(recorded: Site, tmp_path) -> None:
+    async with recorded.connected(Role.ADMIN) as admin:
+        named = await admin.post("/cluster/multipath/fabric/name", json={"component": "cluster", "name": "</title>&"})
+        assert named.is_success, named.text
+    file = tmp_path / "report.html"
+    await ask(recorded, "--html", str(file), "--until", "60d")
+    await ask(recorded, "--html", str(file))
+    page = file.read_text()
+    assert "VM 104 &lt;img" in page
+    assert "<svg" in page
+    assert ("<img" in page, "<script" in page, "://" in page, page.count("</title>")) == (False, False, False, 1)
+    file.write_text("notes")
+    refused = await ask(recorded, "--html", str(file))
+    assert (refused.code, file.read_text()) == (69, "notes")
+
+
+async def test_an_unreadable_history_leaves_the_present_and_no_all_clear(recorded: Site, monkeypatch) -> None:
+    def fail(*_):
+        raise StoreError("cannot read history.db: disk I/O error")
+
+    monkeypatch.setattr(type(recorded.service.history._file), "read", fail)
+    ran = await ask(recorded, "fabric:A")
+    assert ran.code == 3
+    assert "can fail" in ran.out
+    assert ran.out.count("Cannot tell: cannot read history.db") >= 4
+    assert "was recorded" not in ran.out
+
+
+@pytest.mark.parametrize(
+    ("part", "whole", "text"),
+    [(400 * DAY - 1, 400 * DAY, "99.9999%"), (5, 5, "100%"), (0, 5, "0%"), (0, 0, "unknown")],
+)
+def test_a_share_is_never_rounded_up(part, whole, text) -> None:
+    assert percent(part, whole) == text
+
+
+async def test_a_node_without_a_report_lets_no_shared_component_fail() -> None:
+    memory = await stored()
+    async with MemoryStore("pve9", memory) as store:
+        await store.alive()
+    async with site(name="pve1", memory=memory) as here:
+        report = json.loads((await ask(here, "-o", "json")).out)
+        text = (await ask(here)).out
+    assert [part for part in report["redundancy"]["can-fail"] if not part.startswith(("host-port", "adapter"))] == []
+    assert "Cannot tell for fabric A" in text or "Cannot tell for controller" in text
+    assert "The paths of pve9 are unknown." in text
 
 
 async def test_a_failed_switch_leaves_the_other_fabric_as_the_only_way() -> None:

@@ -8,6 +8,7 @@ import History from "../pages/History.svelte";
 import Luns from "../pages/Luns.svelte";
 import Nodes from "../pages/Nodes.svelte";
 import Problems from "../pages/Problems.svelte";
+import Report from "../pages/Report.svelte";
 import Settings from "../pages/Settings.svelte";
 import Search from "../pages/Search.svelte";
 import Start from "../pages/Start.svelte";
@@ -27,6 +28,7 @@ export const pages: Record<string, Page> = {
   cluster: { title: texts.nav.cluster, component: Cluster, tab: texts.nav.cluster },
   problems: { title: texts.problems.title, component: Problems, under: "cluster" },
   history: { title: texts.history.page, component: History, tab: texts.history.page },
+  report: { title: texts.sanReport.title, component: Report, tab: texts.sanReport.title },
   fabric: { title: texts.nav.fabric, component: Fabric, tab: texts.nav.fabric },
   nodes: { title: texts.nav.nodes, component: Nodes, tab: texts.nav.nodes },
   luns: { title: texts.luns.title, component: Luns, tab: texts.nav.storage },

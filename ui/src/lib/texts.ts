@@ -1305,6 +1305,16 @@ export const texts = {
       verb: "Add",
     },
   },
+  sanReport: {
+    title: "Report",
+    unread: "Cannot make the report",
+    ranges: { "7d": "7 days", "30d": "30 days", "90d": "90 days", "365d": "1 year" },
+    labels: { since: "From", until: "To", component: "Component" },
+    examples: { since: "YYYY-MM-DD or 30d", until: "now", component: "all" },
+    show: "Show report",
+    download: "Download report",
+    print: "Print report",
+  },
   report: {
     title: (result: string) => `SAN audit: ${result}`,
     size: (luns: string, nodes: string) => `${luns} on ${nodes}`,

@@ -92,7 +92,7 @@ async def history(call: Call, query: HistoryQuery) -> History:
     The same change of the same LUNs and nodes is one entry with the number of `times`. Entries of the kind `gap` show
     when nothing was recorded.
     """
-    live, (since, until) = _recording(call), _range(query)
+    live, (since, until) = recording(call), _range(query)
     is_narrow = bool(query.lun or query.node or query.cause)
     meant = await Meant.of(call.service) if is_narrow else Meant(live, ())
     lun = await _lun(call, meant, query)
@@ -142,7 +142,7 @@ def _counted_losses(live: Live, names: Iterable[str], since: int, until: int | N
 )
 async def outages(call: Call, query: OutagesQuery) -> Outages:
     """Return the faults that reach into a range, with windows, reboots, configuration changes and sent alerts."""
-    live, (since, until), now = _recording(call), _range(query), int(time.time())
+    live, (since, until), now = recording(call), _range(query), int(time.time())
     if since > now:
         return Outages(since, until or since, gaps=((since, until or since),))
     until = now if until is None else min(until, now)
@@ -201,7 +201,7 @@ class IncidentsQuery(Struct, frozen=True):
 )
 async def _incidents(call: Call, query: IncidentsQuery) -> Outages:
     """Return the latest incidents with an id, or the one `at` a time. The list is empty if the history has none."""
-    live, now = _recording(call), int(time.time())
+    live, now = recording(call), int(time.time())
     at = None if query.at is None else _moment(query.at, quantities.past_moment)
     found = await by_id(call.service, query.id, at, now)
     return replace(await _with_alerts(call, found, now, only_theirs=True), names=_labels(found, live))
@@ -228,7 +228,7 @@ class LastOutageQuery(Struct, frozen=True):
 )
 async def last_outage(call: Call, query: LastOutageQuery) -> LastOutage | None:
     """Return what `pathfleet status` mentions of the last 24 hours. Null does not prove that there was no outage."""
-    live = _recording(call)
+    live = recording(call)
     since, _ = _range(OutagesQuery())
     wanted = Wanted(since, int(time.time()), guest=query.guest, errors_since=errors_since(live))
     recent = await call.service.history.outages(wanted)
@@ -250,7 +250,7 @@ async def _reboots(call: Call, wanted: Wanted) -> list[Entry]:
     return [entry for entry in changes.entries if entry.tag == REBOOT]
 
 
-def _recording(call: Call) -> Live:
+def recording(call: Call) -> Live:
     """Return the view of this node. Raises Unreachable if it does not record."""
     relay = call.service.relay
     if relay and not relay.holders.on_duty.value:

@@ -14,25 +14,24 @@ from pathfleet.api.history.names import Meant
 from pathfleet.api.history.operations import recording
 from pathfleet.api.incidents.reading import ALL, errors_since, incidents_in
 from pathfleet.api.load.slow_times import slow_times_in
+from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.server.service import Service
+from pathfleet.api.view.matrix import ready
+from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.fabric.model.ids import PartId
 from pathfleet.core.fabric.model.parts import KINDS
 from pathfleet.core.history.availability import Selection
 from pathfleet.core.history.components import Component
 from pathfleet.core.history.faults import Wanted
-from pathfleet.core.review.document import PastIncidents, ReportPage
-from pathfleet.core.review.scope import Scope
-from pathfleet.core.text.typed_names import in_order
-from pathfleet.core.text.words import listed
-from pathfleet.errors import NotFound, PathfleetError, StoreError
-from pathfleet.api.server.operation import Call, operation
-from pathfleet.api.view.matrix import ready
-from pathfleet.cluster.store.tokens import Role
-from pathfleet.core.review.document import OpenItems, SanReport
+from pathfleet.core.review.document import OpenItems, PastIncidents, ReportPage, SanReport
 from pathfleet.core.review.redundancy import redundancy
+from pathfleet.core.review.scope import Scope
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.text import quantities
+from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import listed
 from pathfleet.core.wire.wire import Time
+from pathfleet.errors import NotFound, PathfleetError, StoreError
 
 _Moment = Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None
 _T = TypeVar("_T")

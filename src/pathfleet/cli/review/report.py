@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
 from typing import Final
 
 import click
 
+from pathfleet import saved
 from pathfleet.api.client.client import Client
 from pathfleet.cli.client import this_node
 from pathfleet.cli.fabric.impact import complete_component, component_id
 from pathfleet.cli.history.history import Moment
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
+from pathfleet.core.review import page
 from pathfleet.core.review.document import SanReport
 from pathfleet.core.review.outline import Table
 from pathfleet.core.review.sections import outline
@@ -22,6 +26,7 @@ from pathfleet.errors import NotFound, PathfleetError
 _PATH: Final = ("cluster", "multipath", "report")
 #: The agent may read 13 months, and ask other nodes.
 _DEADLINE_SECONDS: Final = 120.0
+_EXIT_INCOMPLETE: Final = 3
 _ROWS: Final = 10
 _INDENT: Final = ("  ", "")
 
@@ -30,15 +35,21 @@ _INDENT: Final = ("  ", "")
 @click.argument("component", required=False, shell_complete=complete_component)
 @click.option("--since", type=Moment(), is_eager=True, help="Start at a time, or 90d ago. By default, cover 30 days.")
 @click.option("--until", type=Moment(), help="End at a time, or 7d ago.")
+@click.option(
+    "--html", type=click.Path(dir_okay=False, path_type=Path), help="Also write a page with charts that opens offline."
+)
 @render.output_option()
 @click.pass_context
-def report(ctx: click.Context, *, component: str | None, since: int | None, until: int | None, output: str) -> None:
+def report(
+    ctx: click.Context, *, component: str | None, since: int | None, until: int | None, html: Path | None, output: str
+) -> None:
     """Report on redundancy, availability, trends and capacity.
 
     With COMPONENT, such as an array, a fabric or a node, cover only it and what belongs to it. Time that was not
     recorded is stated, and never counts as available. A date means its start.
 
-    Exit code: 0; 69 if the agent does not respond, or if the component is unknown.
+    Exit code: 0; 3 if some of the history cannot be read; 69 if the agent does not respond, the component is
+    unknown, or the file cannot be written.
     """
     if since is not None and since >= min(time.time() if until is None else until, time.time()):
         raise click.UsageError("--since must be in the past, and before --until")
@@ -46,7 +57,22 @@ def report(ctx: click.Context, *, component: str | None, since: int | None, unti
     asked = {"component": component and component_id(current, component), "since": since, "until": until}
     query = {name: value for name, value in asked.items() if value is not None}
     review = _read(Client(current.api_socket_file, deadline_seconds=_DEADLINE_SECONDS), query)
+    if html:
+        _write_page(review, html)
     render.show(review, output, lambda: render.print_lines(lines(review, render.terminal_width())))
+    if review.unread:
+        ctx.exit(_EXIT_INCOMPLETE)
+
+
+def _write_page(review: SanReport, file: Path) -> None:
+    """Write the page of a report. It replaces only an empty file or an earlier page. Raises PathfleetError."""
+    start = page.START.encode()
+    with suppress(OSError):  # the write reports that
+        if file.is_file():
+            with file.open("rb") as stream:
+                if stream.read(len(start)) not in (b"", start):
+                    raise PathfleetError(f"{file} exists already; choose another name, or remove it")
+    saved.write(file, page.page(review).file.encode())
 
 
 def _read(client: Client, query: dict[str, str | int]) -> SanReport:
