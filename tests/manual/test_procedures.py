@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import re
 import shlex
 import subprocess
 import sys
@@ -251,6 +252,22 @@ async def audit(page, lab):
     Path("pathfleet-bundle.gz").unlink()
 
 
+async def past(page, lab):
+    page.real = {"2026-10-01": "90d", "2027-01-01": "now"}
+    await lab.breaks("switch-a", wait=30)
+    await lab.breaks("pve3-hba1", wait=20)
+    await lab.types("lab mend --all")
+    await asyncio.sleep(60)
+    report = (await page.runs("report")).out
+    print(report)
+    assert re.search(r"VM 103 \(wiki\) +\d+ s +0 +never", report)
+    assert re.search(r"flash-01 +12 ", report)
+    assert "VM 103 (wiki)" in Path("q4.html").read_text()
+    Path("/tmp/wt/logs/q4.html").write_text(Path("q4.html").read_text())
+    print((await lab.types("report flash-01")).out)
+    print((await lab.types("report pve2")).out)
+
+
 async def proxmox(page, lab):
     await lab.types("config set no-path-retry=12 --yes")
     await lab.waits_for_rollout()
@@ -283,6 +300,7 @@ WALKS = {
     "docs/lab.md": the_lab,
     "docs/maintenance.md": maintenance,
     "docs/operations.md": operations,
+    "docs/past.md": past,
     "docs/storage.md": storage,
     "docs/timeouts.md": timeouts,
     "docs/troubleshooting.md": troubleshooting,

@@ -53,7 +53,6 @@ def line_with(text: str, words: str) -> str:
 
 async def test_availability_is_a_share_of_the_recorded_time(recorded: Site) -> None:
     text = (await ask(recorded, "--since", "21d", "--until", "1d")).out
-    print(text)
     assert "Not recorded: 11 d 0 h from" in text or "Not recorded: 10 d 23 h from" in text
     assert line_with(text, "VM 104").endswith("112 s 0 never 0 0 99.9855%")
     assert "1 incident: 1 error." in text
@@ -62,7 +61,7 @@ async def test_availability_is_a_share_of_the_recorded_time(recorded: Site) -> N
 async def test_a_range_before_the_recording_has_no_all_clear(recorded: Site) -> None:
     ran = await ask(recorded, "--since", "90d", "--until", "60d")
     assert "Nothing was recorded in this range." in ran.out
-    assert ran.out.count("Cannot tell: nothing was recorded.") == 2
+    assert ran.out.count("Cannot tell: nothing was recorded.") == 3
     assert "%" not in ran.out
 
 

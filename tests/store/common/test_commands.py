@@ -103,7 +103,7 @@ WRITING = (
 #: The commands without a row, by what they need.
 ELSEWHERE = {
     "no store": "maps, inspect, audit, bundle, completion, config properties, demo, lab",
-    "an agent": "agent, top, events, history, accept, alerts list, alerts routes, alerts test, baseline",
+    "an agent": "agent, top, events, history, report, accept, alerts list, alerts routes, alerts test, baseline",
     "an executor": "executor, config apply, config import, config migrate, storage activate, storage add lvm, "
     "storage allocate, storage content, storage deactivate, storage free, storage grow, storage path, storage rescan, "
     "storage resize, storage retire, storage add lun",

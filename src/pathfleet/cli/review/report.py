@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
@@ -92,10 +93,12 @@ def lines(review: SanReport, width: int | None) -> Iterator[Line]:
     for section in worded.sections:
         yield []
         yield [(section.title, "bold")]
-        for block in section.blocks:
+        for before, block in pairwise((None, *section.blocks)):
             if isinstance(block, str):
                 yield from render.paragraph(block, "", width, [_INDENT])
             elif isinstance(block, Table):
+                if isinstance(before, Table):
+                    yield []
                 yield from _table(block, width)
 
 

@@ -25,6 +25,7 @@ _WRITE_SECONDS: Final = 120
 _DAY_SECONDS: Final = 86400
 #: The word for each severity of an incident, the worst first.
 _KINDS: Final = {"error": "error", None: "unrated", "warning": "warning", "info": "planned"}
+_NO_RECORD: Final = "Cannot tell: nothing was recorded."
 _UPTIME_HEADS: Final = ("No I/O", "Planned", "Failed I/O", "Last path", "Unknown", "Available")
 _MEASURES: Final = {
     "drops": "drops a day",
@@ -54,8 +55,10 @@ def _unread(report: SanReport, name: str) -> str:
     return f"Cannot tell: {report.unread[name]}"
 
 
-def _is_recorded(report: SanReport) -> bool:
-    return report.availability is not None and report.availability.recorded_seconds > 0
+def _none_recorded(report: SanReport, noun: str) -> str:
+    if report.availability and not report.availability.recorded_seconds:
+        return _NO_RECORD
+    return f"No {noun} was recorded."
 
 
 def recorded(report: SanReport) -> Iterator[Block]:
@@ -84,7 +87,7 @@ def availability(report: SanReport, most: int) -> Iterator[Block]:
         yield _unread(report, "availability")
         return
     if not (record.recorded_seconds or record.guests or record.luns):
-        yield "Cannot tell: nothing was recorded."
+        yield _NO_RECORD
         return
     named = most // 3
     rows = _uptime_rows(record.guests, str, named)
@@ -154,7 +157,7 @@ def incidents(report: SanReport) -> Iterator[Block]:
         )
         yield f"{count(len(ranked), 'incident')}: {', '.join(kinds)}."
     else:
-        yield "No incident was recorded." if _is_recorded(report) else "Cannot tell: nothing was recorded."
+        yield _none_recorded(report, "incident")
     if report.past.cut:
         yield f"Those that ended by {moment(report.past.cut)} are left out; choose a shorter range."
     yield _timeline(report, ranked)
@@ -174,7 +177,7 @@ def _timeline(report: SanReport, ranked: Iterable[Incident]) -> Timeline:
 
 
 def _incident_text(incident: Incident) -> str:
-    extent = "ongoing" if incident.end is None else f"for {_time(incident.end - incident.start)}"
+    extent = "ongoing" if incident.end is None else f"for {_time(incident.end - incident.start - incident.skipped)}"
     notes = [f"{incident.title}, {extent}"]
     if incident.other_titles:
         notes.append(f"also {listed(incident.other_titles, 2)}")
@@ -240,7 +243,7 @@ def slow_times(report: SanReport) -> Iterator[Block]:
         rows.append((longest.title, f"{len(times):,}", _time(_slow_seconds(times)), diagnosis))
     yield Table(("LUN", "Times", "In total", "Longest"), rows)
     if not rows:
-        yield "No slow time was recorded."
+        yield _none_recorded(report, "slow time")
     if slow.cut:
         yield f"Those that ended by {moment(slow.cut)} are left out."
     if slow.unrecorded:
