@@ -259,13 +259,9 @@ async def past(page, lab):
     await lab.types("lab mend --all")
     await asyncio.sleep(60)
     report = (await page.runs("report")).out
-    print(report)
     assert re.search(r"VM 103 \(wiki\) +\d+ s +0 +never", report)
     assert re.search(r"flash-01 +12 ", report)
     assert "VM 103 (wiki)" in Path("q4.html").read_text()
-    Path("/tmp/wt/logs/q4.html").write_text(Path("q4.html").read_text())
-    print((await lab.types("report flash-01")).out)
-    print((await lab.types("report pve2")).out)
 
 
 async def proxmox(page, lab):

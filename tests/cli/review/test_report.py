@@ -72,6 +72,12 @@ async def test_a_component_has_the_incidents_and_the_redundancy_of_its_parts(rec
     assert ("switch:A/1" in report["redundancy"]["can-fail"]) == bool(incidents)
 
 
+@pytest.mark.parametrize(("node", "incidents"), [("pve3", 1), ("pve2", 0)])
+async def test_a_node_has_the_incidents_that_hit_it(recorded, node, incidents) -> None:
+    report = json.loads((await ask(recorded, node, "-o", "json")).out)
+    assert len(report["past"]["incidents"]) == incidents
+
+
 async def test_the_page_keeps_names_as_text_and_replaces_only_an_earlier_page(recorded: Site, tmp_path) -> None:
     async with recorded.connected(Role.ADMIN) as admin:
         named = await admin.post("/cluster/multipath/fabric/name", json={"component": "cluster", "name": "</title>&"})

@@ -21,7 +21,6 @@ from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.fabric.model.ids import PartId
 from pathfleet.core.fabric.model.parts import KINDS
 from pathfleet.core.history.availability import Selection
-from pathfleet.core.history.components import Component
 from pathfleet.core.history.faults import Wanted
 from pathfleet.core.review.document import OpenItems, PastIncidents, ReportPage, SanReport
 from pathfleet.core.review.redundancy import redundancy
@@ -134,9 +133,9 @@ async def _scope(service: Service, typed: str) -> Scope:
 
 
 async def _incidents(service: Service, scope: Scope, since: int, until: int, now: int) -> PastIncidents:
-    component = scope.component or Component()
-    wanted = Wanted(since, until, limit=ALL, errors_since=errors_since(service.live))
-    wanted = replace(wanted, any_of=component.names, refused_luns=component.luns)
+    wanted = Wanted(since, until, scope.whole_node, limit=ALL, errors_since=errors_since(service.live))
+    if scope.component and not scope.whole_node:
+        wanted = replace(wanted, any_of=scope.component.names, refused_luns=scope.component.luns)
     found = await service.history.outages(wanted)
     incidents = await incidents_in(service, found, wanted, now)
     # their places refer to a list of faults, which a report does not have

@@ -11,7 +11,7 @@ from pathfleet.cli.incidents.rows import timestamp
 from pathfleet.cli.terminal.render import Line
 from pathfleet.core.history.changes import Entry
 from pathfleet.core.history.faults import Outages
-from pathfleet.core.history.incidents.document import Incident
+from pathfleet.core.history.incidents.document import Incident, by_severity
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count, listed
 
@@ -70,21 +70,10 @@ def _totals(incidents: Sequence[Incident], past: Outages) -> str:
     if not incidents:
         totals = [f"no incident was recorded {since}"]
     else:
-        totals = [f"{count(len(incidents), 'incident')} {since}: {_by_severity(incidents)}"]
+        totals = [f"{count(len(incidents), 'incident')} {since}: {by_severity(incidents)}"]
     harms = (harm for incident in incidents if incident.severity == "error" for harm in incident.harm)
     if guests := in_order({guest for harm in harms if harm.severity == "error" for guest in harm.guests}):
         totals.append(f"outages hit {listed(guests)}")
     if past.gaps:
         totals.append(f"{duration(sum(end - start for start, end in past.gaps))} not recorded")
     return "; ".join(totals)
-
-
-def _by_severity(incidents: Sequence[Incident]) -> str:
-    severities = [incident.severity for incident in incidents]
-    words = [count(severities.count(word), word) for word in ("error", "warning") if word in severities]
-    others = {
-        "planned": severities.count("info"),
-        "of unknown impact": severities.count(None),
-        "ongoing": sum(incident.end is None for incident in incidents),
-    }
-    return ", ".join((*words, *(f"{number} {word}" for word, number in others.items() if number)))

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
 from pathfleet.core.history.availability import Availability, Uptime
 from pathfleet.core.history.days.document import ArrayCapacity, Trends
-from pathfleet.core.history.incidents.document import Incident, IncidentHarm
+from pathfleet.core.history.incidents.document import Incident, IncidentHarm, by_severity
 from pathfleet.core.history.spans import Span, length
 from pathfleet.core.load.slow_times import SlowTime
 from pathfleet.core.report.cause_users import name_or_count
@@ -24,7 +24,7 @@ _EXACT_SECONDS: Final = 600
 _WRITE_SECONDS: Final = 120
 _DAY_SECONDS: Final = 86400
 #: The word for each severity of an incident, the worst first.
-_KINDS: Final = {"error": "error", None: "unrated", "warning": "warning", "info": "planned"}
+_KINDS: Final = {"error": "error", None: "unknown", "warning": "warning", "info": "planned"}
 _NO_RECORD: Final = "Cannot tell: nothing was recorded."
 _UPTIME_HEADS: Final = ("No I/O", "Planned", "Failed I/O", "Last path", "Unknown", "Available")
 _MEASURES: Final = {
@@ -101,7 +101,7 @@ def availability(report: SanReport, most: int) -> Iterator[Block]:
     if not luns:
         yield "No outage of a LUN was recorded."
     if rows or luns:
-        yield "Shares are of the recorded time. Planned time without I/O and unknown time are not available."
+        yield "Shares are of the recorded time. Planned time without I/O and unknown time count against them."
     if report.component:
         yield "This covers the LUNs with a path through the component, whatever caused their outage."
     if record.incomplete_nodes:
@@ -149,13 +149,8 @@ def incidents(report: SanReport) -> Iterator[Block]:
         return
     order = [*_KINDS]
     ranked = sorted(report.past.incidents, key=lambda incident: (order.index(incident.severity), not incident.actions))
-    totals = Counter(_KINDS[incident.severity] for incident in ranked)
-    if totals:
-        kinds = (
-            count(number, kind) if kind in ("error", "warning") else f"{number:,} {kind}"
-            for kind, number in totals.items()
-        )
-        yield f"{count(len(ranked), 'incident')}: {', '.join(kinds)}."
+    if ranked:
+        yield f"{count(len(ranked), 'incident')}: {by_severity(ranked)}."
     else:
         yield _none_recorded(report, "incident")
     if report.past.cut:

@@ -17,18 +17,23 @@ from pathfleet.core.use.reports import active_users
 
 
 class Scope(Struct, frozen=True):
-    """A component with the only WWIDs and nodes that count. None stands for all."""
+    """A component with the only WWIDs and nodes that count. None stands for all.
+
+    `whole_node`: the name of the component if it is a node. Its incidents are all that it had, whatever their cause.
+    """
 
     title: str | None = None
     component: Component | None = None
     luns: frozenset[str] | None = None
     nodes: frozenset[str] | None = None
+    whole_node: str | None = None
 
     @classmethod
     def of(cls, part: Part, component: Component, san: Fabric) -> Scope:
         """Return the scope of a part that exists."""
+        nodes = frozenset([part.node]) if part.node else None
         luns = component.luns.union(*san.luns_through(part).values())
-        return cls(san.title(part), component, luns, frozenset([part.node]) if part.node else None)
+        return cls(san.title(part), component, luns, nodes, part.node if part.kind == "node" else None)
 
     @property
     def parts(self) -> frozenset[str] | None:

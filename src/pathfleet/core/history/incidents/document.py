@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Literal
 
 from msgspec import Struct
 
 from pathfleet.core.history.actions import AdminAction
+from pathfleet.core.text.words import count
 
 
 class IncidentHarm(Struct, frozen=True, rename="kebab"):
@@ -63,3 +65,15 @@ class Incident(Struct, frozen=True, rename="kebab"):
     drops: tuple[int, ...] = ()
     actions: tuple[AdminAction, ...] = ()
     skipped: int = 0
+
+
+def by_severity(incidents: Sequence[Incident]) -> str:
+    """Return a text such as `1 error, 2 warnings, 1 ongoing`."""
+    severities = [incident.severity for incident in incidents]
+    words = [count(severities.count(word), word) for word in ("error", "warning") if word in severities]
+    others = {
+        "planned": severities.count("info"),
+        "of unknown impact": severities.count(None),
+        "ongoing": sum(incident.end is None for incident in incidents),
+    }
+    return ", ".join((*words, *(f"{number} {word}" for word, number in others.items() if number)))
