@@ -16,6 +16,7 @@ from pathfleet.api.client.client import DEADLINE_SECONDS, Client, Success
 from pathfleet.cluster.config import drift, progress
 from pathfleet.cluster.storage import lun_list
 from pathfleet.core.config.drift import Effective
+from pathfleet.core.fabric.node_ports import NodePorts
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage import messages
@@ -90,6 +91,10 @@ class Peers:
         if node == self._settings.node:
             return await lun_list.of_this_node(Path(self._settings.sysfs))
         return await self._get(node, ("disks", "luns"), tuple[Disk, ...])
+
+    async def ports(self, node: str) -> NodePorts:
+        """Return the HBA ports and NICs of a node."""
+        return await self._get(node, ("multipath", "ports"), NodePorts, _WAY_SECONDS)
 
     async def facts(self, node: str) -> NodeFacts:
         """Examine a node for the doctor."""

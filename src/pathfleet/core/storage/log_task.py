@@ -1,4 +1,4 @@
-"""The task with which an agent gets the events of its own node's journal. Other nodes cannot send it."""
+"""The tasks that read the journal. Other nodes cannot send `ReadLog`, and `ReadMessages` only for an admin."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from msgspec import Meta, Struct
 
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.storage.tasks import Task
+from pathfleet.core.wire.wire import Time
 
 
 class NewEvents(Struct, frozen=True, rename="kebab"):
@@ -23,3 +24,18 @@ class ReadLog(Task[NewEvents], frozen=True, tag="log"):
 
     deadline_seconds = 60.0
     cursor: Annotated[str, Meta(pattern=r"^[A-Za-z0-9=;:_-]{0,256}$(?!\n)")] = ""
+
+
+class PastMessages(Struct, frozen=True, rename="kebab"):
+    """The `lines` of a range, the oldest first. Those before the time `begins` are gone, or left out if it `is_cut`."""
+
+    lines: tuple[str, ...]
+    begins: Time
+    is_cut: bool = False
+
+
+class ReadMessages(Task[PastMessages], frozen=True, tag="messages"):
+    """Return the storage messages of a range as text, without secrets."""
+
+    since: Time
+    until: Time

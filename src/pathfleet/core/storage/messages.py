@@ -12,7 +12,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from pathfleet import errors
-from pathfleet.core.storage.log_task import ReadLog
+from pathfleet.core.storage.log_task import ReadLog, ReadMessages
 from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask
 from pathfleet.core.storage.store_tasks import AnyStoreTask
 from pathfleet.core.storage.tasks import AnyTask, Task
@@ -46,12 +46,13 @@ class Reply(Struct, frozen=True):
     error: TaskFailure | None = None
 
 
-#: Every task that other nodes can send.
+#: Every task that other nodes can send, except that for the journal.
 Accepted = AnyTask | AnyProxmoxTask
-_Local = Accepted | AnyStoreTask | ReadLog
+_Remote = Accepted | ReadMessages
+Local = _Remote | AnyStoreTask | ReadLog
 
-_tasks = msgspec.json.Decoder(Accepted)
-_local_tasks = msgspec.json.Decoder(_Local)
+_tasks = msgspec.json.Decoder(_Remote)
+_local_tasks = msgspec.json.Decoder(Local)
 
 
 def _bad_request(message: str) -> BadRequest:
@@ -79,15 +80,15 @@ def request(task: Task[Any]) -> bytes:
     return msgspec.json.encode(TaskRequest(msgspec.json.encode(task).decode()))
 
 
-def read(document: bytes) -> Accepted:
+def read(document: bytes) -> _Remote:
     """Return the task in a document from another node. Raises Malformed."""
-    task: Accepted = _read(_tasks, document)
+    task: _Remote = _read(_tasks, document)
     return task
 
 
-def read_local(document: bytes) -> _Local:
+def read_local(document: bytes) -> Local:
     """Return the task in a document from a process of this node. Raises Malformed."""
-    task: _Local = _read(_local_tasks, document)
+    task: Local = _read(_local_tasks, document)
     return task
 
 

@@ -453,6 +453,17 @@ class Discover(Task[Discovered], frozen=True, tag="discover"):
     dry_run: bool = False
 
 
+class Topology(Struct, frozen=True):
+    """The maps as `multipath -ll` prints them, and the release of the `kernel`, which is empty if unknown."""
+
+    text: str
+    kernel: str = ""
+
+
+class ReadTopology(Task[Topology], frozen=True, tag="read-topology"):
+    """Have multipathd list its maps. Unlike `multipath -ll`, that sends nothing to a disk."""
+
+
 class Examine(Task[NodeFacts], frozen=True, tag="examine"):
     """Collect the facts that the doctor needs and only the node can read."""
 
@@ -546,6 +557,7 @@ AnyTask = (
     | ReadLinearTables
     | CountPaths
     | ReadSetup
+    | ReadTopology
     | ReadFiles
     | FindReferences
 )
@@ -566,6 +578,7 @@ READING = (
     ReadLinearTables,
     CountPaths,
     ReadSetup,
+    ReadTopology,
     ReadFiles,
     FindReferences,
 )

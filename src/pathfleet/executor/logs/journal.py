@@ -1,4 +1,4 @@
-"""Follow the journal for the agent, which gets only events.
+"""Follow the journal for the agent, which gets only events, and read its past for a vendor.
 
 The agent keeps the cursor. If it asks with another one than that of the last reply, reading begins again from there.
 So neither a lost reply nor a restart of either service loses a message or counts one twice.
@@ -13,10 +13,11 @@ from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing, suppress
 from typing import Final, Protocol
 
+from pathfleet.core.logs.excerpt import line_of
 from pathfleet.core.logs.journal import entry_of
 from pathfleet.core.logs.tally import Tally
-from pathfleet.core.storage.log_task import NewEvents, ReadLog
-from pathfleet.errors import PathfleetError, Unreachable
+from pathfleet.core.storage.log_task import NewEvents, PastMessages, ReadLog, ReadMessages
+from pathfleet.errors import Busy, CannotTell, PathfleetError, Unreachable
 
 log = logging.getLogger(__name__)
 
@@ -24,6 +25,9 @@ log = logging.getLogger(__name__)
 _SETTLE_SECONDS: Final = 0.3
 _FIRST_RETRY_SECONDS: Final = 1.0
 _LAST_RETRY_SECONDS: Final = 60.0
+#: The limits of one reading of the past.
+_PAST_LINES: Final = 20_000
+_PAST_SECONDS: Final = 30.0
 
 
 class JournalSource(Protocol):
@@ -36,6 +40,9 @@ class JournalSource(Protocol):
         comes an empty batch, and then the new entries. A `__MONOTONIC_TIMESTAMP` is optional, and of this machine.
         """
 
+    def backward(self, since: int, until: int) -> AsyncGenerator[Sequence[bytes], None]:
+        """Yield the oldest entry of any kind, then batches of a range in all boots, the newest entry first."""
+
 
 class Journal:
     """Answers the tasks of one agent. It reads nothing before the first one."""
@@ -45,6 +52,7 @@ class Journal:
         self._reading: _Reading | None = None
         self._restarting = asyncio.Lock()
         self._is_closed = False
+        self._reading_past = asyncio.Lock()
 
     async def do(self, task: ReadLog) -> NewEvents:
         """Return new events as soon as there are any, and none at the deadline. Raises Unreachable."""
@@ -64,11 +72,44 @@ class Journal:
             return NewEvents(task.cursor)
         return reading.take()
 
+    async def past(self, task: ReadMessages) -> PastMessages:
+        """Return the messages of a range, or its last ones at a limit. Raises PathfleetError."""
+        if self._reading_past.locked():
+            raise Busy("the executor is reading its journal for another case; try again")
+        lines: list[str] = []
+        begins = None
+        reached = task.until
+        async with self._reading_past, aclosing(self._source.backward(task.since, task.until)) as batches:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_PAST_SECONDS):
+                    begins = _first_time(await anext(batches, ()))
+                    async for batch in batches:
+                        for entry in filter(None, map(entry_of, batch)):
+                            reached = entry.message.time or reached
+                            if line := line_of(entry):
+                                lines.append(line)
+                        if len(lines) >= _PAST_LINES:
+                            break
+                        await asyncio.sleep(0)
+                    else:
+                        return PastMessages(tuple(reversed(lines)), begins)
+        if begins is None:
+            raise CannotTell("journalctl hangs; check the disk of /var/log/journal")
+        return PastMessages(tuple(reversed(lines)), reached + 1, is_cut=True)
+
     async def close(self) -> None:
         """Stop reading, and let the waiting tasks return."""
         self._is_closed = True
         if self._reading:
             await self._reading.stop()
+
+
+def _first_time(lines: Sequence[bytes]) -> int:
+    """Return the time of the first entry. Raises CannotTell."""
+    entry = entry_of(lines[0]) if lines else None
+    if entry is None:
+        raise CannotTell("the journal is empty; see `systemctl status systemd-journald`")
+    return entry.message.time or 0
 
 
 class _Reading:

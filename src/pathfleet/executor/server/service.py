@@ -24,10 +24,10 @@ from pathfleet.core.config.effects import Setup
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.storage import messages, tasks, volumes
 from pathfleet.core.storage.identity import strays
-from pathfleet.core.storage.log_task import NewEvents, ReadLog
+from pathfleet.core.storage.log_task import NewEvents, ReadLog, ReadMessages
 from pathfleet.core.storage.messages import Reply
 from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask, ChangeProxmox, EndTrial, Notify, TrySettings
-from pathfleet.core.storage.store_tasks import AnyStoreTask, StoreTask
+from pathfleet.core.storage.store_tasks import StoreTask
 from pathfleet.core.storage.tasks import Done, VolumeList, Zeroed
 from pathfleet.errors import Busy, CannotTell, Malformed, PathfleetError, Refused
 from pathfleet.executor.logs.journal import Journal, JournalSource
@@ -39,6 +39,7 @@ from pathfleet.executor.storage.map_tasks import MapWork
 from pathfleet.executor.storage.retired import Retirements
 from pathfleet.executor.use.open_devices import OpenDevicesWork
 from pathfleet.system.facts.node_files import files_to_send
+from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.process import deadlines, unix_socket
 from pathfleet.system.process.deadlines import deadline
 from pathfleet.system.process.servers import stop_listening
@@ -61,6 +62,7 @@ _WITHOUT_STORAGE: Final = (
     tasks.ExamineWithoutLvm,
     tasks.CheckIdentities,
     tasks.ReadSetup,
+    tasks.ReadTopology,
     tasks.ReadFiles,
     ChangeProxmox,
     TrySettings,
@@ -74,6 +76,7 @@ _KernelTask = (
     | tasks.CountPaths
     | tasks.FindOpenDevices
     | tasks.ReadLinearTables
+    | tasks.ReadTopology
 )
 #: The tasks that write to the LUNs of a volume group.
 _WRITING: Final = (tasks.CreateVolume, tasks.ResizeVolume, tasks.TemporaryTask, *tasks.DESTROYING)
@@ -169,6 +172,9 @@ class Executor:
                 return await self._check_identities(task) if self._check_identities else tasks.Identities()
             case tasks.ReadLinearTables():
                 return tasks.LinearTables(await self._maps.linear_tables())
+            case tasks.ReadTopology():
+                kernel = await asyncio.to_thread(Sysfs(self._root / "proc").text, "sys/kernel/osrelease")
+                return tasks.Topology(await self._maps.topology(), kernel or "")
             case tasks.FindOpenDevices():
                 return await self._open_devices.do(task)
 
@@ -380,7 +386,7 @@ class TaskSocket:
         except PathfleetError as error:
             return messages.failed(error)
 
-    def _check(self, task: messages.Accepted | AnyStoreTask | ReadLog, user: int) -> None:
+    def _check(self, task: messages.Local, user: int) -> None:
         """Raise Refused for a task that the user may not run, CannotTell for too many tasks."""
         if user not in self._root | self._users:
             raise Refused(f"user {user} cannot use the executor; only root and the agent's user can")
@@ -392,7 +398,7 @@ class TaskSocket:
         if self._open[user] > _TASKS:
             raise CannotTell(f"the executor runs {_TASKS} tasks of user {user}; try again later")
 
-    async def _done(self, task: messages.Accepted | AnyStoreTask | ReadLog, user: int) -> object:
+    async def _done(self, task: messages.Local, user: int) -> object:
         began, name = time.monotonic(), type(task).__name__
         try:
             answer = await self._run(task, is_root=user in self._root)
@@ -402,16 +408,20 @@ class TaskSocket:
         except Exception as error:
             self._log.line(user, logging.ERROR, "defect task=%s user=%d", name, user, error=error)
             raise PathfleetError("this is a defect in pathfleet; see the executor's log on this node") from error
-        level = logging.DEBUG if isinstance(task, (*tasks.READING, StoreTask, ReadLog)) else logging.INFO
+        level = logging.DEBUG if isinstance(task, (*tasks.READING, StoreTask, ReadLog, ReadMessages)) else logging.INFO
         seconds = time.monotonic() - began
         self._log.line(user, level, "task-done task=%s user=%d seconds=%.1f what=%s", name, user, seconds, task)
         return answer
 
-    async def _run(self, task: messages.Accepted | AnyStoreTask | ReadLog, *, is_root: bool) -> object:
+    async def _run(self, task: messages.Local, *, is_root: bool) -> object:
         if isinstance(task, ReadLog):
             if self._journal is None:
                 return NewEvents(task.cursor, unread="the executor has no journal")
             return await self._journal.do(task)
+        if isinstance(task, ReadMessages):
+            if self._journal is None:
+                raise CannotTell("the executor has no journal")
+            return await self._journal.past(task)
         if not isinstance(task, StoreTask):
             answer = await self._executor.do(task, is_root=is_root)
             if isinstance(task, tasks.Discover) and not task.dry_run:
@@ -422,7 +432,7 @@ class TaskSocket:
         return await self._store.do(task)
 
 
-async def _read(reader: StreamReader) -> messages.Accepted | AnyStoreTask | ReadLog:
+async def _read(reader: StreamReader) -> messages.Local:
     limit, document = messages.LOCAL_TASK_LIMIT, b""
     try:
         async with asyncio.timeout(_READ_SECONDS):

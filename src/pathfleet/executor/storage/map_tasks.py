@@ -261,6 +261,10 @@ class MapWork:
                 users_by_lun[wwid] = users
         return UsersByLun(users_by_lun)
 
+    async def topology(self) -> str:
+        """Return the maps as `multipath -ll` prints them. Raises NotRunning, CannotTell."""
+        return await self._multipathd.topology()
+
     async def count_paths(self) -> PathCounts:
         """Return the valid paths of the maps whose status is readable. Raises CannotTell.
 

@@ -10,6 +10,7 @@ from typing import Final
 
 import msgspec
 
+from pathfleet.core.logs.journal import entry_of
 from pathfleet.lab.host.kernel import Kernel
 
 _ENTRIES_KEPT: Final = 2000
@@ -24,6 +25,7 @@ class Journal:
         self._kernel = kernel
         self._entries = deque[tuple[int, bytes]](maxlen=_ENTRIES_KEPT)
         self._last_number = 0
+        self._began = int(time.time())
         self._grown = asyncio.Event()
 
     def of_kernel(self, *texts: str) -> None:
@@ -37,6 +39,7 @@ class Journal:
     def clear(self) -> None:
         """Drop all entries, because the host boots."""
         self._entries.clear()
+        self._began = int(time.time())
 
     def lines(self, after: int = 0) -> list[bytes]:
         """Return the entries after the one with this number."""
@@ -51,6 +54,14 @@ class Journal:
             yield lines
             if not lines:
                 await grown.wait()
+
+    async def backward(self, since: int, until: int) -> AsyncGenerator[Sequence[bytes], None]:
+        """Yield the oldest entry, then those of a range, the newest first."""
+        lines = self.lines()
+        is_full = len(lines) == _ENTRIES_KEPT
+        yield lines[:1] if is_full else [msgspec.json.encode({"__REALTIME_TIMESTAMP": str(self._began * 10**6)})]
+        entries = zip(lines, map(entry_of, lines), strict=True)
+        yield [line for line, entry in entries if entry and since <= entry.microseconds // 10**6 <= until][::-1]
 
     def _add(self, texts: Iterable[str], source: Mapping[str, str]) -> None:
         for text in texts:

@@ -27,6 +27,7 @@ class Commands:
         self._general: Mapping[str, Callable[[], list[bytes]]] = {
             "list daemon": self._show_daemon,
             "list maps json": self._replies.maps_json,
+            "list topology": lambda: ["".join(self._replies.topology()).encode(errors="surrogateescape") or _OK],
             "list config": lambda: [config_text(daemon, local=False)],
             "list config local": lambda: [config_text(daemon, local=True)],
             "reconfigure": lambda: _done(daemon.reconfigure),

@@ -5,6 +5,7 @@ Three blanks indent each level, and strings are never escaped.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 
 from pathfleet.lab.host.connections import initiator_name
@@ -38,6 +39,21 @@ class Replies:
         """Return the reply to `show map X json`."""
         self._follow_connections()
         return [_HEAD, b'"map": {\n', self._json(map_), b"\n   }\n}\n"]
+
+    def topology(self) -> Iterator[str]:
+        """Yield the lines of the reply to `show topology`. Its columns are not aligned."""
+        for map_ in self._daemon.maps:
+            fields = json.loads(f"{{{self._map_text(map_)}}}", strict=False)
+            name = map_.name if map_.name == map_.wwid else f"{map_.name} ({map_.wwid})"
+            yield f"{name} dm-{map_.minor} {fields['vend']},{fields['prod']}\n"
+            size = f"{map_.size / 2**30:.1f}G"
+            yield f"size={size} features='{fields['features']}' hwhandler='{fields['hwhandler']}' wp=rw\n"
+            for paths, group in zip(map_.groups, fields["path_groups"], strict=False):
+                branch, stem = ("`", " ") if paths is map_.groups[-1] else ("|", "|")
+                yield f"{branch}-+- policy='{group['selector']}' prio={group['pri']} status={group['dm_st']}\n"
+                for path, row in zip(paths, group["paths"], strict=True):
+                    states = f"{row['dm_st']} {row['chk_st']} {row['dev_st']}"
+                    yield f"{stem} {'`' if path is paths[-1] else '|'}- {path.hctl} {path.name} {path.dev_t} {states}\n"
 
     def _follow_connections(self) -> None:
         """Discard the texts of maps with failed paths, whose device states change with their connections."""

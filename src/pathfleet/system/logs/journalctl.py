@@ -22,7 +22,7 @@ from pathfleet.core.logs.kinds import KINDS
 from pathfleet.errors import CannotTell
 from pathfleet.system.process import deadlines, program
 
-_OPTIONS: Final = "--system", "--boot", "--quiet", "--output=json", "--output-fields=MESSAGE,_TRANSPORT,_SYSTEMD_UNIT"
+_OPTIONS: Final = "--system", "--quiet", "--output=json", "--output-fields=MESSAGE,_TRANSPORT,_SYSTEMD_UNIT"
 _KERNEL: Final = "_TRANSPORT=kernel"
 _MATCHES: Final = _KERNEL, "+", *(f"_SYSTEMD_UNIT={unit}" for unit in UNITS)
 _PAST_LINES: Final = 50_000
@@ -52,7 +52,8 @@ class Journalctl:
     """The journal of this host. Of a long boot, only the last `past_lines` are read in full."""
 
     def __init__(self, command: Sequence[str] = ("journalctl",), *, past_lines: int = _PAST_LINES) -> None:
-        self._command = *command, *_OPTIONS
+        self._program = command
+        self._command: Sequence[str] = *command, *_OPTIONS, "--boot"
         self._past_lines = past_lines
         self._process: Process | None = None
         self._watch = JournaldWatch(Path("/"))
@@ -74,6 +75,18 @@ class Journalctl:
                 yield lines
         raise CannotTell("journalctl has stopped following the journal")
 
+    async def backward(self, since: int, until: int) -> AsyncGenerator[Sequence[bytes], None]:
+        """Yield the oldest entry, then the lines of a range in all boots, the newest first. Raises PathfleetError."""
+        reader = Journalctl(self._program)  # this one's process goes on following
+        reader._command = *self._program, *_OPTIONS
+        await reader._check()
+        async with aclosing(reader._after("", matches=())) as everything:
+            oldest = await anext(everything, [])
+        yield oldest[:1]
+        async with aclosing(reader._after("", "--reverse", f"--since=@{since}", f"--until=@{until + 1}")) as past:
+            async for lines in past:
+                yield lines
+
     async def _of_file_systems(self, *, before: str) -> list[bytes]:
         """Return the earlier lines about stopped and mounted file systems, unless the search takes too long."""
         kinds = [kind for kind in KINDS if "filesystem-stopped" in (kind.name, *kind.ends)]
@@ -90,11 +103,13 @@ class Journalctl:
         )
         return ended.out.encode().splitlines()
 
-    async def _after(self, cursor: str, *options: str) -> AsyncGenerator[list[bytes], None]:
+    async def _after(
+        self, cursor: str, *options: str, matches: Sequence[str] = _MATCHES
+    ) -> AsyncGenerator[list[bytes], None]:
         """Run journalctl, and yield its lines in batches that are not empty."""
         # in older releases, --after-cursor skips another entry if that of the cursor has been deleted
         start = [f"--cursor={cursor}"] if cursor else []
-        process = await self._start(*start, *options, *_MATCHES)
+        process = await self._start(*start, *options, *matches)
         assert process.stdout is not None  # noqa: S101 - it is a pipe
         try:
             rest = b""

@@ -209,6 +209,15 @@ class Multipathd:
             raise CannotTell(f"multipathd did not report its configuration, it replied {reply[:80]!r}")
         return reply
 
+    async def topology(self) -> str:
+        """Return the maps as `multipath -ll` prints them."""
+        reply = (await self.ask("show topology")).decode(errors="replace")
+        if reply.strip() in ("", "ok"):  # it has no maps
+            return ""
+        if "size=" not in reply:
+            raise CannotTell(f"multipathd did not list its maps, it replied {reply[:80]!r}")
+        return reply
+
     async def ask(self, command: str, *, deadline_seconds: float | None = None) -> bytes:
         """Return the reply to a command, without its NUL."""
         async with self._request(command, self._seconds(deadline_seconds)) as (connection, reached):

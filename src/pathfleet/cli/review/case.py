@@ -1,0 +1,107 @@
+"""`pathfleet report --save`: collect a case for the vendor of an array from all nodes, and pack it."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import tarfile
+import time
+from collections import defaultdict
+from collections.abc import Awaitable, Mapping
+from pathlib import Path
+from typing import Final, TypeVar
+
+from pathfleet import saved
+from pathfleet.api.client.ask import Asker
+from pathfleet.api.client.client import Client
+from pathfleet.cli.audit.bundle import refuse_unwritable
+from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.terminal import render
+from pathfleet.cluster.client.node_tasks import asked
+from pathfleet.core.history.faults import Outages
+from pathfleet.core.review.case import Case, NodeEvidence, files, gaps, nodes_of
+from pathfleet.core.storage import tasks
+from pathfleet.core.storage.log_task import ReadMessages
+from pathfleet.core.text.words import count
+from pathfleet.core.view.view import View
+from pathfleet.errors import Malformed, PathfleetError
+from pathfleet.settings import Settings
+from pathfleet.store import Store
+
+R = TypeVar("R")
+
+_DIRECTORY: Final = "pathfleet-case"
+_HISTORY_SECONDS: Final = 60.0
+
+
+def save(current: Settings, component: str, since: int, until: int, file: Path) -> None:
+    """Write a new file that only its owner can read, and print what it lacks. Raises PathfleetError."""
+    refuse_unwritable(file)
+    asker = Asker(current)
+
+    async def read_view(store: Store) -> View:
+        return (await asker.view(store)).view
+
+    view = asker.of_store(read_view)
+    parts = view.fabric.named(component)
+    past = _past(current, component, since, until)
+    peers = Peers(current)
+    nodes = nodes_of(parts, view.fabric)
+    evidence, _ = asyncio.run(asked(nodes, lambda node: _evidence(peers, node, since, until)))
+    case = Case(parts, since, until, past, evidence)
+    now = int(time.time())
+    saved.write(file, _packed(files(case, view, now), now), new=True)
+    render.warn(*gaps(case))
+    maps = count(sum(node.topology is not None for node in evidence.values()), "node")
+    logs = count(sum(node.messages is not None for node in evidence.values()), "node")
+    render.say(f"saved {file}: summary.txt, the maps of {maps}, and the storage messages of {logs}")
+
+
+def _past(current: Settings, component: str, since: int, until: int) -> Outages:
+    """Return the faults of a component and its parts, or why they are unknown."""
+    client = Client(current.api_socket_file, deadline_seconds=_HISTORY_SECONDS)
+    query = {"cause": component, "since": str(since), "until": str(until)}
+    try:
+        past = client.get(("cluster", "multipath", "history", "outages"), Outages, query)
+    except PathfleetError as error:
+        return Outages(since, until, gaps=((since, until),), trouble=str(error))
+    if past.unknown:
+        return Outages(since, until, gaps=((since, until),), trouble="; ".join(past.unknown.values()))
+    return past
+
+
+async def _evidence(peers: Peers, node: str, since: int, until: int) -> NodeEvidence:
+    """Return all that a node sends. No task opens a map, so a failed LUN delays none."""
+    failures = defaultdict[str, list[str]](list)
+
+    async def reply(subject: str, request: Awaitable[R]) -> R | None:
+        try:
+            return await request
+        except PathfleetError as error:
+            is_unknown_task = isinstance(error, Malformed) and "invalid task" in str(error)
+            failures["its release of pathfleet is too old" if is_unknown_task else str(error)].append(subject)
+            return None
+
+    topology, messages, setup, ports = await asyncio.gather(
+        reply("its maps", peers.do(node, tasks.ReadTopology())),
+        reply("its log", peers.do(node, ReadMessages(since, until))),
+        reply("its settings", peers.do(node, tasks.ReadSetup())),
+        reply("its ports", peers.ports(node)),
+    )
+    facts = None
+    if setup and ports and any(port.transport == "iscsi" for port in ports.ports):
+        facts = await reply("its IQN", peers.do(node, tasks.ExamineWithoutLvm()))
+    return NodeEvidence(topology, messages, setup, ports, facts.initiator_names if facts else (), failures)
+
+
+def _packed(texts: Mapping[str, str], now: int) -> bytes:
+    """Return a tar.gz. Its texts come from nodes and arrays, so they lose their control characters."""
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w:gz", compresslevel=6) as archive:
+        for name, text in texts.items():
+            content = "\n".join(map(render.clean, text.split("\n"))).encode(errors="replace")
+            member = tarfile.TarInfo(f"{_DIRECTORY}/{name}")
+            member.size = len(content)
+            member.mtime = now
+            archive.addfile(member, io.BytesIO(content))
+    return packed.getvalue()

@@ -1,0 +1,35 @@
+"""The messages whose text may leave a node, for the vendor of an array. All others can have secrets."""
+
+from __future__ import annotations
+
+import re
+from datetime import UTC, datetime
+from typing import Final
+
+from pathfleet.core.config.reservations import HIDDEN
+from pathfleet.core.logs.journal import Entry
+from pathfleet.core.logs.kinds import SCSI
+from pathfleet.core.logs.reader import MESSAGE_LIMIT, event_of
+
+#: Vendors also need the lines that explain nothing to a rule, such as the CDB and the sense key.
+_OF_SCSI_DEVICE: Final = re.compile(SCSI)
+#: A known message can end with any text. It is cut where a secret or a URL may begin.
+_SECRET: Final = re.compile(
+    r"(?:DHHC-\d|NVMeTLSkey|secret|passw|username|token|\b[a-z][a-z0-9+.-]*://"
+    r"|(?<!sense )(?<![a-z])(?:pr|sa|r)?keys?\b).*",
+    re.IGNORECASE,
+)
+_UNPRINTABLE: Final = re.compile(r"[^ -~]")
+
+
+def line_of(entry: Entry) -> str | None:
+    """Return an entry with its time in UTC, None unless it is a known message about storage."""
+    message = entry.message
+    is_of_scsi_device = message.source == "kernel" and _OF_SCSI_DEVICE.match(message.text)
+    if not is_of_scsi_device and event_of(message) is None:
+        return None
+    first_line = message.text.partition("\n")[0][:MESSAGE_LIMIT]
+    text = _SECRET.sub(HIDDEN, _UNPRINTABLE.sub("?", first_line))
+    moment = datetime.fromtimestamp(message.time or 0, UTC).replace(microsecond=entry.microseconds % 1_000_000)
+    writer = "kernel" if message.source == "kernel" else entry.unit.removesuffix(".service")
+    return f"{moment.isoformat(timespec='microseconds')} {entry.host or '-'} {writer}: {text}"
