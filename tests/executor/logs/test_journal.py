@@ -4,6 +4,7 @@ import asyncio
 import os
 import signal
 import sys
+import time
 from collections import Counter
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -11,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from pathfleet.core.storage import messages
-from pathfleet.core.storage.log_task import ReadLog
+from pathfleet.core.storage.log_task import ReadLog, ReadMessages
 from pathfleet.errors import Malformed, Unreachable
 from pathfleet.executor.logs import journal as _journal
 from pathfleet.executor.server.service import TaskSocket
@@ -194,3 +195,19 @@ def test_only_this_node_can_ask_and_only_with_a_cursor():
         messages.read(b'{"task":"log"}')
     with pytest.raises(Malformed):
         messages.read_local(b'{"task":"log","cursor":"s=1 /"}')
+
+
+async def test_the_past_has_the_storage_messages_of_a_range(journald, open_place, monkeypatch):
+    sense = "sd 1:0:0:3: [sdc] tag#1 Sense Key : Not Ready [current]"
+    async with journald.running(), executor(open_place, journald.journalctl) as client:
+        journald.kernel_says(failed("sdb"), "usb 1-1: new device", sense, failed("sdc"))
+        await until(client, "sdc")
+        now = int(time.time())
+        past = await client.do(ReadMessages(now - 3600, now + 5))
+        assert [line.partition(" kernel: ")[2] for line in past.lines] == [failed("sdb"), sense, failed("sdc")]
+        assert (now - 300 < past.begins <= now + 1, past.is_cut) == (True, False)
+        assert (await client.do(ReadMessages(now - 3600, now - 300))).lines == ()
+        assert (await client.do(ReadMessages(now + 300, now + 3600))).lines == ()
+        monkeypatch.setattr(_journal, "_PAST_LINES", 1)
+        assert (await client.do(ReadMessages(now - 3600, now + 5))).is_cut
+        assert len(followers(journald)) == 1

@@ -27,7 +27,7 @@ class ReadLog(Task[NewEvents], frozen=True, tag="log"):
 
 
 class PastMessages(Struct, frozen=True, rename="kebab"):
-    """The `lines` of a range, the oldest first. Those before the time `begins` are gone, or left out if it `is_cut`."""
+    """The `lines` of a range, the oldest first. Those before it `begins` are gone, or left out if it `is_cut`."""
 
     lines: tuple[str, ...]
     begins: Time

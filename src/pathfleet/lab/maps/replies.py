@@ -53,7 +53,8 @@ class Replies:
                 yield f"{branch}-+- policy='{group['selector']}' prio={group['pri']} status={group['dm_st']}\n"
                 for path, row in zip(paths, group["paths"], strict=True):
                     states = f"{row['dm_st']} {row['chk_st']} {row['dev_st']}"
-                    yield f"{stem} {'`' if path is paths[-1] else '|'}- {path.hctl} {path.name} {path.dev_t} {states}\n"
+                    twig = "`" if path is paths[-1] else "|"
+                    yield f"{stem} {twig}- {path.hctl} {path.name} {path.dev_t} {states}\n"
 
     def _follow_connections(self) -> None:
         """Discard the texts of maps with failed paths, whose device states change with their connections."""

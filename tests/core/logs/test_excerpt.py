@@ -1,0 +1,46 @@
+"""Only known messages leave a node as text, and never with a secret."""
+
+import pytest
+
+from pathfleet.core.logs.excerpt import line_of
+from pathfleet.core.logs.journal import Entry
+
+DISK = "sd 1:0:0:3: [sdc] "
+
+
+def text_of(text, transport="kernel", unit=""):
+    line = line_of(Entry(1_000_000_000_000_123, text, host="a", transport=transport, unit=unit))
+    return line and line.partition(": ")[2]
+
+
+def test_a_line_has_its_time_in_utc():
+    entry = Entry(1_000_000_000_000_123, f"{DISK}Sense Key : 0x2", host="a", transport="kernel")
+    assert line_of(entry) == f"2001-09-09T01:46:40.000123+00:00 a kernel: {DISK}Sense Key : 0x2"
+
+
+@pytest.mark.parametrize(
+    ("text", "transport", "unit"),
+    [
+        ("nvme_fabrics: unknown parameter or missing value 'dhchap_secret=x' in ctrl creation request", "kernel", ""),
+        ("Command line: root=/dev/sda netroot=iscsi:user:x@10.0.0.1", "kernel", ""),
+        ("data: reservation key 0x123abc", "stdout", "multipathd.service"),
+        (f"{DISK}reservation conflict", "syslog", "cron.service"),
+    ],
+)
+def test_other_messages_stay_on_the_node(text, transport, unit):
+    assert text_of(text, transport, unit) is None
+
+
+@pytest.mark.parametrize(
+    "tail",
+    [
+        *("DHHC-1:00:x:", "NVMeTLSkey-1:01:x:", "password=x", "secret x", "token=x", "https://chat.example/x"),
+        *("key 0x123", "prkey=0x123", "Key: 0x123"),
+    ],
+)
+def test_a_known_message_ends_before_a_secret(tail):
+    assert text_of(f"{DISK}reservation conflict {tail} and more") == f"{DISK}reservation conflict hidden"
+
+
+def test_a_message_is_one_printable_line():
+    assert text_of(f"{DISK}\x1b[2J\nanother") == f"{DISK}?[2J"
