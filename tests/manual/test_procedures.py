@@ -154,6 +154,7 @@ async def _planned_work(page, lab):
     page.steps = [step for step in page.steps if step.shown is not None]
     controller = "controller:0x204479a8f1459dc0"
     await lab.names(san_a="switch:A/1", san_b="switch:B/2", ctrl_a=f"{controller}/1", ctrl_b=f"{controller}/2")
+    await page.runs("maintenance plan", 2)
     await page.runs("maintenance start san-a")
     await lab.types("maintenance start san-b --for 2h --reason 'firmware update' --yes", code=2)
     await lab.breaks("switch-a")
