@@ -145,3 +145,26 @@ def test_the_alert_gives_each_incident_its_own_id_and_first_step(monkeypatch):
         assert (full["short-id"] in listed, lost["short-id"] in listed) == (True, False)
 
     rehearse(TWO_ARRAYS, work)
+
+
+def test_a_switch_in_maintenance_and_a_cable_are_named_instead_of_the_arrays(monkeypatch):
+    receivers = Receivers()
+    monkeypatch.setattr(member, "deliver_with", receivers.deliver)
+    accept_any_url(monkeypatch)
+
+    async def work(admin):
+        await add_pager(admin)
+        await admin.types("maintenance start switch:A/1 --for 1h --reason update --yes")
+        await admin.breaks("switch-a", wait=10)
+        await admin.breaks("cable:pve2-hba1", wait=30)
+        await admin.repairs("cable:pve2-hba1", wait=45)
+        clause = "switch 1 of fabric A (in maintenance) and the link of pve2 host2 (fabric B) went down"
+        assert {problem["went-down"] for problem in await admin.problems("io-failed")} == {clause}
+        assert f"cause    {clause}" in (await admin.types("status")).out
+        (page,) = (sent for sent in receivers.accepted[PAGER] if sent.alerts[0].id == ALL)
+        assert f"Cause: {clause}, so all paths were gone" in page.text
+        assert "array" not in (page.title + page.text).lower()
+        outages = (await admin.reads("history --outages"))["outages"]
+        assert {outage["title"][:6] for outage in outages if outage["id"] == ALL} == {"I/O to"}
+
+    rehearse(TWO_ARRAYS, work)

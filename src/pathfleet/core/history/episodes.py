@@ -284,10 +284,10 @@ def _one_of_each_kind_first(events: Sequence[LogEvent]) -> tuple[LogEvent, ...]:
 def _titled(failure: Episode) -> Episode:
     luns, nodes = count(len(failure.luns), "LUN"), listed(in_order(failure.nodes))
     title = BY_CODE[IO_FAILED].title.format(luns=luns, nodes=nodes)
-    if failure.array:
-        title = f"Array {failure.array}: {title}"
     kinds = (kind_of(Event(event.kind)) for event in failure.events)
     reasons = "; ".join(sorted({kind.meaning for kind in kinds if kind.role == "answer"}))
+    if failure.array and reasons:  # lost paths are no evidence against the array
+        title = f"Array {failure.array}: {title}"
     return replace(failure, title=f"{title}: {reasons}" if reasons else title)
 
 

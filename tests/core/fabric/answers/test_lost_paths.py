@@ -40,8 +40,9 @@ def test_only_outages_that_left_no_connection_count(outages, clause):
     assert went_down(outages) == clause
 
 
-def test_a_loss_on_all_nodes_is_not_their_links():
-    fabric_b = link("b", 900, 100)
+@pytest.mark.parametrize("start", [900, 505])
+def test_a_loss_on_all_nodes_is_not_their_links(start):
+    fabric_b = link("b", start, 100)
     shared, own = went_down([fabric_b, link("a", 500, 300)], [fabric_b]).split(" and ")
     assert ("fabric B" in shared, "n1" in shared, own) == (True, False, f"{LINK_A} went down")
 

@@ -36,11 +36,27 @@ def blames_for(graph: Graph, failures: Sequence[tuple[str, FailedIo]]) -> dict[B
                 concerned |= group.paths
                 outages |= dict.fromkeys(_cutting_off(group.paths, of_node, failure))
     by_outage = follow_blames(None, graph, outages, concerned).by_outage
+    shared = union(blame.part.through for blames in by_outage.values() for blame in blames if not blame.part.node)
     first_outages: dict[Blame, Outage] = {}
     for outage in sorted(outages, key=lambda outage: outage.start):
         for blame in by_outage[outage]:
-            first_outages.setdefault(blame, outage)
+            for narrowed in _narrowed(blame, outage, shared, graph):
+                first_outages.setdefault(narrowed, outage)
     return first_outages
+
+
+def _narrowed(blame: Blame, outage: Outage, shared: ConnectionSet, graph: Graph) -> Iterator[Blame]:
+    """Yield the share of a blame in one outage. `shared`: the connections that parts outside of nodes explain.
+
+    A switch and a cable that fail within seconds look like a whole node or adapter, but only one port is its own.
+    """
+    part = blame.part
+    if part.node and part.kind != "host-port" and part.through & shared:
+        unexplained = part.through & outage.over & ~shared
+        ports = (port for port in graph.parts.values() if port.kind == "host-port" and port.through & unexplained)
+        yield from (Blame(port, isolated=not outage.unlinked) for port in ports)
+    elif (part.through | part.maybe) & outage.over:
+        yield blame
 
 
 def _as_loss(outage: Outage) -> Outage:
