@@ -1,0 +1,95 @@
+"""`report --save` packs a case for the vendor of an array."""
+
+import asyncio
+import io
+import re
+import stat
+import tarfile
+import time
+
+import pytest
+
+from pathfleet.core.report.notes import port_name
+from pathfleet.lab.host.startup import SECRET
+from tests.truth.admin import FC, ISCSI, add_file, rehearse, site
+
+WEBHOOK = "https://127.0.0.1:9/hooks/planted-webhook"
+RESERVATION_KEY = "0x5ec2e7abcd"
+NVME_KEY = "DHHC-1:00:cGxhbnRlZC1kaC1obWFjLWtleQ:"
+
+
+def texts_in(file):
+    with tarfile.open(file) as archive:
+        return {
+            member.name.removeprefix("pathfleet-case/"): io.TextIOWrapper(archive.extractfile(member)).read()
+            for member in archive
+        }
+
+
+async def plant_secrets(admin):
+    """Put secrets into the store, the files and the logs. Return them."""
+    token = max((await admin.types("token add ann --role admin")).out.split(), key=len)
+    await admin.types(f"alerts routes add chat {WEBHOOK}")
+    add_file(admin, "pve1", f"defaults {{\n\treservation_key {RESERVATION_KEY}\n}}\n")
+    await admin.multipathd("pve1").reconfigure()
+    journal = admin.demo.san.node("pve1").journal
+    secrets = [token, WEBHOOK, RESERVATION_KEY, NVME_KEY, SECRET]
+    journal.of_kernel(*secrets, f"nvme nvme0: invalid key {NVME_KEY}")
+    tails = f"token {token}", WEBHOOK, f"key {RESERVATION_KEY}", NVME_KEY, f"password={SECRET}"
+    journal.of_kernel(*(f"sd 9:0:0:9: [sdzz] {tail}" for tail in tails))
+    journal.of_iscsid(f"node.session.auth.password = {SECRET}")
+    return secrets
+
+
+@pytest.mark.parametrize("transport", [FC, ISCSI], ids=["fc", "iscsi"])
+def test_a_case_has_the_evidence_of_each_node_and_no_secret(transport):
+    async def work(admin):
+        since = int(time.time())
+        secrets = await plant_secrets(admin)
+        await admin.breaks("array1-ct0", wait=15)
+        problem = await admin.problem("part-down")
+        await admin.types(f"accept {problem['short-id']} --reason 'login {SECRET}' --yes")
+        await admin.repairs("array1-ct0", wait=30)
+        admin.demo.san.node("pve2").journal.clear()
+        await admin.breaks("pve3", "agent", wait=20)
+        await asyncio.sleep(1)
+
+        san = await admin.reads("impact")
+        file = admin.directory / "case.tar.gz"
+        command = f"report {san['arrays'][0]['id']} --since {int(time.time()) - since}s --save {file}"
+        ran = await admin.types(command)
+        texts = texts_in(file)
+        summary = texts["summary.txt"]
+        print(ran.out, ran.err, *texts.values())
+        assert sorted(texts) == [
+            *("pve1-messages.log", "pve1-multipath-ll.txt", "pve2-messages.log", "pve2-multipath-ll.txt"),
+            "summary.txt",
+        ]
+        assert stat.S_IMODE(file.stat().st_mode) == 0o600
+        assert [secret for secret in secrets if any(secret in text for text in texts.values())] == []
+        assert texts["pve1-messages.log"].count("[sdzz] hidden") == 5
+
+        for place in (summary, ran.err):
+            assert "pve3 has not sent its maps, its log and its settings" in place
+            assert "the log of pve2 reaches back only to" in place
+            assert "the log of pve1" not in place
+        began = time.strftime("%Y-%m-%d %H:%M:", time.gmtime(problem["since"]))
+        assert re.search(rf"{began}\d\d to \d.*{re.escape(problem['title'])}", summary)
+        for port in (*san["array-ports"], *(port for port in san["host-ports"] if port["node"] != "pve3")):
+            assert port_name(port["name"]) in summary
+        for number, lun in enumerate(("vm1", "vm2", "spare")):
+            assert re.search(rf"LUN {admin.wwid(lun)} .*number {number},", summary)
+        revision = admin.demo.san.fabric.topology.arrays[0].revision
+        assert f"report): {revision}\n" in summary
+        assert "model: EXAMPLE ARRAY" in summary
+        facts = ("driver lpfc, firmware 14.", "dev_loss_tmo") if transport == FC else ("initiator: iqn.", "recovery_tmo")
+        assert all(fact in summary for fact in facts)
+
+        listing = admin.directory / "pve1.txt"
+        listing.write_text(texts["pve1-multipath-ll.txt"])
+        assert len((await admin.reads(f"audit {listing}"))["luns"]) == 3
+        assert "exists already" in (await admin.types(command, code=69)).err
+        await admin.types(f"report --since 1d --save {file}.2", code=64)
+        await admin.types(f"report nothing --since 1d --save {file}.2", code=69)
+
+    rehearse(site(transport), work)
