@@ -12,8 +12,9 @@ import pytest
 from pathfleet.core.report.notes import port_name
 from pathfleet.lab.host.startup import SECRET
 from tests.truth.admin import FC, ISCSI, add_file, rehearse, site
+from tests.truth.receivers import CHAT
 
-WEBHOOK = "https://127.0.0.1:9/hooks/planted-webhook"
+WEBHOOK = f"{CHAT}/hooks/planted-webhook"
 RESERVATION_KEY = "0x5ec2e7abcd"
 NVME_KEY = "DHHC-1:00:cGxhbnRlZC1kaC1obWFjLWtleQ:"
 
@@ -41,10 +42,12 @@ async def plant_secrets(admin):
     return secrets
 
 
+@pytest.mark.usefixtures("receivers")
 @pytest.mark.parametrize("transport", [FC, ISCSI], ids=["fc", "iscsi"])
 def test_a_case_has_the_evidence_of_each_node_and_no_secret(transport):
     async def work(admin):
         since = int(time.time())
+        await asyncio.sleep(10)
         secrets = await plant_secrets(admin)
         await admin.breaks("array1-ct0", wait=15)
         problem = await admin.problem("part-down")
@@ -52,15 +55,13 @@ def test_a_case_has_the_evidence_of_each_node_and_no_secret(transport):
         await admin.repairs("array1-ct0", wait=30)
         admin.demo.san.node("pve2").journal.clear()
         await admin.breaks("pve3", "agent", wait=20)
-        await asyncio.sleep(1)
 
         san = await admin.reads("impact")
         file = admin.directory / "case.tar.gz"
         command = f"report {san['arrays'][0]['id']} --since {int(time.time()) - since}s --save {file}"
-        ran = await admin.types(command)
+        ran = await admin.types(command, code=3)
         texts = texts_in(file)
         summary = texts["summary.txt"]
-        print(ran.out, ran.err, *texts.values())
         assert sorted(texts) == [
             *("pve1-messages.log", "pve1-multipath-ll.txt", "pve2-messages.log", "pve2-multipath-ll.txt"),
             "summary.txt",
@@ -82,7 +83,9 @@ def test_a_case_has_the_evidence_of_each_node_and_no_secret(transport):
         revision = admin.demo.san.fabric.topology.arrays[0].revision
         assert f"report): {revision}\n" in summary
         assert "model: EXAMPLE ARRAY" in summary
-        facts = ("driver lpfc, firmware 14.", "dev_loss_tmo") if transport == FC else ("initiator: iqn.", "recovery_tmo")
+        facts = (
+            ("driver lpfc, firmware 14.", "dev_loss_tmo") if transport == FC else ("initiator: iqn.", "recovery_tmo")
+        )
         assert all(fact in summary for fact in facts)
 
         listing = admin.directory / "pve1.txt"

@@ -10,6 +10,21 @@ from tests.lab.demos import running
 from tests.ui.pages import accessible, accessible_in_both_themes, fits, picture
 
 
+async def test_the_panel_of_an_array_lists_its_luns(page, tmp_path):
+    async with running(tmp_path) as demo:
+        ran = await run_beside("--config", str(demo.settings_file("pve1")), "impact", "-o", "json")
+        array = json.loads(ran.out)["arrays"][0]["id"]
+        await page.goto(f"{demo.address('pve1')}/#/fabric?part={array}&once={demo.link.secret}")
+        rows = page.get_by_role("table", name="LUNs of the array").locator("tbody tr")
+        await expect(rows).to_have_count(len(demo.san.fabric.luns), timeout=30_000)
+        for lun in demo.san.fabric.luns.values():
+            await expect(rows.filter(has_text=lun.wwid)).to_contain_text("Number")
+        await expect(rows.filter(has_text="VM 101").first).to_contain_text("vm-101-disk-0", timeout=30_000)
+        await rows.first.scroll_into_view_if_needed()
+        await picture(page, "array")
+        await accessible(page)
+
+
 async def test_the_keyboard_leads_from_a_guest_to_its_hba(page, tmp_path):
     async with running(tmp_path) as demo:
         await page.goto(f"{demo.address('pve1')}/#/guests?once={demo.link.secret}")

@@ -34,8 +34,8 @@ _DIRECTORY: Final = "pathfleet-case"
 _HISTORY_SECONDS: Final = 60.0
 
 
-def save(current: Settings, component: str, since: int, until: int, file: Path) -> None:
-    """Write a new file that only its owner can read, and print what it lacks. Raises PathfleetError."""
+def save(current: Settings, component: str, since: int, until: int, file: Path) -> bool:
+    """Write a new private file, and print what it lacks. Return whether it is complete. Raises PathfleetError."""
     refuse_unwritable(file)
     asker = Asker(current)
 
@@ -55,6 +55,7 @@ def save(current: Settings, component: str, since: int, until: int, file: Path) 
     maps = count(sum(node.topology is not None for node in evidence.values()), "node")
     logs = count(sum(node.messages is not None for node in evidence.values()), "node")
     render.say(f"saved {file}: summary.txt, the maps of {maps}, and the storage messages of {logs}")
+    return not any(gaps(case))
 
 
 def _past(current: Settings, component: str, since: int, until: int) -> Outages:

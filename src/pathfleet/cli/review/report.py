@@ -39,22 +39,40 @@ _INDENT: Final = ("  ", "")
 @click.option(
     "--html", type=click.Path(dir_okay=False, path_type=Path), help="Also write a page with charts that opens offline."
 )
+@click.option(
+    "--save", type=click.Path(dir_okay=False, path_type=Path), help="Instead, pack a case for the vendor as tar.gz."
+)
 @render.output_option()
 @click.pass_context
 def report(
-    ctx: click.Context, *, component: str | None, since: int | None, until: int | None, html: Path | None, output: str
+    ctx: click.Context,
+    *,
+    component: str | None,
+    since: int | None,
+    until: int | None,
+    html: Path | None,
+    save: Path | None,
+    output: str,
 ) -> None:
     """Report on redundancy, availability, trends and capacity.
 
     With COMPONENT, such as an array, a fabric or a node, cover only it and what belongs to it. Time that was not
     recorded is stated, and never counts as available. A date means its start.
 
-    Exit code: 0; 3 if some of the history cannot be read; 69 if the agent does not respond, the component is
-    unknown, or the file cannot be written.
+    Exit code: 0; 3 if some of the history cannot be read, or a case is incomplete; 69 if the agent does not respond,
+    the component is unknown, or the file cannot be written.
     """
     if since is not None and since >= min(time.time() if until is None else until, time.time()):
         raise click.UsageError("--since must be in the past, and before --until")
     current = this_node.settings(ctx)
+    if save:
+        if not component or since is None or html or output != "table":
+            raise click.UsageError("--save needs COMPONENT and --since, and excludes --html and --output")
+        from pathfleet.cli.review import case  # noqa: PLC0415 - only a case needs the store and the nodes
+
+        end = int(time.time()) if until is None else until
+        is_complete = case.save(current, component_id(current, component), since, end, save)
+        ctx.exit(0 if is_complete else _EXIT_INCOMPLETE)
     asked = {"component": component and component_id(current, component), "since": since, "until": until}
     query = {name: value for name, value in asked.items() if value is not None}
     review = _read(Client(current.api_socket_file, deadline_seconds=_DEADLINE_SECONDS), query)

@@ -66,8 +66,8 @@ def gaps(case: Case) -> Iterator[str]:
             yield f"{node} has not sent the drivers and firmware of its ports: {evidence.ports.reason}"
         messages = evidence.messages
         if messages and messages.begins > case.since:
-            why = "is too long, so only its end is included; shorten the range" if messages.is_cut else "begins later"
-            yield f"the log of {node} reaches back only to {_utc(messages.begins)} UTC: it {why}"
+            why = ", because the range has too many messages; shorten it" if messages.is_cut else ""
+            yield f"the log of {node} reaches back only to {_utc(messages.begins)} UTC{why}"
     past = case.past
     yield from (f"the timeline may be incomplete: {why}" for why in filter(None, (past.trouble, *past.unseen)))
     if past.cut:
