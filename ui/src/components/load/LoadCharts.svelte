@@ -33,7 +33,8 @@
 
   function remarkAt(place: number): string {
     const busiest = found?.nodes[place];
-    return busiest ? t.where[kind](busiest) : "";
+    const isOnlyNodeAsked = kind === "lun" && node;
+    return busiest && !isOnlyNodeAsked ? t.where[kind](busiest) : "";
   }
 </script>
 

@@ -6,6 +6,7 @@
   import GuestFigures from "../../components/load/GuestFigures.svelte";
   import LoadCharts from "../../components/load/LoadCharts.svelte";
   import SilentNodes from "../../components/load/SilentNodes.svelte";
+  import SlowTimes from "../../components/load/SlowTimes.svelte";
   import Notice from "../../components/Notice.svelte";
   import Page from "../../components/Page.svelte";
   import Section from "../../components/Section.svelte";
@@ -42,7 +43,9 @@
     <Section title={texts.io.title}>
       <Diagnosis {load} {node} />
       <LoadCharts kind="guest" {name} {node} />
+      {#if own && own.disks.length > 1}<p class="dim">{t.severalDisks(own.disks.length)}</p>{/if}
     </Section>
+    <SlowTimes {name} />
     <Answer of={load}>
       {#snippet children({ seconds, labels, guests, silent })}
         <SilentNodes {silent} />
