@@ -42,10 +42,14 @@ def test_a_noisy_neighbor_in_the_first_minutes_is_known_on_a_node_that_was_stopp
         assert (stored["verdict"], stored["sources"][0]["guests"]) == (live["verdict"], ["VM 101 (web)"])
         assert stored["latency-ms"] == pytest.approx(live["latency-ms"], rel=0.15)
         text = (await admin.types(f"top 102 --at @{start + 200}", code=1)).out
-        print(text)
         assert stored["text"] in text
         assert "slow on 1 of the last 7 days up to then (6 not recorded)" in text
         assert "LUN vm1 was slow from" in (await admin.types(f"top vm1 --at @{start + 200}", code=1)).out
+
+        for subject in ("--guest mail", "--lun vm1"):
+            listed = (await admin.types(f"history {subject}", on="pve3")).out
+            assert listed.count("was slow for 5 min. At ") == listed.count("from VM 101 (web) on pve1") == 1
+        assert "was slow" not in (await admin.types("history --lun vm2")).out
 
         for node in ("pve1", "pve3"):
             assert (await admin.reads(f"top 102 --at @{began + 30}", on=node, code=0))["state"] == "not-slow"

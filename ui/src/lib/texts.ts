@@ -359,6 +359,17 @@ export const texts = {
     tooFew: "too few requests",
     where: { guest: (node: string) => `on ${node}`, lun: (node: string) => `most I/O on ${node}` },
     move: "moved to another node",
+    severalDisks: (disks: number) =>
+      `The answer is about the slowest disk, while the charts show the sum and the mean of all ${disks} disks.`,
+    past: {
+      title: "Slow times",
+      range: "last 7 days",
+      start: "Start",
+      length: "Duration",
+      atLeast: "at least",
+      none: "No slow time was recorded.",
+      unrecorded: (nodes: string) => `A part of these days was not recorded on ${nodes}.`,
+    },
     moved: (from: string, to: string, time: string) => `Its I/O moved from ${from} to ${to} around ${time}.`,
     nodesShown: "Nodes shown",
     allNodes: "All nodes",

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from pathfleet.api.client.forward import Peers
 from pathfleet.api.history.names import Meant
 from pathfleet.api.incidents.reading import ALL, by_id, errors_since, incidents_in
+from pathfleet.api.load.slow_times import guest_called, slow_times_in
 from pathfleet.api.lookup.operations import LookupQuery, search
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
@@ -30,6 +31,7 @@ from pathfleet.core.history.changes import ACTION, HELD_SECONDS, REBOOT, REBOOTS
 from pathfleet.core.history.components import Component
 from pathfleet.core.history.faults import Outages, Wanted, last_ended, unannounced, with_deliveries
 from pathfleet.core.history.folding import incidents, of_window
+from pathfleet.core.load.slow_times import SlowTime
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.text import quantities
 from pathfleet.core.wire.wire import Time
@@ -167,8 +169,9 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
         refused_luns=component.luns,
     )
     found = await call.service.history.outages(wanted)
-    harms = [harm for outage in found.outages for harm in outage.harm or ()]
-    if query.guest and not any(harm.guests for harm in harms) and not (await live.find_guests(query.guest)).guests:
+    slow_times = await _slow_times(call, wanted)
+    has_guests = slow_times or any(harm.guests for outage in found.outages for harm in outage.harm or ())
+    if query.guest and not has_guests and not (await live.find_guests(query.guest)).guests:
         meant.unknown["guest"] = f"the cluster and these incidents have no guest {query.guest[:127]!r}"
     changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, since)
     windows = _windows(live, since, {*component.parts, f"node:{node}"} if is_narrow else None)
@@ -178,11 +181,21 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
         await _with_alerts(call, found, now, only_theirs=is_narrow),
         events=tuple(_until((*map(of_window, windows), *changes, *reboots), until)),
         incidents=await incidents_in(call.service, found, wanted, now),
+        slow_times=slow_times,
         names=_labels(found, live),
         trouble="; ".join(filter(None, (found.trouble, trouble, live.fabric.windows_trouble))) or None,
         unknown=meant.unknown,
         unseen=(*found.unseen, *_silent(live, [node] if node else ())) if until >= now else held,
     )
+
+
+async def _slow_times(call: Call, wanted: Wanted) -> tuple[SlowTime, ...]:
+    if wanted.any_of or not (wanted.guest or wanted.lun):
+        return ()
+    is_wanted = guest_called(wanted.guest) if wanted.guest else {wanted.lun}.__contains__
+    found = await slow_times_in(call.service, wanted.since, wanted.until, is_wanted)
+    on_node = (slow for slow in found.times if wanted.node in (None, slow.diagnosis.node))
+    return tuple(slow for slow in on_node if wanted.lun in (None, slow.diagnosis.wwid))
 
 
 class IncidentsQuery(Struct, frozen=True):

@@ -23,6 +23,7 @@ from pathfleet.cli.history import faults
 from pathfleet.cli.incidents import overview
 from pathfleet.cli.incidents import rows as incident_rows
 from pathfleet.cli.incidents.rows import INDENT, timestamp
+from pathfleet.cli.load.past import summary_of
 from pathfleet.cli.maps.maps import complete_wwid
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
@@ -80,7 +81,7 @@ def _start(text: str, now: int) -> int:
 @click.option("--until", type=Moment(), help="End at a time, or 90min or 7d ago.")
 @click.option("--lun", shell_complete=complete_wwid, help="Show only this LUN (WWID, name or device).")
 @click.option("--node", help="Show only this node.")
-@click.option("--guest", help="Show the incidents that touched this guest (name or ID).")
+@click.option("--guest", help="Show the incidents and slow times of this guest (name or ID).")
 @click.option("--cause", help="Show this component with its parts, or the incident of an ID.")
 @click.option(
     "--limit",
@@ -247,6 +248,8 @@ def _events(past: Outages, *, with_actions: bool) -> Iterator[overview.Row]:
     for event in reversed(past.events):
         if with_actions or event.tag != ACTION:
             yield event.time, [[(f"{timestamp(event.time)}  ", ""), *_line(event, {})]]
+    for slow in past.slow_times:
+        yield slow.start, [[(f"{timestamp(slow.start)}  ", ""), (summary_of(slow), "")]]
 
 
 def _cut(moment: int) -> Line:

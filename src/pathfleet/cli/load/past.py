@@ -11,6 +11,7 @@ from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
 from pathfleet.core.load.slow_times import DAYS, PastLoad, SlowTime
 from pathfleet.core.load.slow_watch import LAG_SECONDS
+from pathfleet.core.text.quantities import duration_text
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
 
@@ -30,9 +31,9 @@ def _lines(past: PastLoad) -> Iterator[Line]:
     width = render.terminal_width()
     yield from render.paragraph(_period(past.time) if past.time else _without_time(past), style, width)
     if past.time:
-        yield from render.paragraph(sentence(past.time), "", width)
+        yield from render.paragraph(_sentence(past.time), "", width)
     if past.nearest:
-        yield from render.paragraph(f"But {_period(past.nearest)} {sentence(past.nearest)}", "", width)
+        yield from render.paragraph(f"But {_period(past.nearest)} {_sentence(past.nearest)}", "", width)
     if past.slow_days:
         unrecorded = f" ({past.unrecorded_days} not recorded)" if past.unrecorded_days else ""
         text = f"It was slow on {past.slow_days} of the last {DAYS} days up to then{unrecorded}."
@@ -58,8 +59,14 @@ def _period(slow: SlowTime) -> str:
     return f"{slow.title} {_VERBS[slow.state]} from {start} {until} {end.removeprefix(f'{day} ')}."
 
 
-def sentence(slow: SlowTime) -> str:
-    """Return what `top` said during a slow time."""
+def summary_of(slow: SlowTime) -> str:
+    """Return the length of a slow time, and what `top` said during it."""
+    minutes = max(round((slow.end - slow.start) / 60), 1)
+    length = f"{'at least ' if slow.is_open else ''}{duration_text(minutes * 60)}"
+    return f"{slow.title} was slow for {length}. {_sentence(slow)}"
+
+
+def _sentence(slow: SlowTime) -> str:
     return f"At {time.strftime('%H:%M', time.localtime(slow.at))} on {slow.diagnosis.node}: {slow.diagnosis.text}"
 
 

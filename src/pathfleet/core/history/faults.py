@@ -21,6 +21,7 @@ from pathfleet.core.history.hits import Hit, Reach, reach_of
 from pathfleet.core.history.incidents.document import Incident
 from pathfleet.core.history.no_alert import NoAlertReason, is_before_alert
 from pathfleet.core.history.spans import OpenSpan, Span, closed, seconds_by_name, within
+from pathfleet.core.load.slow_times import SlowTime
 from pathfleet.core.logs.kinds import is_answer
 from pathfleet.core.report.failed_io import SHOWN_SECONDS
 from pathfleet.core.report.log_events import Event, LogEvent
@@ -124,6 +125,7 @@ class Outages(Struct, frozen=True, rename="kebab"):
     Nothing was recorded in the `gaps`. In `only-causes`, no impact and no other problems were recorded.
     Deliveries may be missing in `delivery-gaps`. `cut`: faults that had ended by this time are left out because of
     the limit. `names`: labels of LUNs by WWID. `trouble`, `unknown` and `unseen` are as in the history.
+    `slow-times`: those of the guest or LUN that was asked for, the oldest first.
     """
 
     since: int
@@ -140,6 +142,7 @@ class Outages(Struct, frozen=True, rename="kebab"):
     unknown: dict[str, str] = {}
     unseen: tuple[str, ...] = ()
     incidents: tuple[Incident, ...] = ()
+    slow_times: tuple[SlowTime, ...] = ()
 
 
 class Wanted(Struct, frozen=True):

@@ -23,7 +23,14 @@
   <Answer of={question}>
     {#snippet children({ times, unrecorded })}
       {#if times.length}
-        <Table flows label={t.title} {columns} rows={[...times].reverse()} key={(slow) => `${slow.start} ${slow.diagnosis.guest}`} limit={5}>
+        <Table
+          flows
+          label={t.title}
+          {columns}
+          rows={[...times].reverse()}
+          key={(slow) => `${slow.start} ${slow.diagnosis.guest}`}
+          limit={5}
+        >
           {#snippet row(slow)}
             <th scope="row">{when(slow.start)}</th>
             <td>{slow["is-open"] ? t.atLeast : ""} {length(slow.start, slow.end)}</td>
