@@ -47,6 +47,16 @@ async def test_the_first_screen_names_guests_and_the_health_of_each_node(page: P
         await expect(page.get_by_text("VM 103 (wiki) is started on pve1: degraded")).to_be_visible()
 
 
+async def test_two_faults_with_the_same_impact_state_it_once(page: Page) -> None:
+    memory = await with_guest(Fault("break", "switch-a"), Fault("break", "array1-ct0"))
+    async with site(name="pve1", memory=memory) as here:
+        await signed_in(page, here)
+        await expect(causes(page).get_by_text("on their last path")).to_have_count(1)
+        await expect(causes(page).get_by_text("Adds to the impact of: Switch 1")).to_have_count(1)
+        await causes(page).get_by_role("button", name=re.compile("^Target port")).click()
+        await expect(causes(page).get_by_role("group").filter(has_text="on their last path")).to_have_count(2)
+
+
 async def test_green_needs_evidence(page: Page) -> None:
     healthy = scene.Speech(digest=None)
     green = page.locator("svg.optimal, td.optimal")
