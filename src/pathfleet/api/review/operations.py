@@ -139,7 +139,8 @@ async def _incidents(service: Service, scope: Scope, since: int, until: int, now
     found = await service.history.outages(wanted)
     incidents = await incidents_in(service, found, wanted, now)
     # their places refer to a list of faults, which a report does not have
-    return PastIncidents(tuple(replace(incident, faults=(), drops=()) for incident in incidents), found.cut)
+    alone = tuple(replace(incident, faults=(), drops=()) for incident in incidents)
+    return PastIncidents(alone, found.cut, doubts=tuple(filter(None, (found.trouble, *found.unseen))))
 
 
 def _range(query: ReportQuery, now: int) -> tuple[int, int]:

@@ -23,10 +23,14 @@ class OpenItems(Struct, frozen=True):
 
 
 class PastIncidents(Struct, frozen=True):
-    """The incidents that reach into a range, the newest first. `cut`: those that ended by this time are left out."""
+    """The incidents that reach into a range, the newest first. `cut`: those that ended by this time are left out.
+
+    `doubts`: why others may be missing.
+    """
 
     incidents: tuple[Incident, ...]
     cut: int | None
+    doubts: tuple[str, ...]
 
 
 class SanReport(Struct, frozen=True, kw_only=True, rename="kebab"):

@@ -33,7 +33,9 @@ path { fill: var(--accent, #1f5f9e); }
 .timeline svg { height: 0.9rem; }
 .timeline path { stroke: var(--accent, #1f5f9e); stroke-width: 2px; vector-effect: non-scaling-stroke; }
 .unknown { fill: var(--line, #dfe3e7); }
-@media (min-width: 40rem) { th, .short { white-space: nowrap; } }
+th, .short { white-space: nowrap; }
+td:not(.short) { min-width: 9rem; }
+@media screen { section { overflow-x: auto; } }
 @media print {
   article { max-width: none; padding: 0; color-scheme: light; color: #000; font-size: 9pt; }
   h2 { break-after: avoid; }
@@ -110,7 +112,8 @@ def _bars(chart: Bars) -> PageElement:
         else:
             known.append((day / days, (day + 1) / days, value / highest))
     picture = _svg(chart.caption, _boxes(unknown, "unknown"), _boxes(known))
-    return _element("figure", _element("figcaption", chart.caption), picture, _ends(chart.ends), class_="bars")
+    caption = f"{chart.caption} (gray: no figure)" if unknown else chart.caption
+    return _element("figure", _element("figcaption", caption), picture, _ends(chart.ends), class_="bars")
 
 
 def _lanes(chart: Timeline) -> Iterator[PageElement]:

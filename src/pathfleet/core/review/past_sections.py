@@ -155,6 +155,7 @@ def incidents(report: SanReport) -> Iterator[Block]:
         yield _none_recorded(report, "incident")
     if report.past.cut:
         yield f"Those that ended by {moment(report.past.cut)} are left out; choose a shorter range."
+    yield from (f"Warning: {doubt}" for doubt in report.past.doubts)
     yield _timeline(report, ranked)
     rows = [(moment(one.start), one.short_id, _KINDS[one.severity], _incident_text(one)) for one in ranked]
     yield Table(("Start", "ID", "Kind", "What"), rows)

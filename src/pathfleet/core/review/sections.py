@@ -68,7 +68,7 @@ def _redundancy(redundancy: Redundancy) -> Iterator[Block]:
         yield f"The paths of {listed(redundancy.unknown)} are unknown."
     if redundancy.can_fail:
         others = count(len(redundancy.can_fail), "other component" if redundancy.weak_points else "component")
-        yield f"{others} can fail, one at a time. A whole array or node is never redundant."
+        yield f"{others} can fail without an outage, one at a time. A whole array or node is never redundant."
     elif not redundancy.weak_points:
         yield "No port, switch or controller is known."
     yield Table(("Node", "Loss"), [(loss.node, loss.text) for loss in redundancy.after_reboot])
