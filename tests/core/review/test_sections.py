@@ -74,6 +74,7 @@ def test_a_long_table_keeps_the_other_guests_and_counts_what_it_leaves_out():
 
 def test_a_weak_point_names_its_guests_and_a_reboot_its_loss():
     found = redundancy(followed(unplugged(users=running("VM 104 (erp)")), column("n2")))
+    assert {node for doubt in found.after_reboot_unknown for node in doubt.nodes} == {"n1", "n2"}
     found = replace(found, after_reboot=(AfterReboot("n2", "after a reboot, LUN lun has no map", ""),))
     weak, reboot = rows("Not redundant now", redundancy=found)
     assert weak[1] == "only way to LUN lun on n1: VM 104 (erp)"

@@ -15,7 +15,9 @@
   const t = texts.sanReport;
   const FIELDS = ["since", "until", "component"] as const;
   const id = $props.id();
-  const query = $derived(Object.fromEntries([...route.query].filter(([name]) => FIELDS.some((field) => field === name))));
+  const query: Partial<Record<(typeof FIELDS)[number], string>> = $derived(
+    Object.fromEntries([...route.query].filter(([name]) => FIELDS.some((field) => field === name))),
+  );
   // a report states its time, so it stays as it is while it is read or printed
   const report = follow((query, signal) => get("/cluster/multipath/report/page", { query, signal, seconds: 120 }), {
     query: () => query,

@@ -19,6 +19,7 @@ from pathfleet.core.fabric.answers.components import FabricDocument
 from pathfleet.core.fabric.answers.lun_paths import LunPath, paths_of
 from pathfleet.core.fabric.causes.watch import Seen
 from pathfleet.core.fabric.impact.answer import Answer, Impact
+from pathfleet.core.fabric.impact.reboot import with_reboots
 from pathfleet.core.fabric.maintenance.maintenance import Maintenance
 from pathfleet.core.fabric.maintenance.stopwatch import Stopwatch
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow, Planned
@@ -442,6 +443,11 @@ class Fabric:
     def effect(self, components: Iterable[str], *, partner_online: bool = False) -> Impact:
         """Return the `impact` without its summary, for a caller that adds to it. Raises NotFound."""
         return verdict.effect(self._snapshot, components, partner_online=partner_online)
+
+    def reboots(self, parts: Sequence[Part]) -> Impact:
+        """Return only what the nodes among these parts lack after a reboot, in an `Impact` without an answer."""
+        open_answer = Impact(tuple(part.id for part in parts), "cannot-tell")
+        return with_reboots(open_answer, self._followed.nodes.rebooting(parts, self._graph), self.names)
 
     def summed_up(self, found: Impact) -> Impact:
         """Return an `effect` with its summary."""

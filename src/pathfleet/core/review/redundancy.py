@@ -60,8 +60,7 @@ def redundancy(san: Fabric, only: Collection[str] | None = None) -> Redundancy:
             reason = _reason(san.effect([part.id]), san) if place < _MOST_EXPLAINED else "see `pathfleet impact`"
             includes = tuple(other.id for other in included)
             weak_points.append(WeakPoint(part.id, san.title(part), answers[part.id], reason, includes))
-    nodes = [part.id for part in parts if part.kind == "node"]
-    rebooted = san.effect(nodes) if nodes else Impact((), "yes")
+    rebooted = san.reboots([part for part in parts if part.kind == "node"])
     return Redundancy(
         weak_points=tuple(weak_points),
         can_fail=tuple(part.id for part in judged if answers[part.id] in ("yes", "without-spare")),
