@@ -13,12 +13,15 @@ from pathfleet.agent.history import faults
 from pathfleet.cluster.alerts import deliveries
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.author import written_by
+from pathfleet.cluster.doctor import actions
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.config import configuration
 from pathfleet.core.doctor.diagnosis import short_id_of
 from pathfleet.core.fabric import windows
+from pathfleet.core.history.actions import AdminAction
 from pathfleet.core.history.changes import Query
+from pathfleet.core.history.faults import Wanted
 from tests.agent import outages
 from tests.api.site import Site, site
 from tests.ui import scene
@@ -78,6 +81,18 @@ async def test_the_morning_shows_what_broke_before_midnight_its_guests_and_who_w
     await page.set_viewport_size({"width": 390, "height": 800})
     await accessible(page)
     await picture(page, "phone-history")
+
+
+async def test_an_incident_has_its_luns_and_who_acknowledged_it(morning, page):
+    (port,) = (await morning.service.history.outages(Wanted(0, int(time.time()), any_of=("host-port:1",)))).outages
+    with written_by("ann"):
+        await actions.add(morning.store, AdminAction(port.start + 5, "acknowledged", port.id, reason="<b>ticket 4711"))
+    await signed_in(page, morning, "#/history")
+    await expect(row(page, "hba1 of pve3")).to_contain_text(
+        re.compile("LUNs .* and 9 more.*by ann: <b>ticket 4711", re.DOTALL)
+    )
+    await row(page, "hba1 of pve3").get_by_role("button").click()
+    await expect(page.get_by_role("complementary")).to_contain_text("Acknowledged by ann: <b>ticket 4711")
 
 
 async def test_the_keyboard_selects_zooms_and_filters_and_the_address_has_it_all(morning, page):

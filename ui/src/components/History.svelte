@@ -64,7 +64,7 @@
             {outcome(worst)}
             {worst.title}
           </a>
-          <span class="dim number">{all.length > 1 ? t.repeated(all.length) : length(worst.start, worst.end)}</span>
+          <span class="dim number">{all.length > 1 ? t.repeated(all.length) : length(worst.start, worst.end, worst.skipped)}</span>
         </li>
       {:else}
         <li class="dim">{found?.outages.some(({ end }) => end !== null) ? t.expected : t.noneEarlier}</li>

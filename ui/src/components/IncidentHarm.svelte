@@ -1,6 +1,6 @@
 <!-- What an incident did: each kind of harm with its duration, its nodes and its guests. -->
 <script lang="ts">
-  import { harmText, type Incident } from "../lib/outages.svelte";
+  import { guestsOf, harmText, type Incident } from "../lib/outages.svelte";
   import { texts } from "../lib/texts";
 
   let { incident }: { incident: Incident } = $props();
@@ -11,8 +11,9 @@
 {#each incident.harm as harm (harm.kind)}
   <p>
     <b class:error={incident.severity === "error" && harm.severity === "error"}>{harmText(harm)}</b>
-    <span class="dim">{t.guests(harm.guests.slice(0, NAMED), harm["guest-count"])}</span>
+    <span class="dim">{t.guests(guestsOf(harm).slice(0, NAMED), harm["guest-count"])}</span>
   </p>
+  {#if harm["lun-count"]}<p class="dim">{t.lunNames((harm["lun-names"] ?? []).slice(0, NAMED), harm["lun-count"])}</p>{/if}
 {:else}
   <p class="dim">{incident["is-incomplete"] ? t.notRecorded : t.harmless}</p>
 {/each}

@@ -47,13 +47,41 @@ export function sortOf({ severity, harm }: Outage | Incident): keyof typeof t.so
 
 export const isHarmless = (incident: Incident) => !incident.harm.length && !incident["is-incomplete"];
 
+type Harm = Incident["harm"][number];
+/** The records of one moment differ by up to this time. */
+const SKEW_SECONDS = 10;
+
+/** Whether a harm lasted clearly longer for some guests or nodes than for others. */
+const isUneven = (harm: Harm) =>
+  harm.kind !== "io-failed" && !harm["is-upper-bound"] && harm.seconds - harm["shortest-seconds"] > SKEW_SECONDS;
+
 /** Return a text such as "no path for 1 min 1 s on pve2". */
-export function harmText({ kind, text, seconds, nodes, "is-ongoing": isOngoing }: Incident["harm"][number]): string {
-  return t.on(kind === "io-failed" ? text : t.lastedFor(text, duration(seconds), Boolean(isOngoing)), nodes);
+export function harmText(harm: Harm): string {
+  let time = duration(harm.seconds);
+  if (harm["is-upper-bound"]) time = t.upTo(time);
+  if (isUneven(harm)) time = t.between(duration(harm["shortest-seconds"]), time);
+  return t.on(harm.kind === "io-failed" ? harm.text : t.lastedFor(harm.text, time, Boolean(harm["is-ongoing"])), harm.nodes);
 }
 
-export const length = (start: number, end: number | null) =>
-  end === null ? t.lasts(age(Math.max(Date.now() / 1000 - start, 0))) : duration(end - start);
+/** Return the guests of a harm, each with its own time if these differ. */
+export const guestsOf = (harm: Harm) =>
+  harm.guests.map((guest, place) => (isUneven(harm) ? t.lastedFor(guest, duration(harm["guest-seconds"][place]!), false) : guest));
+
+/** `skipped`: the seconds between both times that a step of the clock has skipped. */
+export const length = (start: number, end: number | null, skipped = 0) =>
+  end === null ? t.lasts(age(Math.max(Date.now() / 1000 - start - skipped, 0))) : duration(end - start - skipped);
+
+/** Return a line for each time that some nodes or guests had the harm of a fault. Only several lines name them. */
+export function intervalTexts({ start, end, intervals = [] }: Schema["PastHarm"]): string[] {
+  const all = intervals.flatMap((part) => part.spans.map(([start, end]) => ({ ...part, start, end })));
+  if (all.length < 2) return [`${exactly(start)} · ${all[0]?.["is-upper-bound"] ? t.upTo(length(start, end)) : length(start, end)}`];
+  return all
+    .toSorted((one, other) => one.start - other.start)
+    .map(
+      ({ start, end, nodes, guests }) =>
+        `${exactly(start)} · ${length(start, end)} · ${t.guests([...nodes, ...guests].slice(0, 3), nodes.length + guests.length)}`,
+    );
+}
 export const missed = ({ gaps }: Outages) => gaps.reduce((sum, [start, end]) => sum + end - start, 0);
 export function unrecorded(found: Outages): string {
   const [first, second] = found.gaps;

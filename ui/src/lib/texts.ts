@@ -209,6 +209,12 @@ export const texts = {
     guests: (names: readonly string[], count: number) =>
       names.join(", ") + (count > names.length ? ` and ${count - names.length} more` : ""),
     others: (count: number) => `${counted(count, "more guest")} affected`,
+    lunNames: (names: readonly string[], count: number) =>
+      `${count === 1 ? "LUN" : "LUNs"} ${names.join(", ")}${count > names.length ? ` and ${count - names.length} more` : ""}`,
+    acted: (action: "acknowledged" | "muted" | "decommissioned", author?: string | null, reason?: string) =>
+      `${{ acknowledged: "Acknowledged", muted: "Muted", decommissioned: "Decommissioned" }[action]}${author ? ` by ${author}` : ""}${reason ? `: ${reason}` : ""}`,
+    upTo: (time: string) => `up to ${time}`,
+    between: (shortest: string, longest: string) => `${shortest} to ${longest}`,
     guestCount: (count: number) => counted(count, "guest"),
     guestsUnknown: (nodes: string) => `Not all guests on ${nodes} are recorded.`,
     noGuest: "No guest ran on these LUNs.",
@@ -258,7 +264,7 @@ export const texts = {
     toProblems: "Show all current problems",
     notFound: "History does not have this incident",
     whyNotFound: (id: string) =>
-      `This node has no record of ${id} at that time. A new incident can take a minute to appear, and old ones expire after 90 days.`,
+      `This node has no record of ${id} at that time. A new incident can take a minute to appear, and old ones expire after 13 months.`,
     outside: (all: number, errors: number) =>
       `${counted(all, "more incident")} in 7 days${errors ? `, including ${counted(errors, "error")}` : ""}`,
     report: {

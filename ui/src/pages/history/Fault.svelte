@@ -16,7 +16,12 @@
 
 <Section title={fault.title} level={3}>
   <Facts
-    facts={[[t.facts.start, exactly(start)], ending(fault), [t.facts.length, length(start, end)], [t.facts.nodes, range(fault.nodes)]]}
+    facts={[
+      [t.facts.start, exactly(start)],
+      ending(fault),
+      [t.facts.length, length(start, end, fault.skipped)],
+      [t.facts.nodes, range(fault.nodes)],
+    ]}
   />
   {#each harm ?? [] as part (part.kind)}<Harm harm={part} names={found.names} />{:else}<p class="dim">
       {t.harm}: {harm ? t.harmless : t.notRecorded}

@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Schema } from "../../lib/api";
   import { sharing } from "../../lib/format";
-  import { exactly, length } from "../../lib/outages.svelte";
+  import { intervalTexts } from "../../lib/outages.svelte";
   import { texts } from "../../lib/texts";
   import { address } from "./model";
 
@@ -10,12 +10,14 @@
   const t = texts.history;
   const OPEN_UP_TO = 12;
   const guests = $derived(sharing(harm.guests.map(([name, node]) => [node, name])));
+  const times = $derived(intervalTexts(harm));
   const isFew = $derived(harm["guest-count"] <= OPEN_UP_TO);
 </script>
 
 <div class={harm.severity}>
   <p><strong>{t.on(harm.text, harm.nodes)}</strong></p>
-  <p class="dim number">{exactly(harm.start)} · {length(harm.start, harm.end)}</p>
+  {#each times.slice(0, OPEN_UP_TO) as text, place (place)}<p class="dim number">{text}</p>{/each}
+  {#if times.length > OPEN_UP_TO}<p class="dim">{texts.table.shown(OPEN_UP_TO, times.length)}</p>{/if}
   {#if guests.size}
     <details open={isFew}>
       <summary>{t.guestCount(harm["guest-count"])}</summary>

@@ -6,6 +6,7 @@
   import { faultsOf, type Incident, length, selection, sortOf, when } from "../../lib/outages.svelte";
   import { route } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
+  import Actions from "./Actions.svelte";
   import Bar from "./Bar.svelte";
   import Notified from "./Notified.svelte";
   import Track from "./Track.svelte";
@@ -18,7 +19,7 @@
   const others = $derived(incident["other-titles"]);
   const times = $derived([
     when(incident.start),
-    length(incident.start, incident.end),
+    length(incident.start, incident.end, incident.skipped),
     incident.drops.length && t.drops(incident.drops.length),
   ]);
 </script>
@@ -43,7 +44,7 @@
           {start}
           {end}
           sort={grave.length ? "degraded" : sortOf(fault)}
-          title="{fault.title} · {when(start)} · {length(start, end)}"
+          title="{fault.title} · {when(start)} · {length(start, end, fault.skipped)}"
         />
         {#each grave.filter((part) => part.start <= found.until && (part.end ?? Infinity) >= found.since) as part (part.kind)}
           <Bar {found} start={part.start} end={part.end} sort="failed" />
@@ -52,7 +53,7 @@
     </Track>
   </td>
   <td><IncidentHarm {incident} /></td>
-  <td><Notified {faults} deliveries={found.deliveries} /></td>
+  <td><Notified {faults} deliveries={found.deliveries} /><Actions {incident} /></td>
 </tr>
 
 <style>

@@ -9,6 +9,7 @@
   import type { Answered } from "../../lib/question.svelte";
   import { type Problem, status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
+  import Actions from "./Actions.svelte";
   import CopyReport from "./CopyReport.svelte";
   import Current from "./Current.svelte";
   import Fault from "./Fault.svelte";
@@ -52,11 +53,12 @@
   <Answer of={answer}>
     {#if incident["remaining-title"]}<p>{t.remaining(incident["remaining-title"])}</p>{/if}
     <div><IncidentHarm {incident} /></div>
+    <Actions {incident} />
     {#if end === null || current.length}<Section title={t.now} level={3}><Current problems={current} /></Section>{/if}
     <Facts
       facts={[
         [t.facts.start, exactly(start)],
-        [t.facts.length, length(start, end)],
+        [t.facts.length, length(start, end, incident.skipped)],
         [t.facts.drops, incident.drops.length ? `${incident.drops.length}` : ""],
       ]}
     />

@@ -20,7 +20,7 @@
       <div>
         <p>
           <a href={link(["history"], selection(incident))}>{incident.title}</a>
-          <span class="dim number">{exactly(incident.start)} · {length(incident.start, incident.end)}</span>
+          <span class="dim number">{exactly(incident.start)} · {length(incident.start, incident.end, incident.skipped)}</span>
         </p>
         {#if incident["remaining-title"]}<p>{texts.history.remaining(incident["remaining-title"])}</p>{/if}
         {#each incident["other-titles"].slice(0, 2) as other (other)}<p>{texts.history.also(other)}</p>{/each}
