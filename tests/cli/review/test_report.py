@@ -38,6 +38,7 @@ async def recorded(tmp_path) -> AsyncIterator[Site]:
         guests = [(f"VM 104 {MARKUP}", "pve3")]
         title = f"Switch {MARKUP} is down"
         outages.record(db, "switch:A/1", title, start, start + 112, harm="no-path", nodes=("pve3",), guests=guests)
+        outages.record(db, "switch:C/1", "Switch 1 of fabric C is down", now - 60, now - 30, guests=())
         faults.add(db, [], [(now - 10 * DAY, now)])
         tables.alive(db, now)
 
@@ -72,10 +73,14 @@ async def test_a_component_has_the_incidents_and_the_redundancy_of_its_parts(rec
     assert ("switch:A/1" in report["redundancy"]["can-fail"]) == bool(incidents)
 
 
-@pytest.mark.parametrize(("node", "incidents"), [("pve3", 1), ("pve2", 0)])
+@pytest.mark.parametrize(("node", "incidents"), [("pve3", 2), ("pve2", 1)])
 async def test_a_node_has_the_incidents_that_hit_it(recorded, node, incidents) -> None:
     report = json.loads((await ask(recorded, node, "-o", "json")).out)
     assert len(report["past"]["incidents"]) == incidents
+
+
+async def test_a_removed_component_has_its_incidents(recorded: Site) -> None:
+    assert "Switch 1 of fabric C is down" in (await ask(recorded, "fabric:C")).out
 
 
 async def test_the_page_keeps_names_as_text_and_replaces_only_an_earlier_page(recorded: Site, tmp_path) -> None:
@@ -145,6 +150,7 @@ async def test_a_failed_switch_leaves_the_other_fabric_as_the_only_way() -> None
     ("arguments", "code", "message"),
     [
         (("nothing",), 69, "nothing"),
+        (("switch:pve1",), 69, "switch:pve1"),
         (("--since", "2999-01-01"), 64, "--since must be in the past"),
         (("--since", "1d", "--until", "2d"), 64, "before --until"),
         (("--since", "soon"), 64, "YYYY-MM-DD"),

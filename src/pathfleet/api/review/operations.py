@@ -116,15 +116,16 @@ async def _made(call: Call, query: ReportQuery) -> SanReport:
 async def _scope(service: Service, typed: str) -> Scope:
     """Return the scope of a component that exists, or that the history has. Raises NotFound."""
     try:
-        meant = await Meant.of(service)
+        recorded = {*await service.history.names()}
     except StoreError:  # each section reports that
-        meant = Meant(service.live, ())
+        recorded = set()
+    meant = Meant(service.live, recorded)
     san = service.live.fabric
     try:
         parts = san.named(typed)
     except NotFound:
         former = meant.component(typed)
-        if meant.unknown or not former.parts or PartId.parse(former.names[0]).kind not in KINDS:
+        if recorded.isdisjoint(former.names) or PartId.parse(former.names[0]).kind not in KINDS:
             raise
         return Scope(former.names[0], former, luns=former.luns)
     if len(parts) > 1:

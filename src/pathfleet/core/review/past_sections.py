@@ -156,7 +156,9 @@ def incidents(report: SanReport) -> Iterator[Block]:
     if report.past.cut:
         yield f"Those that ended by {moment(report.past.cut)} are left out; choose a shorter range."
     yield from (f"Warning: {doubt}" for doubt in report.past.doubts)
-    yield _timeline(report, ranked)
+    timeline = _timeline(report, ranked)
+    if timeline.lanes:
+        yield timeline
     rows = [(moment(one.start), one.short_id, _KINDS[one.severity], _incident_text(one)) for one in ranked]
     yield Table(("Start", "ID", "Kind", "What"), rows)
 
