@@ -254,7 +254,7 @@ async def audit(page, lab):
 
 
 async def past(page, lab):
-    page.real = {"2026-10-01": "90d", "2027-01-01": "now"}
+    page.real = {"2026-10-01": "90d", "2027-01-01": "now", "unity": "flash-01"}
     await lab.breaks("switch-a", wait=30)
     await lab.breaks("pve3-hba1", wait=20)
     await lab.types("lab mend --all")
@@ -263,6 +263,8 @@ async def past(page, lab):
     assert re.search(r"VM 103 \(wiki\) +\d+ s +0 +never", report)
     assert re.search(r"flash-01 +12 ", report)
     assert "VM 103 (wiki)" in Path("q4.html").read_text()
+    assert "reaches back only to" in (await page.runs("report unity", 3)).err  # the logs of a demo are new
+    assert Path("case.tar.gz").exists()
 
 
 async def proxmox(page, lab):
