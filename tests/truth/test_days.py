@@ -15,7 +15,6 @@ from pathfleet.core.history.days.trends import _of_ports
 from pathfleet.core.history.faults import Wanted
 from tests.cluster.holders import large_cluster
 from tests.lab.demos import furnished
-from tests.lab.site.test_site import visit
 from tests.truth.admin import rehearse, site
 
 
@@ -89,8 +88,9 @@ def test_all_nodes_have_the_same_days_after_a_stop_and_without_the_node_that_mea
     rehearse(site(), work)
 
 
-def test_a_demo_has_trends_that_end_at_its_present(services, tmp_path):
+def test_a_demo_has_trends_that_end_at_its_present(services):
     async def steps(admin):
+        await asyncio.sleep(10)
         now = int(time.time())
         found = await trends(SimpleNamespace(service=services["pve2"]), now - 90 * DAY_SECONDS, now)
         assert found.simulated
@@ -102,7 +102,7 @@ def test_a_demo_has_trends_that_end_at_its_present(services, tmp_path):
             assert (array.size_growth, array.allocations[-1]) == (0, array.allocations[-2])
         assert any(array.allocated_growth for array in found.arrays)
 
-    visit(furnished(tmp_path), tmp_path, steps)
+    rehearse(site(), steps, lambda _, directory: furnished(directory))
 
 
 def test_each_drop_of_a_flapping_port_counts_once_and_a_switch_counts_for_no_port(services):
