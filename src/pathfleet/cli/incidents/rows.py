@@ -50,7 +50,9 @@ def short_row(incident: Incident, past: Outages) -> Iterator[Line]:
     impact += (f"also {_lasted(harm)}" for harm in grave)
     if incident.remaining_title:
         impact.append(f"ongoing: {incident.remaining_title}")
-    if incident.other_titles:
+    if len(incident.other_titles) == 1:
+        impact.append(f"also: {incident.other_titles[0]}")
+    elif incident.other_titles:
         impact.append(count(len(incident.other_titles), "more fault"))
     if incident.is_incomplete:
         impact.append(_INCOMPLETE)
