@@ -62,3 +62,16 @@ def test_a_noisy_neighbor_in_the_first_minutes_is_known_on_a_node_that_was_stopp
         await admin.types("top nosuch --at 1h", code=69)
 
     rehearse(site(), work)
+
+
+def test_a_guest_whose_writes_failed_is_not_called_as_fast_as_usual():
+    async def work(admin):
+        await asyncio.sleep(40)
+        start = int(time.time())
+        await admin.breaks("vm1", "full", wait=40)
+        await admin.repairs("vm1", "full", wait=200)
+        for name in ("102", "vm1"):
+            assert "Its I/O failed" in (await admin.types(f"top {name} --at @{start + 20}", code=1)).out
+        await admin.types(f"top vm2 --at @{start + 20}", code=0)
+
+    rehearse(site(), work)

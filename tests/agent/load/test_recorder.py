@@ -7,6 +7,7 @@ import pytest
 from pathfleet.agent.load.recorder import NAME, LoadRecorder
 from pathfleet.agent.traffic.path_samples import PathSamples
 from pathfleet.core.fabric.measured import Measured
+from pathfleet.core.load.diagnosis import notable_subjects
 from pathfleet.core.report.users import GuestDisk, Users
 from pathfleet.errors import CannotTell
 from tests.lab.bench import SMALL, Bench
@@ -91,8 +92,17 @@ def test_requests_that_hang_above_the_map_are_a_stall(host):
     host.sample(1000)
     host.counters["dm-91", "busy"] = 9000
     assert not host.recorder.load().guest("VM 101").disks[0].is_stalled
+    assert not host.recorder.may_be_slow()
     host.counters["dm-91", "busy"] = 11_000
     assert host.recorder.load().guest("VM 101").disks[0].is_stalled
+    assert host.recorder.may_be_slow()
+
+
+@pytest.mark.parametrize(("ms", "is_notable"), [(5, False), (200, True)])
+def test_a_long_latency_from_the_first_request_is_notable(host, ms, is_notable):
+    for _ in range(12):
+        host.sample(1000, ms=ms)
+        assert host.recorder.may_be_slow() == ("VM 101" in notable_subjects(host.recorder.load())) == is_notable
 
 
 def test_a_node_tells_the_usual_load_of_a_guest_that_has_left(host):

@@ -48,6 +48,20 @@ def test_a_slow_time_needs_a_minute_and_has_one_cause(phases, times, diagnoses):
     assert (asked, value.since) == (diagnoses, NOW)
 
 
+def test_a_night_of_backups_leaves_few_times_and_requests():
+    """One guest after another gets slow, and the noisy one changes every two minutes."""
+    watch, diagnoses = SlowWatch(), 0
+    for now in range(NOW, NOW + 3600, 10):
+        watch.see([f"VM {number}" for number in range(min(now - NOW, 1000) // 10)], now)
+        if due := watch.due(now):
+            watch.explain([slow(now, now, guest=name, source=f"VM {now // 120}") for name in due], now)
+            diagnoses += 1
+    recent = times_in(decode(watch.value(NOW)))
+    assert (len(recent.current), len(recent.ended) <= 120, diagnoses <= 60) == (100, True, True)
+    watch.explain([slow(now, now, verdict="stalled")], now)
+    assert "stalled" in [time.state for time in times_in(decode(watch.value(NOW))).current]
+
+
 @pytest.mark.parametrize("step", [-3600, 3600])
 def test_a_step_of_the_clock_is_not_measured(step):
     watch = SlowWatch()

@@ -22,8 +22,9 @@ from pathfleet.errors import Malformed, StoreError
 
 #: These take about 25 MB, so that a site that is slow each night does not lose its outages to them.
 MOST_TIMES: Final = 50_000
-#: While no node has news, only the measured times are written, this often.
+#: The file is written this often, and more often while something is slow. A reader has it written first.
 WRITE_SECONDS: Final = 600
+_SLOW_WRITE_SECONDS: Final = 60
 _STEP_SECONDS: Final = 10
 #: These fit into a response of a node.
 _MOST_READ: Final = 10_000
@@ -99,25 +100,24 @@ class SlowFollower:
         while True:
             await asyncio.sleep(_STEP_SECONDS)
             now = clock()
-            columns = live.view.matrix.columns.values() if live.ready else ()
-            news = [self._look(column, now) for column in columns]
-            if any(news) or abs(now - written_at) >= WRITE_SECONDS:
+            for column in live.view.matrix.columns.values() if live.ready else ():
+                self._look(column, now)
+            if abs(now - written_at) >= (_SLOW_WRITE_SECONDS if self._times else WRITE_SECONDS):
                 written_at = now
                 await self.write()
 
-    def _look(self, column: Column, now: int) -> bool:
-        """Take the value of a node. Return whether it has news of slow times."""
+    def _look(self, column: Column, now: int) -> None:
         node, info = column.node, column.published.info
         encoded = column.published.values.get(slow_value.KEY)
         if encoded is None:
-            return False
+            return
         is_new = node not in self._values or self._values[node][0] != encoded
         if is_new:
             try:
                 value = slow_value.decode(encoded)
                 self._values[node] = encoded, value, slow_watch.times_in(value)
             except Malformed:
-                return False
+                return
         _, value, recent = self._values[node]
         is_current = column.doubt is None and info is not None and info.start == value.start
         times = [*recent.ended, *recent.current] if is_new else []
@@ -126,7 +126,6 @@ class SlowFollower:
         self._times |= {(node, time.subject, time.start): time for time in times}
         if is_current and value.since is not None:
             self._add_measured(node, max(value.since, now - slow_watch.KEPT_SECONDS), now - slow_watch.LAG_SECONDS)
-        return is_new and bool(times)
 
     def _add_measured(self, node: str, start: int, end: int) -> None:
         if start > end:

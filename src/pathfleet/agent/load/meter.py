@@ -1,6 +1,6 @@
 """Sample the counters of this node's maps and of its guests' volumes, together with those of their paths.
 
-A map or volume is read only if a path below it has had I/O, so that thousands of idle ones cost nothing.
+A map or volume is sampled only if a path below it has had I/O, so that thousands of idle ones cost nothing.
 """
 
 from __future__ import annotations
@@ -185,10 +185,10 @@ class LoadMeter:
         """Return the time until which the I/O of all these LUNs is known. Quiet ones take turns."""
         return min((self._luns[wwid].at for wwid in wwids if wwid in self._luns), default=self.sampled_at)
 
-    @property
     def holds_io(self) -> bool:
-        """Whether a LUN is suspended, or has no usable path."""
-        return any(map(_holds_io, self._sampled.values()))
+        """Return whether the requests of a volume hang, or a LUN is suspended or has no usable path."""
+        is_volume_stalled = any(volume.stands_still(self._stat) for volume in self._volumes.values() if volume)
+        return is_volume_stalled or any(map(_holds_io, self._sampled.values()))
 
     def load(self, slow: Collection[Pair], stalled: Collection[str]) -> NodeLoad:
         """Return the last figures. `slow`: the connections with that verdict. `stalled`: likewise, the LUNs."""

@@ -21,7 +21,7 @@ from pathfleet.core.load.rings import SERIES_LIMIT, LoadRings, Point, SeriesKey
 from pathfleet.core.load.totals import Totals
 from pathfleet.core.load.traffic.document import INTERVAL
 from pathfleet.core.load.traffic.history import SCALES, Span
-from pathfleet.core.load.usual import CONCLUSIVE_SECONDS, SLOW_MS, usual_of
+from pathfleet.core.load.usual import CONCLUSIVE_SECONDS, SLOW_MS, SUSPECT_MS, usual_of
 from pathfleet.core.report.users import Users
 from pathfleet.errors import CannotTell
 
@@ -32,8 +32,6 @@ _USUAL_SECONDS: Final = 60
 _CONCLUSIVE_USUAL_SECONDS: Final = 900
 #: No verdict is slow below this multiple of the usual latency.
 _SUSPECT_TIMES: Final = 1.5
-#: Without a usual latency, scans of LVM stay below this one.
-_UNKNOWN_SUSPECT_MS: Final = 20.0
 
 
 class LoadRecorder:
@@ -94,17 +92,17 @@ class LoadRecorder:
         with self._lock:
             self._require_samples()
             verdicts = self._verdicts()
-            if verdicts.slow or verdicts.stalled_luns or self._meter.holds_io:
+            if verdicts.slow or verdicts.stalled_luns or self._meter.holds_io():
                 return True
         return any(self._is_suspect(key, point.io) for key, point in self._points.items())
 
     def _is_suspect(self, key: SeriesKey, io: Io) -> bool:
         for direction in DIRECTIONS:
             latency_ms = io.flow(direction).mean_ms
-            if latency_ms < SLOW_MS or not self._rings.has(key):
-                continue
-            usual_ms = (self._usual_of(key) or Usual()).latency_ms(direction)
-            if latency_ms >= (_SUSPECT_TIMES * usual_ms if usual_ms else _UNKNOWN_SUSPECT_MS):
+            if latency_ms >= SUSPECT_MS:
+                return True
+            usual = self._usual_of(key) if latency_ms >= SLOW_MS and self._rings.has(key) else None
+            if usual and latency_ms >= _SUSPECT_TIMES * (usual.latency_ms(direction) or SUSPECT_MS):
                 return True
         return False
 

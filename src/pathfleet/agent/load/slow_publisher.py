@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Collection, Mapping
-from typing import Final
+from contextlib import suppress
 
 from pathfleet.agent.load.recorder import LoadRecorder
 from pathfleet.core.load.diagnosis import notable_subjects
 from pathfleet.core.load.node_load import NodeLoad
 from pathfleet.core.load.slow_times import SlowTime
-from pathfleet.core.load.slow_watch import KEPT_SECONDS, SlowWatch
+from pathfleet.core.load.slow_watch import KEPT_SECONDS, ROUND_SECONDS, SlowWatch
 from pathfleet.core.load.traffic.document import INTERVAL
 from pathfleet.core.report.slow_times import KEY
 from pathfleet.errors import CannotTell, PathfleetError
@@ -19,8 +19,6 @@ from pathfleet.store import Store
 
 #: Returns the diagnoses of some subjects in this node's load at a time.
 Diagnose = Callable[[NodeLoad, Collection[str], int], Awaitable[list[SlowTime]]]
-
-_STEP_SECONDS: Final = INTERVAL
 
 
 class SlowPublisher:
@@ -30,13 +28,13 @@ class SlowPublisher:
         self._loads = loads
         self._diagnose = diagnose
         self._watch = SlowWatch()
-        self._has_looked = asyncio.Event()
+        self._has_news = asyncio.Event()
         self._stored: bytes | None = None
 
     async def follow(self) -> None:
         """Look at each sample until cancelled."""
         while True:
-            await asyncio.sleep(_STEP_SECONDS)
+            await asyncio.sleep(INTERVAL)
             try:
                 load, subjects = await asyncio.to_thread(self._notable)
             except CannotTell:
@@ -46,7 +44,7 @@ class SlowPublisher:
                 self._watch.see(subjects, now)
                 if due := self._watch.due(now):
                     self._watch.explain(await self._diagnose(load, due, now), now)
-            self._has_looked.set()
+                    self._has_news.set()
 
     def _notable(self) -> tuple[NodeLoad, set[str]]:
         needs_look = self._loads.may_be_slow() or self._watch.has_suspects
@@ -58,12 +56,13 @@ class SlowPublisher:
         self._stored = stored.get(KEY)
 
     async def publish(self, store: Store, agent_start: int) -> None:
-        """Write the value when it changes, until cancelled."""
+        """Write a changed value after each diagnosis or round, until cancelled."""
         self._stored = None
         failed_at = time.monotonic()
         while True:
-            await self._has_looked.wait()
-            self._has_looked.clear()
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._has_news.wait(), ROUND_SECONDS)
+            self._has_news.clear()
             if time.monotonic() - failed_at > KEPT_SECONDS:
                 self._watch.forget_ended(int(time.time()))
             value = self._watch.value(agent_start)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
+from msgspec.structs import replace
 
 from pathfleet.api.client.forward import Peers
 from pathfleet.api.load.operations import needs_other_nodes, selection_of
@@ -16,6 +17,7 @@ from pathfleet.api.server.service import Service
 from pathfleet.api.traffic.current import NODE_SECONDS, of_nodes
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.cluster.view.live import Live
+from pathfleet.core.history import availability
 from pathfleet.core.history.spans import uncovered
 from pathfleet.core.load.cluster_load import SanFacts, san_facts, slow_times_of
 from pathfleet.core.load.node_load import NodeLoad, guest_key
@@ -28,6 +30,7 @@ from pathfleet.core.wire.cluster_size import SMALL
 from pathfleet.core.wire.wire import Time
 from pathfleet.errors import BadRequest, BadValue, NotFound
 
+_MINUTE: Final = 60
 _DAY: Final = 86400
 _OTHER_NODES: Final = {"other nodes": "the cluster is too large to ask them"}
 
@@ -60,7 +63,13 @@ async def past(call: Call, query: PastLoadQuery) -> PastLoad:
         raise BadValue("at", str(query.at), "a time that is not in the future")
     is_wanted, nodes = await _subjects(call, query.name)
     record = await call.service.history.slow_times(at - DAYS * _DAY, at + _DAY, is_wanted)
-    return past_load(record, at, nodes)
+    answer = past_load(record, at, nodes)
+    if answer.time:
+        return answer
+    # failed requests and a missing map leave no latency
+    then = await call.service.history.availability(availability.Selection(at - _MINUTE, at + _MINUTE))
+    harmed = (row.name for row in (*then.guests, *then.luns) if row.without_io_seconds or row.failed_io_count)
+    return replace(answer, state="outage") if any(map(is_wanted, harmed)) else answer
 
 
 @operation(

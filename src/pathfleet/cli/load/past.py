@@ -15,7 +15,7 @@ from pathfleet.core.text.quantities import duration_text
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
 
-_EXIT_CODES: Final = {"not-slow": 0, "slow": 1, "stalled": 1, "unknown": 3, "not-recorded": 3}
+_EXIT_CODES: Final = {"not-slow": 0, "slow": 1, "stalled": 1, "outage": 1, "unknown": 3, "not-recorded": 3}
 _VERBS: Final = {"slow": "was slow", "stalled": "was stalled", "unknown": "may have been slow"}
 
 
@@ -42,6 +42,8 @@ def _lines(past: PastLoad) -> Iterator[Line]:
 
 def _without_time(past: PastLoad) -> str:
     when = _minute(past.at)
+    if past.state == "outage":
+        return f"Its I/O failed or stood still around {when}. For the cause, see `pathfleet history`."
     if past.state == "not-slow":
         return f"Storage was not slower than usual at {when}, or for less than a minute."
     if past.at > time.time() - 1.5 * LAG_SECONDS:

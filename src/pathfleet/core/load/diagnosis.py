@@ -14,7 +14,7 @@ from pathfleet.core.load.flows import DIRECTIONS, Direction, Flow, flow_sum, tel
 from pathfleet.core.load.node_load import DiskLoad, GuestLoad, LunLoad, NodeLoad, Usual
 from pathfleet.core.load.sources import leading, overloading, sources_on
 from pathfleet.core.load.traffic.siblings import SLOWEST_BYTES_PER_MS
-from pathfleet.core.load.usual import CONCLUSIVE_SECONDS, SLOW_MS, is_slow
+from pathfleet.core.load.usual import CONCLUSIVE_SECONDS, SLOW_MS, SUSPECT_MS, is_slow
 
 #: A queue is full if requests wait in it for this time, and for as long as they then take in the SAN.
 _QUEUE_MS: Final = 2.0
@@ -128,7 +128,9 @@ def notable_subjects(load: NodeLoad) -> set[str]:
 
 def is_notable(diagnosis: LoadDiagnosis) -> bool:
     """Return whether it would be wrong to say later that storage was not slow."""
-    return diagnosis.verdict in SLOW_VERDICTS or diagnosis.doubt not in (None, "no-samples", "no-past")
+    if diagnosis.doubt == "no-past":
+        return (diagnosis.latency_ms or 0) >= SUSPECT_MS
+    return diagnosis.verdict in SLOW_VERDICTS or diagnosis.doubt not in (None, "no-samples")
 
 
 def _of_guest_alone(guest: GuestLoad, load: NodeLoad) -> LoadDiagnosis:

@@ -104,13 +104,13 @@ class PastLoad(Struct, frozen=True, rename="kebab"):
     """Whether a guest or LUN was slow `at` a time.
 
     `state`: it was `slow` or `stalled` in that `time`, or its latency was `unknown` for the reason given there.
-    Otherwise it was `not-slow`, or that is `not-recorded` on the `unrecorded` nodes. `measured`: the other nodes.
-    `nearest`: without a `time`, a slow one within three hours.
+    Otherwise it had an `outage`, it was `not-slow`, or that is `not-recorded` on the `unrecorded` nodes.
+    `measured`: the other nodes. `nearest`: without a `time`, a slow one within three hours.
     `slow-days`: how many of the 7 days up to then had a slow time. `unrecorded-days`: the others without a record.
     """
 
     at: Time
-    state: Literal["slow", "stalled", "unknown", "not-slow", "not-recorded"]
+    state: Literal["slow", "stalled", "unknown", "outage", "not-slow", "not-recorded"]
     time: SlowTime | None
     nearest: SlowTime | None
     measured: tuple[str, ...]

@@ -30,6 +30,9 @@ KEPT_SECONDS: Final = 600
 PAUSE_SECONDS: Final = 60
 #: The cause can change, so a diagnosis is repeated this often.
 _AGAIN_SECONDS: Final = 180
+#: A node asks others at most this often. A slow time keeps its cause this long for each suspect of the node, so that
+#: a night of backups does not push all other times out of the history.
+ROUND_SECONDS: Final = 30
 #: Figures are a mean, whose middle is this long ago.
 _DELAY_SECONDS: Final = WINDOW_SECONDS // 2
 _UNPACKED_BYTES: Final = 4 * 2**20
@@ -61,6 +64,7 @@ class SlowWatch:
         self._ended: list[SlowTime] = []
         self._since: int | None = None
         self._looked_at = 0
+        self._explained_at = 0
 
     @property
     def has_suspects(self) -> bool:
@@ -88,16 +92,17 @@ class SlowWatch:
     def due(self, now: int) -> set[str]:
         """Return the subjects to diagnose. If one is due, all that have lasted share the request to other nodes."""
         current = {subject: suspect for subject, suspect in self._suspects.items() if suspect.last == now}
-        if all(suspect.due > now for suspect in current.values()):
+        if abs(now - self._explained_at) < ROUND_SECONDS or all(suspect.due > now for suspect in current.values()):
             return set()
         return {subject for subject, suspect in current.items() if now - suspect.first >= LASTING_SECONDS}
 
     def explain(self, diagnosed: Iterable[SlowTime], now: int) -> None:
         """Take the diagnoses of the subjects that were due. Another cause begins another time."""
+        self._explained_at = now
         for new in diagnosed:
             suspect = self._suspects[new.subject]
             suspect.due = now + _AGAIN_SECONDS
-            if suspect.time and _is_like(suspect.time.diagnosis, new.diagnosis):
+            if suspect.time and self._goes_on(suspect.time, new):
                 continue
             start = (now if suspect.time else suspect.first) - _DELAY_SECONDS
             self._end(suspect, start)
@@ -105,6 +110,10 @@ class SlowWatch:
                 suspect.time = replace(new, start=start)
             else:
                 suspect.first = now
+
+    def _goes_on(self, old: SlowTime, new: SlowTime) -> bool:
+        is_young = new.at - old.at < ROUND_SECONDS * len(self._suspects)
+        return old.state == new.state if is_young else _is_like(old.diagnosis, new.diagnosis)
 
     def _end(self, suspect: _Suspect, end: int) -> None:
         if suspect.time:

@@ -18,6 +18,8 @@ _FEWEST_POINTS: Final = 3
 #: A latency is slow at this multiple of another one, if it is also longer by this time.
 _SLOW_TIMES: Final = 2.0
 SLOW_MS: Final = 1.0
+#: Without a conclusive past, this latency may be slow.
+SUSPECT_MS: Final = 20.0
 #: However short the past is, a high latency or load does not count as usual before it has lasted for this time.
 _SURGE_SECONDS: Final = 4 * 3600
 #: The newest points have the I/O that is to be judged.
