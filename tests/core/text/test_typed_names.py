@@ -117,14 +117,18 @@ def noon():
     [
         (90, ["90m", "90min", "1.5h", "1h 30m", "-90min", "90 minutes ago", "10:30", "@1798104600", "1798104600"]),
         (90, ["2026-12-24T09:30:00Z", "2026-12-24 10:30:00", "2026-12-24 9:30 UTC", "2026-12-24 11:30:00.5 +0200"]),
-        (36 * 60, ["yesterday", "Yesterday 0:00", "2026-12-23"]),
+        (36 * 60, ["yesterday", "Yesterday 0:00", "2026-12-23", "yesterday 12am"]),
+        (22 * 60, ["yesterday 2pm", "yesterday 2:00 PM", "2026-12-23 02:00:00 pm", "2026-12-23 1pm UTC"]),
+        (0, ["12pm", "12:00 PM"]),
+        (90 * 24 * 60, ["3mo", "3 months", "3 months ago"]),
+        (365 * 24 * 60, ["1y", "1 year"]),
     ],
 )
 def test_times_are_read_as_logs_print_them(noon, minutes, texts):
     assert {text: noon - quantities.moment(text, noon) for text in texts} == dict.fromkeys(texts, minutes * 60)
 
 
-@pytest.mark.parametrize("text", ["", "7", "1M", "01/02/2026", "2026-13-01", "0001-01-01", "9" * 5000 + "d"])
+@pytest.mark.parametrize("text", ["", "7", "1M", "13pm", "01/02/2026", "2026-13-01", "0001-01-01", "9" * 5000 + "d"])
 def test_an_unclear_time_is_refused(text):
     with pytest.raises(BadValue):
         quantities.moment(text, 1798110000)

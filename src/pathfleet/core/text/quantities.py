@@ -28,15 +28,18 @@ _SECONDS: Final = {
         ("h hr hrs hour hours", 3600),
         ("d day days", 86400),
         ("w week weeks", 7 * 86400),
+        ("mo month months", 30 * 86400),
+        ("y year years", 365 * 86400),
     )
     for word in words.split()
 }
 _SPAN: Final = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?) ?([A-Za-z]+) ?")
-_TIME_OF_DAY: Final = re.compile("[0-9]{1,2}:")
+_TIME_OF_DAY: Final = re.compile("[0-9]{1,2}(:| ?[ap]m)", re.IGNORECASE)
+_TWELVE_HOURS: Final = re.compile(r"(?<![^ ])(0?[1-9]|1[0-2])((?::[0-9]{2}){0,2}) ?([AP])M\b")
 #: A time from another machine can be ahead by this much.
 _CLOCK_OFFSET_SECONDS: Final = 60
 _DAYS: Final = {"yesterday": -1, "today": 0, "tomorrow": 1}
-_TIMES: Final = "30m, 12h, 7d, 2w, yesterday, HH:MM, YYYY-MM-DD, 'YYYY-MM-DD HH:MM' or a time in ISO 8601"
+_TIMES: Final = "30m, 12h, 7d, 3mo, 14:00, 'yesterday 2pm', YYYY-MM-DD, 'YYYY-MM-DD HH:MM' or a time in ISO 8601"
 
 
 def size(text: str) -> int:
@@ -145,5 +148,10 @@ def _date(text: str, now: datetime) -> datetime:
     day, _, clock = (f"today {text}" if _TIME_OF_DAY.match(text) else text).partition(" ")
     if day.lower() in _DAYS:
         text = f"{now.date() + timedelta(_DAYS[day.lower()])} {clock}".strip()
-    padded = re.sub(r"(?<![0-9.,])([0-9])(?![0-9])", r"0\1", text.upper())
+    padded = re.sub(r"(?<![0-9.,])([0-9])(?![0-9])", r"0\1", _TWELVE_HOURS.sub(_in_24_hours, text.upper()))
     return datetime.fromisoformat(re.sub(r" (?=[-+Z])", "", padded.replace("UTC", "Z")))
+
+
+def _in_24_hours(clock: re.Match[str]) -> str:
+    hour, minutes, half = clock.groups()
+    return f"{int(hour) % 12 + (12 if half == 'P' else 0)}{minutes}"
