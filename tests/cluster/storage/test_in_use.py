@@ -76,7 +76,12 @@ async def test_the_users_of_a_leaving_node_follow_the_known_ones(error, line):
 
 @pytest.mark.parametrize(
     ("holder", "used", "is_news"),
-    [(GUEST, WWID, False), (GUEST, "other", True), (Holder("volume", "vg/data", "dm-3"), "other", False)],
+    [
+        (GUEST, WWID, False),
+        (GUEST, "other", True),
+        (Holder("volume", "vg/data", "dm-3"), "other", False),
+        (Holder("process", "dd (pid 7)", "dm-3"), WWID, True),
+    ],
 )
 async def test_further_use_is_what_no_report_has(holder, used, is_news):
     san = San()

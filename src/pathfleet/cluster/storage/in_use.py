@@ -121,7 +121,8 @@ async def with_use(found: Impact, san: Fabric, nodes: Nodes) -> Impact:
     for (node, wwid), users in check.users.items():
         lines.append(f"{san.names.lun(wwid)} on {node}: {listed([f'{user.kind} {user.name}' for user in users])}")
         is_reported = any(wwid in user.luns for user in last_users(san.host(node)) or ())
-        if is_reported or all(user.kind == "volume" for user in users):
+        has_program = any(user.kind == "process" and not is_machine(user) for user in users)  # no report has these
+        if (is_reported and not has_program) or all(user.kind == "volume" for user in users):
             repeated.add(lines[-1])
     lines += (f"cannot list all that uses them: {named(node, error)}" for node, error in check.errors.items())
     return replace(found, in_use=tuple(lines), further_use=tuple(line for line in lines if line not in repeated))

@@ -84,7 +84,7 @@ class Impact(Struct, frozen=True, rename="kebab"):
     because guests must move first. `partner-question`: what an admin must check on the array, if only that leaves the
     answer for a controller open. The parameter `partner-online` answers it with yes.
     `past-outages`: those during earlier work on these components. They make the answer `no`.
-    `further-use`: the lines of `in_use`, except those of LUNs that have reported `users` or only idle volumes.
+    `further-use`: the lines of `in_use`, except those of LUNs that have only reported `users` or idle volumes.
     """
 
     components: tuple[str, ...]
