@@ -11,7 +11,7 @@ import pytest
 
 from pathfleet.core.report.notes import port_name
 from pathfleet.lab.host.startup import SECRET
-from tests.truth.admin import FC, ISCSI, add_file, rehearse, site
+from tests.truth.admin import FC, ISCSI, NVME, add_file, rehearse, site
 from tests.truth.receivers import CHAT
 
 WEBHOOK = f"{CHAT}/hooks/planted-webhook"
@@ -49,6 +49,8 @@ def test_a_case_has_the_evidence_of_each_node_and_no_secret(transport):
         since = int(time.time())
         await asyncio.sleep(10)
         secrets = await plant_secrets(admin)
+        checks = ("vm1: sdzy - path offline", "8:240: reinstated", *["vm1: sdzy - path offline"] * 50)
+        admin.demo.san.node("pve1").journal.of_iscsid(*checks)
         await admin.breaks("array1-ct0", wait=15)
         problem = await admin.problem("part-down")
         await admin.types(f"accept {problem['short-id']} --reason 'login {SECRET}' --yes")
@@ -69,6 +71,7 @@ def test_a_case_has_the_evidence_of_each_node_and_no_secret(transport):
         assert stat.S_IMODE(file.stat().st_mode) == 0o600
         assert [secret for secret in secrets if any(secret in text for text in texts.values())] == []
         assert texts["pve1-messages.log"].count("[sdzz] hidden") == 5
+        assert re.findall("sdzy|8:240", texts["pve1-messages.log"]) == ["sdzy", "8:240"]
 
         for place in (summary, ran.err):
             assert "pve3 has not sent its maps, its log and its settings" in place
@@ -86,7 +89,7 @@ def test_a_case_has_the_evidence_of_each_node_and_no_secret(transport):
         facts = (
             ("driver lpfc, firmware 14.", "dev_loss_tmo") if transport == FC else ("initiator: iqn.", "recovery_tmo")
         )
-        assert all(fact in summary for fact in facts)
+        assert all(fact in summary for fact in (*facts, "SCSI command 30 s"))
 
         listing = admin.directory / "pve1.txt"
         listing.write_text(texts["pve1-multipath-ll.txt"])
@@ -96,3 +99,16 @@ def test_a_case_has_the_evidence_of_each_node_and_no_secret(transport):
         await admin.types(f"report nothing --since 1d --save {file}.2", code=69)
 
     rehearse(site(transport), work)
+
+
+def test_a_case_has_the_host_nqns_and_no_reason_of_planned_work():
+    async def work(admin):
+        san = await admin.reads("impact")
+        await admin.types(f"maintenance start fabric:A --for 1min --reason 'login {SECRET}' --yes")
+        await admin.breaks("array1-ct0", wait=120)
+        file = admin.directory / "case.tar.gz"
+        await admin.types(f"report {san['arrays'][0]['id']} --since 100s --save {file}", code=None)
+        summary = texts_in(file)["summary.txt"]
+        assert (summary.count("NVMe host: nqn."), SECRET in summary) == (3, False)
+
+    rehearse(site(NVME), work)

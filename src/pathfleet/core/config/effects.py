@@ -60,7 +60,7 @@ class Setup(Struct, frozen=True, rename="kebab"):
     `paths` are those of the maps. `stranded` names the maps that queue I/O and have no disk left.
     `bare` has the disks of each LUN without a map. `timers` has those of each map's paths, null for one that is off.
     `queued` has the WWIDs of all maps that queue I/O now, or will when their stalled paths fail.
-    `stalled` names the maps whose reload would hang.
+    `stalled` names the maps whose reload would hang. `command-timeouts`: the seconds that each map's SCSI disks have.
     """
 
     names: Seen
@@ -77,6 +77,7 @@ class Setup(Struct, frozen=True, rename="kebab"):
     timers: dict[str, list[dict[str, float | None]]] = {}
     queued: tuple[str, ...] = ()
     stalled: tuple[str, ...] = ()
+    command_timeouts: dict[str, list[str]] = {}
 
     def model(self, wwid: str) -> Model:
         """Return the model of a LUN that has a map."""

@@ -20,6 +20,17 @@ _SECRET: Final = re.compile(
     re.IGNORECASE,
 )
 _UNPRINTABLE: Final = re.compile(r"[^ -~]")
+#: Each check of a failed path logs these. All of them would leave no room for the start of an outage.
+_REPEATED: Final = " - path offline", " checker reports path is down"
+REPEAT_MINUTES: Final = 10
+
+
+def key_of(entry: Entry) -> object:
+    """Return a value that only the repetitions of a message share."""
+    message = entry.message
+    if message.text.endswith(_REPEATED):
+        return message.text, (message.time or 0) // (REPEAT_MINUTES * 60)
+    return entry.cursor
 
 
 def line_of(entry: Entry) -> str | None:

@@ -16,7 +16,9 @@ from pathfleet.core.fabric.model.graph import Part, union
 from pathfleet.core.fabric.node_ports import NodePorts
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.history.faults import Outages
+from pathfleet.core.logs.excerpt import REPEAT_MINUTES
 from pathfleet.core.lookup.inventory import inventory
+from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.notes import labeled, port_name
 from pathfleet.core.storage.log_task import PastMessages
 from pathfleet.core.storage.tasks import Topology
@@ -93,6 +95,7 @@ def _summary(case: Case, view: View, now: int) -> Iterator[str]:
     yield f"Case about {listed(map(san.title, case.parts), len(case.parts))}"
     yield f"From {_utc(case.since)} to {_utc(case.until)}. All times are in UTC."
     yield f"Maps, ports and settings are those of {_utc(now)}. The maps are from `multipathd show topology`."
+    yield f"multipathd logs a failed path at each check. The logs have that once in {REPEAT_MINUTES} minutes."
     yield from _section("Incomplete", gaps(case))
     yield from _section("Timeline", [*_timeline(case.past)] or ["No fault was recorded."])
     through = union(part.through for part in case.parts)
@@ -103,7 +106,7 @@ def _summary(case: Case, view: View, now: int) -> Iterator[str]:
             wwids.update(*luns_by_node.values())
             yield from _section(f"Array {san.names.array(array.name)}", _array(array, luns_by_node, case, view, now))
     for node, evidence in case.nodes.items():
-        yield from _section(f"Node {node}", _node(evidence, wwids))
+        yield from _section(f"Node {node}", _node(evidence, view.matrix.columns.get(node), wwids))
 
 
 def _section(title: str, lines: Iterable[str]) -> Iterator[str]:
@@ -143,12 +146,14 @@ def _array(array: Part, luns_by_node: Mapping[str, set[str]], case: Case, view: 
         yield f"LUN {lun.wwid} ({lun.label}), number {number}, {size_text(lun.size)}: {lun.state.value}"
 
 
-def _node(evidence: NodeEvidence, wwids: Collection[str]) -> Iterator[str]:
+def _node(evidence: NodeEvidence, column: Column | None, wwids: Collection[str]) -> Iterator[str]:
     if evidence.topology:
         yield f"kernel, with its drivers: {evidence.topology.kernel or 'unknown'}"
     if evidence.setup:
         yield f"multipath-tools: {evidence.setup.version or 'unknown'}"
     yield from (f"iSCSI initiator: {name}" for name in evidence.initiator_names)
+    if column and (info := column.published.info) and info.nvme:
+        yield from (f"NVMe host: {nqn}" for nqn in info.nvme.host_nqns)
     for port in evidence.ports.ports if evidence.ports else ():
         hardware = port.hardware
         facts = {"model": hardware.model, "driver": hardware.driver, "firmware": hardware.firmware}
@@ -173,6 +178,7 @@ def _settings(setup: Setup, wwids: Collection[str]) -> Iterator[str]:
             for path in setup.timers.get(wwid, ())
             for name, seconds in path.items()
         }
+        timers.update(f"SCSI command {seconds} s" for seconds in setup.command_timeouts.get(wwid, ()))
         text = f"{', '.join(values) or 'unknown'}; timeouts in the kernel: {', '.join(sorted(timers)) or 'unknown'}"
         luns_by_text[text].append(wwid)
     for text, luns in luns_by_text.items():

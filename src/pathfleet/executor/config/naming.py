@@ -193,7 +193,13 @@ async def read_setup(
         await asyncio.to_thread(lambda: {map_.uuid: _timers(map_, read_timers) for map_ in maps}),
         (*queued(maps), *await waiting_io.about_to_queue(maps, sysfs)),
         await waiting_io.blocking_a_reload(maps, sysfs),
+        await asyncio.to_thread(lambda: {map_.uuid: _command_timeouts(map_, sysfs) for map_ in maps}),
     )
+
+
+def _command_timeouts(map_: Map, sysfs: Sysfs) -> list[str]:
+    texts = {sysfs.text(f"block/{path.dev}/device/timeout") for group in map_.path_groups for path in group.paths}
+    return sorted(filter(None, texts))
 
 
 def _timers(map_: Map, read_timers: _ReadTimers) -> list[dict[str, float | None]]:

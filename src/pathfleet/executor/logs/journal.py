@@ -13,7 +13,7 @@ from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing, suppress
 from typing import Final, Protocol
 
-from pathfleet.core.logs.excerpt import line_of
+from pathfleet.core.logs.excerpt import key_of, line_of
 from pathfleet.core.logs.journal import entry_of
 from pathfleet.core.logs.tally import Tally
 from pathfleet.core.storage.log_task import NewEvents, PastMessages, ReadLog, ReadMessages
@@ -76,7 +76,7 @@ class Journal:
         """Return the messages of a range, or its last ones at a limit. Raises PathfleetError."""
         if self._reading_past.locked():
             raise Busy("the executor is reading its journal for another case; try again")
-        lines: list[str] = []
+        lines: dict[object, str] = {}
         begins = None
         reached = task.until
         async with self._reading_past, aclosing(self._source.backward(task.since, task.until)) as batches:
@@ -87,15 +87,16 @@ class Journal:
                         for entry in filter(None, map(entry_of, batch)):
                             reached = entry.message.time or reached
                             if line := line_of(entry):
-                                lines.append(line)
+                                lines.pop(key_of(entry), None)  # the earliest one stays, in its place
+                                lines[key_of(entry)] = line
                         if len(lines) >= _PAST_LINES:
                             break
                         await asyncio.sleep(0)
                     else:
-                        return PastMessages(tuple(reversed(lines)), begins)
+                        return PastMessages(tuple(reversed(lines.values())), begins)
         if begins is None:
             raise CannotTell("journalctl hangs; check the disk of /var/log/journal")
-        return PastMessages(tuple(reversed(lines)), reached + 1, is_cut=True)
+        return PastMessages(tuple(reversed(lines.values())), reached + 1, is_cut=True)
 
     async def close(self) -> None:
         """Stop reading, and let the waiting tasks return."""

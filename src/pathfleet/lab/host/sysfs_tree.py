@@ -138,6 +138,7 @@ def device_files(kernel: Kernel, path: devices.Path) -> dict[str, str]:
         "wwid": _designator(path.lun.wwid),
         "vendor": nexus.array.vendor,
         "model": nexus.array.product,
+        "timeout": "30",
     }
 
 
