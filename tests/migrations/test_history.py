@@ -42,7 +42,7 @@ def plain(value):
     """Return a value as JSON has it, without the fields that 0.7 lacks."""
 
     def without_new(fields):
-        return {key: of for key, of in fields.items() if key not in ("intervals", "skipped")}
+        return {key: of for key, of in fields.items() if key not in ("intervals", "skipped", "slow-times")}
 
     return json.loads(msgspec.json.encode(value), object_hook=without_new)
 
@@ -62,8 +62,17 @@ def answers(db, module=lambda name: released.old(None, name)):
     return plain([entries, *(find(db, wanted(0, now, **chosen), is_recording=False) for chosen in filters)])
 
 
+def answers_of_0_7(db):
+    """Return them with the only change since: these clusters have no notification target, and that reason is first."""
+    entries, *ranges = answers(db, old)
+    for outage in (outage for found in ranges for outage in found["outages"]):
+        if outage["no-alert-reason"] == "acknowledged":
+            outage["no-alert-reason"] = "no-route"
+    return [entries, *ranges]
+
+
 def test_a_file_gives_the_answers_that_0_7_gives(db):
-    before = answers(db, old)
+    before = answers_of_0_7(db)
     history.migrate(db)
     assert answers(db) == before
     assert any(outage["kind"] == "cause" for outage in before[1]["outages"])
@@ -103,7 +112,7 @@ async def test_the_recorder_migrates_a_file_before_it_answers(directory, db):
 
 def test_a_page_from_0_7_has_the_outages_of_its_file(db):
     now = continuation.end(db)
-    before = answers(db, old)[1]["outages"]
+    before = answers_of_0_7(db)[1]["outages"]
     page = history.current_page(sent(old("agent.history.continuation").page(db, 0, now), Copy))
     assert history.current_page(page) == page
     with empty() as own:
