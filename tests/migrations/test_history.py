@@ -8,9 +8,10 @@ from contextlib import closing
 import msgspec
 import pytest
 
-from pathfleet.agent.history import continuation, faults, gaps, tables
+from pathfleet.agent.history import continuation, faults, gaps, intervals, tables
 from pathfleet.agent.history.recorder import Recorder
 from pathfleet.cluster.view.live import Live
+from pathfleet.core.history.availability import Selection
 from pathfleet.core.history.changes import Copy, Query, entries_of
 from pathfleet.core.history.faults import Wanted
 from pathfleet.migrations import history
@@ -175,6 +176,23 @@ def test_a_change_of_0_4_gets_the_fields_that_its_text_implies(kind, text, tag, 
         history.migrate(db)
         ((entry,), _) = tables.find(db, Query(0), NOW)
     assert (entry.tag, entry.missed) == (tag, missed)
+
+
+@pytest.mark.parametrize("release", ["0.5", "0.6", "0.7"])
+@pytest.mark.parametrize("is_damaged", [False, True])
+def test_no_second_without_a_path_in_an_old_file_is_available(release, is_damaged, tmp_path):
+    (archive,) = (path for path in ARCHIVES if (path.parent.name, path.name) == (release, "troubles.tar.xz"))
+    with closing(sqlite3.connect(unpacked(archive, tmp_path) / "pve1" / "history.db")) as db:
+        harms = (harm for outage in answers(db, old)[1]["outages"] for harm in outage["harm"] or ())
+        losses = [harm for harm in harms if harm["kind"] == "no-path" and harm["guests"] and harm["end"]]
+        if is_damaged:
+            db.execute("UPDATE episode_1 SET whole = 'damaged'")
+        history.migrate(db)
+        assert losses
+        for loss in losses:
+            found = intervals.availability(db, Selection(loss["start"], loss["end"]))
+            available = {guest.name: guest.available_seconds for guest in found.guests}
+            assert available.get(loss["guests"][0][0], found.recorded_seconds) == 0
 
 
 def test_a_damaged_episode_costs_only_its_own_impact(db):

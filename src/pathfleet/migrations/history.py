@@ -12,7 +12,6 @@ import zlib
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from functools import reduce
 from sqlite3 import Connection
 from typing import Final
@@ -50,6 +49,7 @@ _TABLES: Final = (
     "CREATE TABLE IF NOT EXISTS watched_1 (start INTEGER PRIMARY KEY, end INTEGER)",
     "CREATE TABLE IF NOT EXISTS copied_1 (start INTEGER, end INTEGER)",
     "CREATE TABLE IF NOT EXISTS day_1 (scope TEXT, day INTEGER, rank INTEGER, content BLOB, UNIQUE (scope, day))",
+    "CREATE TABLE IF NOT EXISTS lun_array (wwid TEXT PRIMARY KEY, array TEXT) WITHOUT ROWID",
 )
 #: The end of an episode that lasts.
 _OPEN: Final = 1 << 62
@@ -75,7 +75,9 @@ def migrate(db: Connection) -> None:
     for number, text in untagged:
         change = msgspec.json.encode(_tagged(msgspec.json.decode(text, type=Change)))
         db.execute("UPDATE entry SET change = ? WHERE id = ?", (change.decode(), number))
-    _pack_problems(db)
+    for (problem,) in db.execute("SELECT DISTINCT id FROM episode_1 WHERE NOT is_cause").fetchall():
+        for episode in _episodes(db, problem, is_cause=False):
+            _put(db, episode)
     _join_causes(db)
     db.execute("DELETE FROM present WHERE node = 0")
     db.execute(f"PRAGMA user_version = {_VERSION}")
@@ -147,18 +149,11 @@ def _join_causes(db: Connection) -> None:
         entries[change.cause or ""].append(CopiedEntry(number >> _NUMBERS, change, about))
     with_episodes = {cause for (cause,) in db.execute("SELECT id FROM episode_1 WHERE is_cause")}
     for cause in sorted({*entries, *with_episodes}):
-        episodes = _joined(cause, entries[cause], _shown(db, cause), is_lasting=cause in lasting)
+        shown = _episodes(db, cause, is_cause=True)
+        episodes = _joined(cause, entries[cause], shown, is_lasting=cause in lasting)
         db.execute("DELETE FROM episode_1 WHERE id = ? AND is_cause", (cause,))
         for episode in episodes:
             _put(db, episode)
-
-
-def _pack_problems(db: Connection) -> None:
-    """Write the episodes that are no causes in the current form. A damaged one stays as it is."""
-    for (number,) in db.execute("SELECT rowid FROM episode_1 WHERE NOT is_cause").fetchall():
-        (whole,) = db.execute("SELECT CAST(whole AS BLOB) FROM episode_1 WHERE rowid = ?", (number,)).fetchone()
-        with suppress(*packing.DAMAGE):
-            _put(db, msgspec.json.decode(zlib.decompress(whole or b""), type=Episode))
 
 
 def _put(db: Connection, episode: Episode) -> None:
@@ -173,16 +168,18 @@ def _put(db: Connection, episode: Episode) -> None:
         db.execute("INSERT INTO share VALUES (?, ?, ?, ?, ?, ?, ?)", share)
 
 
-def _shown(db: Connection, cause: str) -> list[Episode]:
-    """Return the episodes of a cause in a file. A damaged one keeps only its times."""
+def _episodes(db: Connection, problem: str, *, is_cause: bool) -> list[Episode]:
+    """Return the episodes of a problem or a cause in a file. A damaged one loses its impact."""
     episodes = []
-    query = "SELECT start, end, CAST(whole AS BLOB) FROM episode_1 WHERE id = ? AND is_cause ORDER BY start"
-    for start, end, packed in db.execute(query, (cause,)):
+    query = (
+        "SELECT start, nullif(end, ?), CAST(brief AS BLOB), CAST(whole AS BLOB) FROM episode_1"
+        " WHERE id = ? AND is_cause = ? ORDER BY start"
+    )
+    for start, end, brief, whole in db.execute(query, (_OPEN, problem, is_cause)):
         try:
-            episodes.append(msgspec.json.decode(zlib.decompress(packed or b""), type=Episode))
-        except (zlib.error, msgspec.DecodeError, UnicodeDecodeError):
-            bare = Episode.of_cause(cause, CauseState(start, "down", cause))
-            episodes.append(replace(bare, end=None if end == _OPEN else end, states=()))
+            episodes.append(msgspec.json.decode(zlib.decompress(whole or b""), type=Episode))
+        except packing.DAMAGE:
+            episodes.append(packing.salvaged(problem, start, end, brief, is_cause=is_cause))
     return episodes
 
 

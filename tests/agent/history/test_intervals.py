@@ -65,7 +65,7 @@ def test_overlapping_faults_count_once_and_filters_take_their_own(db):
     follow(db, moment("f", 100, luns="x"), end=200)
     follow(db, moment("g", 150, "stalled", luns="y"), end=300)
     assert figures(db) == {"erp": 200, "web": 100}
-    assert figures(db, luns=frozenset("y")) == figures(db, causes=frozenset("g")) == {"erp": 150}
+    assert figures(db, luns=frozenset("y")) == {"erp": 150}
     assert figures(db, nodes=frozenset("b")) == {}
 
 
@@ -115,7 +115,12 @@ def test_a_damaged_list_makes_its_time_unrecorded(db):
     follow(db, moment("f", 100), end=200)
     db.execute("UPDATE reach SET content = 'damaged'")
     assert intervals.availability(db, Selection(0, 1000)).unrecorded == ((100, 200),)
-    assert faults.reaching(db, 0)[0].is_damaged
+    (damaged,) = faults.reaching(db, 0)
+    assert damaged.is_damaged
+    with empty() as peer:
+        faults.add(peer, [damaged], [(0, 1000)])
+        assert intervals.availability(peer, Selection(0, 1000)).unrecorded == ((100, 200),)
+        assert faults.reaching(peer, 0) == [damaged]
 
 
 def test_guests_that_come_and_go_during_a_long_fault_add_only_themselves(db):

@@ -8,8 +8,14 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from pathfleet.agent.history import faults, tables
+from pathfleet.agent.history import day_tables, faults, slow_times, tables
 from pathfleet.cluster.store.tokens import Role
+from pathfleet.core.history.days.rows import DayRow, LunSize, day_of
+from pathfleet.core.history.episodes import Episode
+from pathfleet.core.load.document import LoadDiagnosis
+from pathfleet.core.load.slow_times import SlowRecord, SlowTime
+from pathfleet.core.report import node, users
+from pathfleet.core.report.users import GUEST, User, Users
 from pathfleet.core.review.past_sections import percent
 from pathfleet.errors import StoreError
 from tests.agent import outages
@@ -17,7 +23,7 @@ from tests.agent.outages import DAY
 from tests.api.site import Site, site
 from tests.cli.api import answering
 from tests.cli.commands import Ran, run_beside
-from tests.core.fabric.san import Fault, stored
+from tests.core.fabric.san import Fault, San, published, stored, topology
 from tests.fakes import MemoryStore
 
 
@@ -44,7 +50,15 @@ async def recorded(tmp_path) -> AsyncIterator[Site]:
 
     with outages.opened(tmp_path) as file:
         file.write(write)
-    async with site(name="pve1", memory=await stored(), directory=tmp_path) as here:
+    san = San(topology("demo"), ())
+    memory = await published(san)
+    for host, name in (("pve1", "VM 101 (web)"), ("pve2", "VM 102 (mail)")):
+        start = node.decode(san.values(host, now)[node.KEY]).start
+        running = Users(start, (User(GUEST, name, frozenset(lun.wwid for lun in san.fabric.luns.values())),))
+        async with MemoryStore(host, memory) as store:
+            await store.alive()
+            await store.put(users.KEY, users.encode_report(running))
+    async with site(name="pve1", memory=memory, directory=tmp_path) as here:
         yield here
 
 
@@ -81,6 +95,48 @@ async def test_a_node_has_the_incidents_that_hit_it(recorded, node, incidents) -
 
 async def test_a_removed_component_has_its_incidents(recorded: Site) -> None:
     assert "Switch 1 of fabric C is down" in (await ask(recorded, "fabric:C")).out
+
+
+async def report_after(here: Site, write, *arguments: str):
+    await here.service.history.write(write)
+    return json.loads((await ask(here, *arguments, "-o", "json")).out)
+
+
+async def test_a_component_has_the_outages_of_luns_that_are_gone(recorded: Site) -> None:
+    assert "112 s" in line_with((await ask(recorded, "fabric:A")).out, "VM 104")
+    assert "112 s" in line_with((await ask(recorded, "pve3")).out, "VM 104")
+    assert "VM 104" not in (await ask(recorded, "fabric:B")).out
+
+
+@pytest.mark.parametrize("component", [(), ("array:old",)])
+async def test_a_replaced_array_has_the_outages_and_slow_times_of_its_luns(recorded: Site, component) -> None:
+    then = int(time.time()) - 3 * DAY
+
+    def write(db):
+        day_tables.put(db, "cluster", day_of(then), DayRow(sizes={"retired": LunSize("array:old", 1 << 30, None)}))
+        lost = outages.episode("luns-failed:x", "LUN failed", then, then + 70, harm="no-path", luns=["retired"])
+        faults.add(db, [lost], ())
+        diagnosis = LoadDiagnosis(verdict="array", node="pve1", wwid="retired")
+        slow_times.add(db, SlowRecord([SlowTime(then, then + 60, then, diagnosis)]))
+
+    report = await report_after(recorded, write, *component)
+    assert {lun["name"]: lun["without-io-seconds"] for lun in report["availability"]["luns"]}["retired"] == 70
+    assert [slow["diagnosis"]["wwid"] for slow in report["slow"]["times"]] == ["retired"]
+
+
+async def test_a_renamed_guest_is_not_among_the_unharmed(recorded: Site) -> None:
+    then, former = int(time.time()) - DAY, "VM 101 (former)"
+    lost = outages.episode("luns-failed:x", "LUN failed", then, then + 70, harm="no-path", guests=[(former, "pve1")])
+    report = await report_after(recorded, lambda db: faults.add(db, [lost], ()))
+    assert report["other-guests"] == ["VM 102 (mail)"]
+
+
+async def test_guests_are_unknown_before_their_node_first_reported(recorded: Site) -> None:
+    then = int(time.time()) - 9 * DAY
+    silence = Episode("node-not-reporting:pve2", False, "pve2 does not report", "warning", "", then, then + DAY)
+    report = await report_after(recorded, lambda db: faults.add(db, [silence], ()))
+    unknown = {guest["name"]: guest["unknown-seconds"] for guest in report["availability"]["guests"]}
+    assert (unknown["VM 102 (mail)"], report["other-guests"]) == (DAY, ["VM 101 (web)"])
 
 
 async def test_the_page_keeps_names_as_text_and_replaces_only_an_earlier_page(recorded: Site, tmp_path) -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.history.components import with_parts
+from pathfleet.core.history.components import RecordedNames, with_parts
 from pathfleet.core.report import notes
 
 RECORDED = (
@@ -31,4 +31,12 @@ PLACES = {
 def test_a_component_includes_parts_that_no_longer_exist(name, places):
     san = Fabric()
     san.note(notes.encode(notes.Notes(arrays={"0x5001": "old"}, letters={"0x5001": "A"})))
-    assert with_parts([name], san, RECORDED).names == (name, *(RECORDED[place] for place in places))
+    names = with_parts([name], san, RecordedNames(frozenset(RECORDED))).names
+    assert names == (name, *sorted(RECORDED[place] for place in places))
+
+
+def test_an_array_includes_its_retired_luns_and_their_faults():
+    faults = "lun:3600a@node:pve1", "lun:3600b@node:pve1"
+    recorded = RecordedNames(frozenset(faults), {"3600a": "array:old", "3600b": "array:other"})
+    component = with_parts(["array:old"], Fabric(), recorded)
+    assert (component.names, component.luns) == (("array:old", faults[0]), {"3600a"})

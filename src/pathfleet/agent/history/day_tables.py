@@ -21,6 +21,8 @@ def put(db: Connection, scope: Scope, day: int, row: DayRow) -> None:
     """Replace the row of a day, and remove the oldest one if there are too many."""
     values = scope, day, row.rank(), zlib.compress(msgspec.json.encode(row), 1)
     db.execute("INSERT OR REPLACE INTO day_1 VALUES (?, ?, ?, ?)", values)
+    arrays = ((wwid, lun.array) for wwid, lun in (row.sizes or {}).items() if lun.array)
+    db.executemany("INSERT OR REPLACE INTO lun_array VALUES (?, ?)", arrays)
     oldest = "SELECT rowid FROM day_1 WHERE scope = ? ORDER BY day DESC LIMIT -1 OFFSET ?"
     db.execute(f"DELETE FROM day_1 WHERE rowid IN ({oldest})", (scope, _ROWS[scope]))  # noqa: S608 - a constant
 

@@ -17,6 +17,7 @@ from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
 from pathfleet.core.history import packing
 from pathfleet.core.history.changes import Entry, entries_of
+from pathfleet.core.history.components import RecordedNames
 from pathfleet.core.history.episodes import CauseState, Episode
 from pathfleet.core.history.faults import (
     Narrowing,
@@ -37,7 +38,6 @@ _HANDOVER_SECONDS: Final = 60
 #: The number of episodes that go at once from a file that is too large, and the most that go in one write.
 _TRIMMED: Final = 20
 _REMOVED: Final = 1000
-_UNDECODABLE: Final = (msgspec.DecodeError, UnicodeDecodeError)
 
 
 def exchange(db: Connection, old: Collection[Episode], new: Collection[Episode]) -> None:
@@ -132,10 +132,11 @@ def open_causes(db: Connection) -> list[str]:
     return [row.id for row in _rows(db, _OPEN) if row.is_cause]
 
 
-def known_names(db: Connection) -> list[str]:
-    """Return all names that a query can ask for. Causes outlast their entries."""
+def known_names(db: Connection) -> RecordedNames:
+    """Return all names that a query can ask for. Causes and LUNs outlast their entries."""
     causes = (cause for (cause,) in db.execute("SELECT DISTINCT id FROM episode_1 WHERE is_cause"))
-    return [*dict.fromkeys((*tables.known_names(db), *causes))]
+    arrays = dict(db.execute("SELECT wwid, array FROM lun_array"))
+    return RecordedNames(frozenset((*tables.known_names(db), *causes, *arrays, *arrays.values())), arrays)
 
 
 def add_watched(db: Connection, span: Span) -> None:
@@ -241,42 +242,18 @@ def _rows(db: Connection, since: int) -> list[_Row]:
 
 
 def _whole(db: Connection, number: int) -> Episode:
-    query = "SELECT id, start, CAST(whole AS BLOB) FROM episode_1 WHERE rowid = ?"
-    problem, start, rest = db.execute(query, (number,)).fetchone()
+    query = "SELECT id, start, end, is_cause, CAST(brief AS BLOB), CAST(whole AS BLOB) FROM episode_1 WHERE rowid = ?"
+    problem, start, end, is_cause, brief, rest = db.execute(query, (number,)).fetchone()
     try:
         return packing.unpacked(rest or b"", intervals.rows_of(db, (problem, start)))
     except packing.DAMAGE:
-        return _salvaged(db, number)
+        episode = packing.salvaged(problem, start, None if end == _OPEN else end, brief, is_cause=bool(is_cause))
+        return episode.with_guessed_state() if is_cause else episode
 
 
 def _brief(db: Connection, number: int) -> Outage | None:
-    """Return the short form of an episode, None if it is damaged."""
     (brief,) = db.execute("SELECT CAST(brief AS BLOB) FROM episode_1 WHERE rowid = ?", (number,)).fetchone()
-    try:
-        return msgspec.json.decode(brief or b"", type=Outage)
-    except _UNDECODABLE:
-        return None
-
-
-def _salvaged(db: Connection, number: int) -> Episode:
-    """Return what the other columns have of a damaged episode."""
-    row = _Row(
-        *db.execute("SELECT rowid, id, start, end, is_cause FROM episode_1 WHERE rowid = ?", (number,)).fetchone()
-    )
-    end = None if row.end == _OPEN else row.end
-    episode = Episode(row.id, bool(row.is_cause), row.id, "warning", row.id, row.start, end, is_damaged=True)
-    if brief := _brief(db, number):
-        episode = replace(
-            episode,
-            title=brief.title,
-            severity=brief.severity or episode.severity,
-            alert=brief.alert,
-            nodes=frozenset(brief.nodes),
-            muted=brief.muted,
-            over=brief.end if brief.first_over else None,
-            first_over=brief.first_over,
-        )
-    return episode.with_guessed_state() if row.is_cause else episode
+    return packing.decode_brief(brief)
 
 
 def find(

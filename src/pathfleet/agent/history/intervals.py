@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from itertools import groupby
 from operator import itemgetter
 from sqlite3 import Connection
@@ -13,7 +14,7 @@ from msgspec.structs import astuple
 from pathfleet.core.history import availability as figures
 from pathfleet.core.history.availability import KINDS, Availability, Intervals, Recorded, Selection
 from pathfleet.core.history.hits import Share
-from pathfleet.core.history.packing import DAMAGE, Row, decode_reach, decode_times
+from pathfleet.core.history.packing import DAMAGE, ONLY_LUNS, Row, decode_reach, decode_times
 
 #: The id and the start of an episode.
 Key = tuple[str, int]
@@ -51,7 +52,22 @@ def availability(db: Connection, selection: Selection, idle_until: int | None = 
     if idle_until:
         watched += db.execute("SELECT time, ? FROM alive WHERE time < ?", (idle_until, idle_until)).fetchall()
     copied = db.execute("SELECT start, end FROM copied_1").fetchall()
-    return figures.availability(selection, _record(db, selection), watched, copied)
+    query = "SELECT start, end FROM episode_1 WHERE id = 'node-not-reporting:' || ?"
+    unreported = {node: db.execute(query, (node,)).fetchall() for node in selection.running}
+    return figures.availability(selection, _record(db, selection), watched, copied, unreported)
+
+
+def luns_of(db: Connection, causes: Sequence[str], since: int, until: int) -> set[str]:
+    """Return the LUNs that some causes had in a range."""
+    query = (
+        "SELECT CAST(content AS BLOB) FROM reach WHERE number IN (SELECT reach FROM share"
+        " WHERE id IN (SELECT value FROM json_each(?)) AND kind = ? AND end >= ? AND start <= ?)"
+    )
+    luns = set[str]()
+    for (content,) in db.execute(query, (msgspec.json.encode(causes).decode(), ONLY_LUNS, since, until)):
+        with suppress(*DAMAGE):
+            luns.update(decode_reach(content).luns)
+    return luns
 
 
 def _record(db: Connection, selection: Selection) -> Iterator[Recorded]:

@@ -6,7 +6,7 @@ import asyncio
 import logging
 import sqlite3
 import time
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
@@ -26,6 +26,7 @@ from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric.model import ids as san_ids
 from pathfleet.core.history.availability import Availability, Selection
 from pathfleet.core.history.changes import HELD_SECONDS, Copy, History, Query, Source, of_cell, of_head
+from pathfleet.core.history.components import RecordedNames
 from pathfleet.core.history.episodes import STORE, CauseState, Episode, Episodes
 from pathfleet.core.history.faults import Outages, Wanted
 from pathfleet.core.history.merge import Gap
@@ -205,9 +206,13 @@ class Recorder:
         await self._slow.write()
         return await self.read(lambda db: slow_times.find(db, since, until, is_wanted))
 
-    async def names(self) -> list[str]:
+    async def names(self) -> RecordedNames:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
         return await self._do(lambda: self._file.read(faults.known_names))
+
+    async def luns_of(self, causes: Sequence[str], since: int, until: int) -> set[str]:
+        """Return the LUNs that some causes had in a range. Raises StoreError."""
+        return await self.read(lambda db: intervals.luns_of(db, causes, since, until))
 
     async def copy(self, after: int) -> Copy:
         """Return the first changes after a time, for another node. Raises StoreError."""

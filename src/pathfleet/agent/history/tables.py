@@ -67,6 +67,8 @@ SCHEMA: Final = (
     # the windows that were copied during a failure of the store, which stays in the history but is no longer a gap
     "CREATE TABLE copied_1 (start INTEGER, end INTEGER)",
     "CREATE TABLE day_1 (scope TEXT, day INTEGER, rank INTEGER, content BLOB, UNIQUE (scope, day))",
+    # the array of each LUN that a day has had
+    "CREATE TABLE lun_array (wwid TEXT PRIMARY KEY, array TEXT) WITHOUT ROWID",
 )
 
 #: For how long single changes stay, and for how long episodes and gaps do.

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection
 from contextlib import suppress
 
 from msgspec.structs import replace
@@ -11,7 +10,7 @@ from msgspec.structs import replace
 from pathfleet.api.server.service import Service
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.fabric.answers.lookup import by_label
-from pathfleet.core.history.components import Component, with_parts
+from pathfleet.core.history.components import Component, RecordedNames, with_parts
 from pathfleet.core.text import typed_names
 from pathfleet.errors import NotFound
 
@@ -19,9 +18,10 @@ from pathfleet.errors import NotFound
 class Meant:
     """Finds typed names in the cluster and among the `recorded` ones, and collects the `unknown` ones."""
 
-    def __init__(self, live: Live, recorded: Collection[str]) -> None:
+    def __init__(self, live: Live, recorded: RecordedNames) -> None:
         self._live = live
-        self._recorded = {*recorded}
+        self._recorded = recorded.names
+        self._arrays = recorded.arrays
         self.unknown: dict[str, str] = {}
 
     @classmethod
@@ -56,13 +56,14 @@ class Meant:
         """Return a cause, or a component with its parts. A connection is lost with each part that it runs through."""
         parts = self._live.fabric.parts
         ports = {part.id: part.name for part in parts.values() if part.kind.endswith("-port")}
-        known = dict.fromkeys((*parts, *ports.values(), *self._recorded))
+        known = dict.fromkeys((*parts, *ports.values(), *sorted(self._recorded)))
         found = self._live.fabric.stored_notes.owners(text) or typed_names.parts(text, known)
         if parts.keys().isdisjoint(found):
             with suppress(NotFound):  # a portal, or the former id of a part
                 found += [ports.get(part.id, part.id) for part in self._live.fabric.named(text)]
         current = (cause.id for cause in self._live.fabric.causes(time.time()).causes)  # the file can lack them
-        component = with_parts(found or [text], self._live.fabric, self._recorded.union(current))
+        recorded = RecordedNames(self._recorded.union(current), self._arrays)
+        component = with_parts(found or [text], self._live.fabric, recorded)
         is_known = bool(found) or len(component.names) > 1
         # the id of a cause that never occurred is valid if its node, LUN or part exists
         subject = text.partition(":")[2]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from functools import partial
 from typing import Annotated, Final
@@ -28,7 +28,7 @@ from pathfleet.core.fabric.evidence import Grounds
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric.model.ids import CauseId, node_id
 from pathfleet.core.history.changes import ACTION, HELD_SECONDS, REBOOT, REBOOTS, Copy, Entry, History, Query, Source
-from pathfleet.core.history.components import Component
+from pathfleet.core.history.components import Component, RecordedNames
 from pathfleet.core.history.faults import Outages, Wanted, last_ended, unannounced, with_deliveries
 from pathfleet.core.history.folding import incidents, of_window
 from pathfleet.core.load.slow_times import SlowTime
@@ -38,7 +38,7 @@ from pathfleet.core.wire.wire import Time
 from pathfleet.errors import BadRequest, Malformed, NotFound, StoreError, Unreachable
 from pathfleet.store import Store
 
-_Moment = Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None
+Moment = Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None
 #: A peer that does not hang responds within the first time, and has read a page of its history within the second.
 _PROBE_SECONDS: Final = 10.0
 _COPY_SECONDS: Final = 120.0
@@ -53,14 +53,14 @@ class HistoryQuery(Struct, frozen=True):
     duration. `until`: leave out later changes.
     """
 
-    since: _Moment = None
+    since: Moment = None
     lun: str | None = None
     node: str | None = None
     cause: str | None = None
     each: bool = False
     limit: Annotated[int, Meta(ge=1, le=10_000)] = 2000
     incidents: bool = False
-    until: _Moment = None
+    until: Moment = None
 
 
 class OutagesQuery(Struct, frozen=True):
@@ -70,8 +70,8 @@ class OutagesQuery(Struct, frozen=True):
     place of `cause`. `named`: the number of LUNs and guests to list for each harm.
     """
 
-    since: _Moment = None
-    until: _Moment = None
+    since: Moment = None
+    until: Moment = None
     lun: str | None = None
     node: str | None = None
     cause: str | None = None
@@ -96,7 +96,7 @@ async def history(call: Call, query: HistoryQuery) -> History:
     """
     live, (since, until) = recording(call), _range(query)
     is_narrow = bool(query.lun or query.node or query.cause)
-    meant = await Meant.of(call.service) if is_narrow else Meant(live, ())
+    meant = await Meant.of(call.service) if is_narrow else Meant(live, RecordedNames())
     lun = await _lun(call, meant, query)
     names = tuple(filter(None, (lun, query.node and meant.node(query.node))))
     component = meant.component(query.cause) if query.cause else Component()
@@ -149,7 +149,7 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
         return Outages(since, until or since, gaps=((since, until or since),))
     until = now if until is None else min(until, now)
     is_narrow = bool(query.lun or query.node or query.cause or query.guest or query.id)
-    meant = await Meant.of(call.service) if is_narrow else Meant(live, ())
+    meant = await Meant.of(call.service) if is_narrow else Meant(live, RecordedNames())
     node, lun = meant.node(query.node) if query.node else None, await _lun(call, meant, query)
     component = Component()
     if query.id:
@@ -202,7 +202,7 @@ class IncidentsQuery(Struct, frozen=True):
     """`id`: the short or full id of a problem or an alert. `at`: a time within 15 minutes of its fault."""
 
     id: Annotated[str, Meta(min_length=1, max_length=1000)]
-    at: _Moment = None
+    at: Moment = None
 
 
 @operation(
@@ -215,7 +215,7 @@ class IncidentsQuery(Struct, frozen=True):
 async def _incidents(call: Call, query: IncidentsQuery) -> Outages:
     """Return the latest incidents with an id, or the one `at` a time. The list is empty if the history has none."""
     live, now = recording(call), int(time.time())
-    at = None if query.at is None else _moment(query.at, quantities.past_moment)
+    at = None if query.at is None else past_moment(query.at)
     found = await by_id(call.service, query.id, at, now)
     return replace(await _with_alerts(call, found, now, only_theirs=True), names=_labels(found, live))
 
@@ -349,17 +349,17 @@ async def _configured(store: Store, since: int) -> tuple[list[Entry], str | None
 
 
 def _range(query: HistoryQuery | OutagesQuery) -> tuple[int, int | None]:
-    since = _moment("1d" if query.since is None else query.since, quantities.past_moment)
-    until = None if query.until is None else _moment(query.until, partial(quantities.past_moment, not_before=since))
+    since = past_moment("1d" if query.since is None else query.since)
+    until = None if query.until is None else past_moment(query.until, since)
     if until is not None and until < since:
         raise Unfit({"until": "the end of the range is before its start"})
     return since, until
 
 
-def _moment(given: int | str, parse: Callable[[str, int], int]) -> int:
+def past_moment(given: int | str, not_before: int = 0) -> int:
     """Return epoch seconds. They may be in the future, because they come from the clock of a client."""
-    text, now = str(given), int(time.time())
-    return quantities.moment(f"@{text}", now) if text.isdecimal() else parse(text, now)
+    text = str(given)
+    return quantities.past_moment(f"@{text}" if text.isdecimal() else text, int(time.time()), not_before=not_before)
 
 
 async def _lun(call: Call, meant: Meant, query: HistoryQuery | OutagesQuery) -> str | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Awaitable
+from contextlib import suppress
 from typing import Annotated, Final, TypeVar
 
 from msgspec import Meta, Struct
@@ -11,28 +12,28 @@ from msgspec.structs import replace
 
 from pathfleet.api.history import days
 from pathfleet.api.history.names import Meant
-from pathfleet.api.history.operations import recording
+from pathfleet.api.history.operations import Moment, past_moment, recording
 from pathfleet.api.incidents.reading import ALL, errors_since, incidents_in
 from pathfleet.api.load.slow_times import slow_times_in
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.server.service import Service
 from pathfleet.api.view.matrix import ready
 from pathfleet.cluster.store.tokens import Role
+from pathfleet.cluster.view.live import Live
 from pathfleet.core.fabric.model.ids import PartId
 from pathfleet.core.fabric.model.parts import KINDS
 from pathfleet.core.history.availability import Selection
+from pathfleet.core.history.components import RecordedNames
 from pathfleet.core.history.faults import Wanted
+from pathfleet.core.load.node_load import guest_key
 from pathfleet.core.review.document import OpenItems, PastIncidents, ReportPage, SanReport
 from pathfleet.core.review.redundancy import redundancy
 from pathfleet.core.review.scope import Scope
 from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.core.text import quantities
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
-from pathfleet.core.wire.wire import Time
 from pathfleet.errors import NotFound, PathfleetError, StoreError
 
-_Moment = Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None
 _T = TypeVar("_T")
 _DEFAULT_SECONDS: Final = 30 * 86400
 
@@ -41,8 +42,8 @@ class ReportQuery(Struct, frozen=True):
     """`component`: an id or a name. `since` and `until` are as in the history. By default, the range has 30 days."""
 
     component: Annotated[str, Meta(min_length=1, max_length=1000)] | None = None
-    since: _Moment = None
-    until: _Moment = None
+    since: Moment = None
+    until: Moment = None
 
 
 @operation(
@@ -69,7 +70,14 @@ async def _made(call: Call, query: ReportQuery) -> SanReport:
     live = recording(call)
     ready(live)
     since, until = _range(query, now)
-    scope = await _scope(service, query.component) if query.component else Scope()
+    recorded, scope = RecordedNames(), Scope()
+    with suppress(StoreError):  # each section reports that
+        recorded = await service.history.names()
+    if query.component:
+        scope = _scope(live, query.component, recorded)
+    if scope.component:
+        with suppress(StoreError):
+            scope = scope.with_luns(await service.history.luns_of(scope.component.names, since, until))
     unread: dict[str, str] = {}
 
     async def read(name: str, reading: Awaitable[_T]) -> _T | None:
@@ -79,16 +87,17 @@ async def _made(call: Call, query: ReportQuery) -> SanReport:
             unread[name] = str(error)
             return None
 
-    selection = Selection(since, until, scope.luns, scope.nodes)
+    running, guests_unknown = scope.guests(live.columns)
+    selection = Selection(since, until, None if scope.whole_node else scope.luns, scope.nodes, running)
     availability = await read("availability", service.history.availability(selection))
     past = await read("past", _incidents(service, scope, since, until, now))
     trends = await read("trends", days.trends(call, since, until, scope.luns, scope.parts))
-    wwids = {wwid for wwid, _ in live.view.known_luns()} if scope.luns is None else scope.luns
+    wwids = recorded.names.union(wwid for wwid, _ in live.view.known_luns()) if scope.luns is None else scope.luns
     slow = await read("slow", slow_times_in(service, since, until, wwids.__contains__))
 
     status, san = live.document(), live.fabric
-    running, guests_unknown = scope.guests(live.columns)
-    harmed = availability.guests if availability else ()
+    harmed = {guest_key(guest.name) for guest in availability.guests} if availability else set()
+    others = {name for on_node in running.values() for name in on_node if guest_key(name) not in harmed}
     names = san.names
     return SanReport(
         cluster=status.name,
@@ -101,7 +110,7 @@ async def _made(call: Call, query: ReportQuery) -> SanReport:
         unread=unread,
         redundancy=redundancy(san, scope.parts),
         availability=availability,
-        other_guests=tuple(in_order(running.difference(guest.name for guest in harmed))),
+        other_guests=tuple(in_order(others)),
         guests_unknown=guests_unknown,
         lun_names={lun.name: names.lun(lun.name) for lun in availability.luns} if availability else {},
         past=past,
@@ -113,19 +122,14 @@ async def _made(call: Call, query: ReportQuery) -> SanReport:
     )
 
 
-async def _scope(service: Service, typed: str) -> Scope:
+def _scope(live: Live, typed: str, recorded: RecordedNames) -> Scope:
     """Return the scope of a component that exists, or that the history has. Raises NotFound."""
-    try:
-        recorded = {*await service.history.names()}
-    except StoreError:  # each section reports that
-        recorded = set()
-    meant = Meant(service.live, recorded)
-    san = service.live.fabric
+    meant, san = Meant(live, recorded), live.fabric
     try:
         parts = san.named(typed)
     except NotFound:
         former = meant.component(typed)
-        if recorded.isdisjoint(former.names) or PartId.parse(former.names[0]).kind not in KINDS:
+        if recorded.names.isdisjoint(former.names) or PartId.parse(former.names[0]).kind not in KINDS:
             raise
         return Scope(former.names[0], former, luns=former.luns)
     if len(parts) > 1:
@@ -146,8 +150,8 @@ async def _incidents(service: Service, scope: Scope, since: int, until: int, now
 
 def _range(query: ReportQuery, now: int) -> tuple[int, int]:
     """Return the start and the end, which is now at the latest. Raises BadRequest."""
-    since = None if query.since is None else _moment(query.since, now)
-    until = now if query.until is None else min(_moment(query.until, now, since or 0), now)
+    since = None if query.since is None else past_moment(query.since)
+    until = now if query.until is None else min(past_moment(query.until, since or 0), now)
     if since is None:
         since = max(until - _DEFAULT_SECONDS, 0)
     if since >= now:
@@ -155,11 +159,6 @@ def _range(query: ReportQuery, now: int) -> tuple[int, int]:
     if until <= since:
         raise Unfit({"until": "the end of the range is not after its start"})
     return since, until
-
-
-def _moment(given: int | str, now: int, not_before: int = 0) -> int:
-    text = str(given)
-    return quantities.past_moment(f"@{text}" if text.isdecimal() else text, now, not_before=not_before)
 
 
 OPERATIONS = (report, report_page)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Protocol
@@ -22,6 +22,7 @@ from pathfleet.core.fabric.node_ports import NodePorts
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
 from pathfleet.core.history.availability import Availability, Selection
 from pathfleet.core.history.changes import Copy, History, Query
+from pathfleet.core.history.components import RecordedNames
 from pathfleet.core.history.days.rows import DayIndex, DayRow, Scope
 from pathfleet.core.history.faults import Outages, Wanted
 from pathfleet.core.load.history import NodeLoadHistory
@@ -72,8 +73,11 @@ class Records(Protocol):
     async def slow_times(self, since: int, until: int, is_wanted: Callable[[str], bool]) -> SlowRecord:
         """Return the slow times of some guests and LUNs in a range. Raises StoreError."""
 
-    async def names(self) -> list[str]:
+    async def names(self) -> RecordedNames:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
+
+    async def luns_of(self, causes: Sequence[str], since: int, until: int) -> set[str]:
+        """Return the LUNs that some causes had in a range. Raises StoreError."""
 
     async def copy(self, after: int) -> Copy:
         """Return the first changes after a time, for another node. Raises StoreError."""

@@ -32,21 +32,23 @@ _STOPPED: Final = ("no-path", "no-map", "no-disk", "stalled", "suspended")
 _WITHOUT_IO: Final = (*_STOPPED, IO_FAILED)
 _UNKNOWN: Final = ("unknown", PROBABLY_HIT)
 _LAST_PATH: Final = "last"
+#: The kind that stands for all harm of an episode that has lost it.
+DAMAGED: Final = "damaged"
 #: The kinds of harm that the figures need.
-KINDS: Final = (*_WITHOUT_IO, *_UNKNOWN, _LAST_PATH)
+KINDS: Final = (*_WITHOUT_IO, *_UNKNOWN, _LAST_PATH, DAMAGED)
 
 
 class Selection(Struct, frozen=True):
-    """A range, and the only `luns`, `nodes` and ids of faults (`causes`) that count. None stands for all.
+    """A range, and the only `luns` and `nodes` that count. None stands for all.
 
-    Time in an unknown state counts whatever its cause.
+    `running`: by node, its guests now. The history has none for the time before a node first reported.
     """
 
     since: int
     until: int
     luns: frozenset[str] | None = None
     nodes: frozenset[str] | None = None
-    causes: frozenset[str] | None = None
+    running: Mapping[str, frozenset[str]] = {}
 
 
 class Uptime(Struct, frozen=True, rename="kebab"):
@@ -105,14 +107,21 @@ _ByNode = Mapping[str, frozenset[str]]
 
 class _State(NamedTuple):
     kind: str
-    is_planned: bool
-    is_upper_bound: bool
+    is_planned: bool = False
+    is_upper_bound: bool = False
 
 
 def availability(
-    selection: Selection, record: Iterable[Recorded], watched: Sequence[Span], copied: Iterable[Span]
+    selection: Selection,
+    record: Iterable[Recorded],
+    watched: Sequence[Span],
+    copied: Iterable[Span],
+    unreported: Mapping[str, Iterable[Span]],
 ) -> Availability:
-    """Return the figures of a range. `copied`: the times without the store that were filled from other nodes."""
+    """Return the figures of a range. `copied`: the times without the store that were filled from other nodes.
+
+    `unreported`: by node, the times in which none of its LUNs was known.
+    """
     since, until = selection.since, selection.until
     now = max((end for _, end in watched), default=since)
     without_store, damaged = list[Span](), list[Span]()
@@ -123,12 +132,11 @@ def availability(
         unsure: set[str] = set()
         for cause, kind, share, guests_unknown in all_intervals:
             spans = within(_lasting_spans(kind, share, now), since, until)
-            is_selected = kind in _UNKNOWN or selection.causes is None or cause in selection.causes
-            if reach is None:
+            if reach is None or kind == DAMAGED:
                 damaged += spans
             elif cause == STORE and kind == "unknown":
                 without_store += spans
-            elif spans and is_selected:
+            elif spans:
                 by_state[_State(kind, share.is_planned, share.is_upper_bound)] += spans
                 unsure.update(guests_unknown if kind in _WITHOUT_IO else ())
         if reach and by_state:
@@ -136,6 +144,9 @@ def availability(
             luns.add(luns_by_node, by_state)
             guests.add(_guests_by_node(reach, selection), by_state)
             incomplete |= unsure.intersection(luns_by_node)
+    for node, times in unreported.items():
+        if spans := within(times, since, until):
+            guests.add({node: selection.running[node]}, {_State("unknown"): [*spans]})
     unrecorded = joined((*uncovered(watched, since, until), *without(without_store, copied, since, until), *damaged))
     recorded_seconds = until - since - length(unrecorded)
     return Availability(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from functools import cache
 
 from msgspec import Struct
@@ -14,10 +14,17 @@ from pathfleet.core.report.fabric import Initiator, portal_of
 from pathfleet.core.report.notes import Notes
 
 
+class RecordedNames(Struct, frozen=True):
+    """The `names` in the history, among them the ids of causes. `arrays`: by WWID, the id of each LUN's array."""
+
+    names: frozenset[str] = frozenset()
+    arrays: Mapping[str, str] = {}
+
+
 class Component(Struct, frozen=True):
     """A component as a filter. `names`: those to find in the history. `parts`: its own id and those of its parts.
 
-    `luns`: the WWIDs of an array.
+    `luns`: the WWIDs of an array, also those that are retired.
     """
 
     names: tuple[str, ...] = ()
@@ -25,16 +32,18 @@ class Component(Struct, frozen=True):
     luns: frozenset[str] = frozenset()
 
 
-def with_parts(ids: Collection[str], san: Fabric, recorded: Iterable[str]) -> Component:
-    """Return the component with these ids. `recorded` has the names in the history, among them the ids of causes."""
+def with_parts(ids: Collection[str], san: Fabric, recorded: RecordedNames) -> Component:
+    """Return the component with these ids."""
     graph = san.graph(san.stored_notes)
-    luns = frozenset(wwid for wwid, (array, _) in san.lun_arrays().items() if array in ids)
+    arrays = {**recorded.arrays, **{wwid: array for wwid, (array, _) in san.lun_arrays().items()}}
 
     @cache
     def is_part(part_id: str) -> bool:
         return part_id in ids or any(map(is_part, set(_owners(part_id, graph, san.stored_notes)) - {part_id}))
 
-    causes = [cause for cause in map(CauseId.parse, recorded) if cause.wwid in luns or is_part(cause.part_id)]
+    luns = frozenset(wwid for wwid, array in arrays.items() if is_part(array))
+    known = map(CauseId.parse, sorted(recorded.names))
+    causes = [cause for cause in known if cause.wwid in luns or is_part(cause.part_id)]
     parts = filter(is_part, (*ids, *graph.parts, *(cause.part_id for cause in causes)))
     return Component(tuple(dict.fromkeys((*ids, *map(str, causes)))), frozenset(parts), luns)
 

@@ -12,13 +12,15 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.history.availability import DAMAGED
 from pathfleet.core.history.episodes import Episode
+from pathfleet.core.history.faults import Outage
 from pathfleet.core.history.hits import Hit, Reach, Share
 
 #: What reading damaged contents raises.
 DAMAGE: Final = (zlib.error, ValueError, KeyError, msgspec.DecodeError)
 #: The kind of the rows with the LUNs of the episode, and then of each state.
-_ONLY_LUNS: Final = ""
+ONLY_LUNS: Final = ""
 
 
 class Times(Struct, frozen=True, omit_defaults=True):
@@ -43,12 +45,15 @@ decode_times: Final = msgspec.json.Decoder(Times).decode
 def packed(episode: Episode) -> tuple[bytes, list[Row]]:
     """Return an episode without its lists, and their rows."""
     lists = (tuple(sorted(episode.luns)), *(state.luns for state in episode.states))
-    rows = [_row(_ONLY_LUNS, Reach(luns, {}, {})) for luns in lists]
+    rows = [_row(ONLY_LUNS, Reach(luns, {}, {})) for luns in lists]
     for kind, hit in episode.hits.items():
         for reach, share in hit.parts:
             is_planned = share.is_planned or (share.is_upper_bound and episode.severity == "info")
             times = Times(replace(share, is_planned=is_planned, reach=None), episode.guests_unknown)
             rows.append(_row(kind, reach, msgspec.json.encode(times)))
+    if episode.is_damaged and not episode.is_bare:
+        times = Times(Share(((episode.start, episode.end),)))
+        rows.append(_row(DAMAGED, Reach((), {}, {}), msgspec.json.encode(times)))
     states = tuple(replace(state, luns=()) for state in episode.states)
     rest = replace(episode, luns=frozenset(), hits={}, states=states)
     return zlib.compress(msgspec.json.encode(rest), 1), rows
@@ -74,10 +79,37 @@ def unpacked(rest: bytes, rows: Iterable[Row]) -> Episode:
         by_kind[row.kind].append(row)
         if row.number not in reaches:
             reaches[row.number] = decode_reach(row.reach)
-    luns, *of_states = (reaches[row.number].luns for row in by_kind.pop(_ONLY_LUNS))
+    luns, *of_states = (reaches[row.number].luns for row in by_kind.pop(ONLY_LUNS))
+    by_kind.pop(DAMAGED, None)
     hits = {}
     for kind, shares in by_kind.items():
         parts = [(reaches[row.number], decode_times(row.times or b"").share) for row in shares]
         hits[kind] = Hit.of_parts(parts)
     states = tuple(replace(state, luns=own) for state, own in zip(episode.states, of_states, strict=True))
     return replace(episode, luns=frozenset(luns), hits=hits, states=states)
+
+
+def decode_brief(brief: bytes | None) -> Outage | None:
+    """Return the short form of an episode, None if it is damaged."""
+    try:
+        return msgspec.json.decode(brief or b"", type=Outage)
+    except DAMAGE:
+        return None
+
+
+def salvaged(problem: str, start: int, end: int | None, brief: bytes | None, *, is_cause: bool) -> Episode:
+    """Return what the other columns have of a damaged episode."""
+    episode = Episode(problem, is_cause, problem, "warning", problem, start, end, is_damaged=True)
+    outage = decode_brief(brief)
+    if outage is None:
+        return episode
+    return replace(
+        episode,
+        title=outage.title,
+        severity=outage.severity or episode.severity,
+        alert=outage.alert,
+        nodes=frozenset(outage.nodes),
+        muted=outage.muted,
+        over=outage.end if outage.first_over else None,
+        first_over=outage.first_over,
+    )

@@ -26,6 +26,10 @@ _DAY_SECONDS: Final = 86400
 #: The word for each severity of an incident, the worst first.
 _KINDS: Final = {"error": "error", None: "unknown", "warning": "warning", "info": "planned"}
 _NO_RECORD: Final = "Cannot tell: nothing was recorded."
+_SHARES: Final = (
+    "Shares are of all recorded time, also for a guest that ran only for a part of it. "
+    "Planned time without I/O and unknown time count against them."
+)
 _UPTIME_HEADS: Final = ("No I/O", "Planned", "Failed I/O", "Last path", "Unknown", "Available")
 _MEASURES: Final = {
     "drops": "drops a day",
@@ -101,9 +105,9 @@ def availability(report: SanReport, most: int) -> Iterator[Block]:
     if not luns:
         yield "No outage of a LUN was recorded."
     if rows or luns:
-        yield "Shares are of the recorded time. Planned time without I/O and unknown time count against them."
+        yield _SHARES
     if report.component:
-        yield "This covers the LUNs with a path through the component, whatever caused their outage."
+        yield "This covers the LUNs that have or had a path through the component, whatever caused their outage."
     if record.incomplete_nodes:
         yield f"Further guests on {listed(record.incomplete_nodes)} may have had an outage."
     if report.guests_unknown:

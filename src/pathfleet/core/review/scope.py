@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.graph import Part
 from pathfleet.core.fabric.san import Fabric
@@ -35,16 +36,25 @@ class Scope(Struct, frozen=True):
         luns = component.luns.union(*san.luns_through(part).values())
         return cls(san.title(part), component, luns, nodes, part.node if part.kind == "node" else None)
 
+    def with_luns(self, luns: Iterable[str]) -> Scope:
+        """Return the scope of a component with further LUNs, which had a path through it."""
+        return replace(self, luns=frozenset(luns).union(self.luns or ()))
+
     @property
     def parts(self) -> frozenset[str] | None:
         """The ids of the component and its parts."""
         return self.component.parts if self.component else None
 
-    def guests(self, columns: Mapping[str, Column]) -> tuple[set[str], tuple[str, ...]]:
-        """Return the names of the guests that run on its LUNs now, and the nodes that may have more."""
+    def guests(self, columns: Mapping[str, Column]) -> tuple[dict[str, frozenset[str]], tuple[str, ...]]:
+        """Return by node the names of the guests that run on its LUNs now, and the nodes that may have more."""
         nodes = {node for node in columns if self.nodes is None or node in self.nodes}
         reports = active_users(columns[node] for node in nodes)
-        guests = [user for report in reports.values() for user in report.users if user.kind == GUEST]
-        names = {guest.name for guest in guests if self.luns is None or guest.luns & self.luns}
+        names = {
+            node: frozenset(user.name for user in report.users if user.kind == GUEST and self._has(user.luns))
+            for node, report in reports.items()
+        }
         unknown = nodes.difference(reports).union(incomplete(nodes, reports))
         return names, tuple(in_order(unknown))
+
+    def _has(self, luns: frozenset[str]) -> bool:
+        return self.luns is None or not self.luns.isdisjoint(luns)

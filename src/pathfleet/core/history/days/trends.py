@@ -12,6 +12,7 @@ from pathfleet.core.history.days.document import Measure, Trends, Worsening
 from pathfleet.core.history.days.rows import DAY_SECONDS, DayRow, day_of
 from pathfleet.core.history.days.worse import compare
 from pathfleet.core.history.faults import Outages
+from pathfleet.core.history.spans import length, within
 from pathfleet.core.text.typed_names import natural
 from pathfleet.core.view.view import View
 
@@ -127,5 +128,5 @@ def _is_watched(day: int, faults: Outages) -> bool:
     """Return whether the history has most of a day."""
     start = day * DAY_SECONDS
     end = min(start + DAY_SECONDS, faults.until)
-    missing = sum(max(min(gap_end, end) - max(gap_start, start), 0) for gap_start, gap_end in faults.gaps)
+    missing = length(within(faults.gaps, start, end))
     return 2 * missing < end - start and start >= (faults.cut or 0)
