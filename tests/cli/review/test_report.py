@@ -71,6 +71,7 @@ async def test_availability_is_a_share_of_the_recorded_time(recorded: Site) -> N
     assert "Not recorded: 11 d 0 h from" in text or "Not recorded: 10 d 23 h from" in text
     assert line_with(text, "VM 104").endswith("112 s 0 never 0 0 99.9855%")
     assert "1 incident: 1 error." in text
+    assert "no path for 112 s on pve3: VM 104" in text
 
 
 async def test_a_range_before_the_recording_has_no_all_clear(recorded: Site) -> None:

@@ -29,6 +29,7 @@ from pathfleet.core.history.changes import (
     node_changes,
     steps,
 )
+from pathfleet.core.history.words import duration
 from pathfleet.core.text import typed_names
 
 VERSION: Final = 2
@@ -518,11 +519,3 @@ def _entry(texts: _Texts, alike: Sequence[_Row]) -> Entry:
         luns=tuple(texts[name] for name in [*luns][:_LUNS_SHOWN]),
         lun_count=len(luns),
     )
-
-
-def duration(seconds: int) -> str:
-    """Return a duration in its largest unit of which it has two or more."""
-    for length, unit in ((86400, "d"), (3600, "h"), (60, "min")):
-        if seconds >= 2 * length:
-            return f"{seconds // length} {unit}"
-    return f"{max(seconds, 0)} s"

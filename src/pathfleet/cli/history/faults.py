@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Sequence
 
-from pathfleet.agent.history.tables import duration
 from pathfleet.cli.doctor.problem_lines import event_text
 from pathfleet.cli.terminal.render import STYLES
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.history.changes import Entry
 from pathfleet.core.history.episodes import HARMS
 from pathfleet.core.history.faults import Outage, Outages, PastHarm
+from pathfleet.core.history.words import clock, duration
 from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.text.words import and_more, count, listed
 
@@ -116,9 +115,3 @@ def _harm(harm: PastHarm, past: Outages) -> str:
 
 def _told(sent: Delivery) -> str:
     return f"{_OUTCOMES[sent.outcome]} {sent.route}" + (f" ({', '.join(sent.targets)})" if sent.targets else "")
-
-
-def clock(seconds: int, start: int) -> str:
-    """Return a time of day, with its date unless that is the day of `start`."""
-    moment = time.localtime(seconds)
-    return time.strftime("%T" if moment[:3] == time.localtime(start)[:3] else "%F %T", moment)

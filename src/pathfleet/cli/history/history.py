@@ -14,7 +14,6 @@ import click
 from click.core import ParameterSource
 from msgspec.structs import replace
 
-from pathfleet.agent.history.tables import duration
 from pathfleet.api.client.ask import Asker
 from pathfleet.api.client.client import Client
 from pathfleet.cli.client import this_node
@@ -29,6 +28,7 @@ from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
 from pathfleet.core.history.changes import ACTION, Entry, History
 from pathfleet.core.history.faults import Outage, Outages
+from pathfleet.core.history.words import duration
 from pathfleet.core.text import quantities
 from pathfleet.core.text.words import count, listed
 from pathfleet.errors import BadValue, NotFound, PathfleetError

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from pathfleet.agent.history.tables import duration
 from pathfleet.cli.history import faults
 from pathfleet.cli.incidents import rows
 from pathfleet.cli.incidents.rows import timestamp
@@ -12,6 +11,7 @@ from pathfleet.cli.terminal.render import Line
 from pathfleet.core.history.changes import Entry
 from pathfleet.core.history.faults import Outages
 from pathfleet.core.history.incidents.document import Incident, by_severity
+from pathfleet.core.history.words import duration
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count, listed
 

@@ -7,22 +7,22 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
+from pathfleet.core.history import words
 from pathfleet.core.history.availability import Availability, Uptime
 from pathfleet.core.history.days.document import ArrayCapacity, Trends
-from pathfleet.core.history.incidents.document import Incident, IncidentHarm, by_severity
+from pathfleet.core.history.days.rows import DAY_SECONDS
+from pathfleet.core.history.incidents.document import Incident, by_severity
 from pathfleet.core.history.spans import Span, length
+from pathfleet.core.history.words import moment
 from pathfleet.core.load.slow_times import SlowTime
-from pathfleet.core.report.cause_users import name_or_count
 from pathfleet.core.review.document import SanReport
 from pathfleet.core.review.outline import Bars, Block, Table, Timeline
 from pathfleet.core.text.quantities import duration_text, size_text
-from pathfleet.core.text.words import and_more, count, listed
+from pathfleet.core.text.words import count, listed
 
-#: A shorter time is given to the second.
-_EXACT_SECONDS: Final = 600
 #: The history is usually written within this time.
 _WRITE_SECONDS: Final = 120
-_DAY_SECONDS: Final = 86400
+_NAMED: Final = 3
 #: The word for each severity of an incident, the worst first.
 _KINDS: Final = {"error": "error", None: "unknown", "warning": "warning", "info": "planned"}
 _NO_RECORD: Final = "Cannot tell: nothing was recorded."
@@ -39,11 +39,6 @@ _MEASURES: Final = {
 }
 
 
-def moment(seconds: int, form: str = "%Y-%m-%d %H:%M") -> str:
-    """Return a local time."""
-    return datetime.fromtimestamp(seconds, UTC).astimezone().strftime(form)
-
-
 def percent(part: int, whole: int) -> str:
     """Return a share, rounded down to four decimals."""
     if not whole:
@@ -52,7 +47,7 @@ def percent(part: int, whole: int) -> str:
 
 
 def _time(seconds: int) -> str:
-    return f"{seconds} s" if seconds < _EXACT_SECONDS else duration_text(seconds)
+    return f"{seconds} s" if seconds < words.EXACT_SECONDS else duration_text(seconds)
 
 
 def _unread(report: SanReport, name: str) -> str:
@@ -179,23 +174,8 @@ def _timeline(report: SanReport, ranked: Iterable[Incident]) -> Timeline:
 
 
 def _incident_text(incident: Incident) -> str:
-    extent = "ongoing" if incident.end is None else f"for {_time(incident.end - incident.start - incident.skipped)}"
-    notes = [f"{incident.title}, {extent}"]
-    if incident.other_titles:
-        notes.append(f"also {listed(incident.other_titles, 2)}")
-    notes += (_harm_text(harm) for harm in incident.harm if harm.severity == "error")
-    if incident.is_incomplete:
-        notes.append("not all of its impact was recorded")
-    notes += (action.text for action in incident.actions)
-    return "; ".join(notes)
-
-
-def _harm_text(harm: IncidentHarm) -> str:
-    """Return who had a harm. It has no duration, because that differs between guests."""
-    text = f"{harm.text} on {name_or_count(harm.nodes)}" if harm.nodes else harm.text
-    if not harm.guests:
-        return text
-    return f"{text}: {', '.join(harm.guests)}{and_more(harm.guest_count - len(harm.guests))}"
+    actions = (action.text for action in incident.actions)
+    return "; ".join((words.title(incident), *words.impact(incident, _NAMED), *actions))
 
 
 def worse(report: SanReport, most: int) -> Iterator[Block]:
@@ -224,7 +204,7 @@ def worse(report: SanReport, most: int) -> Iterator[Block]:
 
 
 def _bars(caption: str, series: Sequence[float | None], trends: Trends) -> Bars:
-    last_day = trends.start + (len(series) - 1) * _DAY_SECONDS
+    last_day = trends.start + (len(series) - 1) * DAY_SECONDS
     first, last = (str(datetime.fromtimestamp(day, UTC).date()) for day in (trends.start, last_day))
     return Bars(caption, series, (first, last))
 

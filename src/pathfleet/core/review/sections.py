@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.history.words import moment
 from pathfleet.core.review import past_sections as past
 from pathfleet.core.review.document import OpenItems, SanReport
 from pathfleet.core.review.outline import Block, Outline, Section, Table
@@ -27,7 +28,7 @@ def outline(report: SanReport, most: int) -> Outline:
         "Open now in the cluster": _open(report.open),
     }
     return Outline(
-        title=f"{subject}, {past.moment(report.since)} to {past.moment(report.until)}",
+        title=f"{subject}, {moment(report.since)} to {moment(report.until)}",
         sections=[Section(title, [*_shortened(blocks, most)]) for title, blocks in sections.items()],
     )
 
@@ -47,7 +48,7 @@ def _shortened(blocks: Iterator[Block], most: int) -> Iterator[Block]:
 def _coverage(report: SanReport) -> Iterator[Block]:
     yield from past.recorded(report)
     yield from (f"Warning: {warning}" for warning in report.warnings)
-    yield f"Made on {report.node} at {past.moment(report.time, '%Y-%m-%d %H:%M %Z')}."
+    yield f"Made on {report.node} at {moment(report.time, '%Y-%m-%d %H:%M %Z')}."
 
 
 def _redundancy(redundancy: Redundancy) -> Iterator[Block]:
