@@ -43,6 +43,7 @@ def plan(
     """Check for each step whether `start` would allow it. Changes nothing.
 
     Each COMPONENT is one step, and is judged alone, with the others back. Commas join the components of one step.
+    For HA's own obstacles, run `start --ha --dry-run`.
 
     Exit code: 0 every step can start; 1 guests must move first; 2 a step is not safe; 3 cannot tell; 69 a component is
     unknown.

@@ -43,7 +43,7 @@ def _lines(past: PastLoad) -> Iterator[Line]:
 def _without_time(past: PastLoad) -> str:
     when = _minute(past.at)
     if past.state == "outage":
-        return f"Its I/O failed or stood still around {when}. For the cause, see `pathfleet history`."
+        return f"Its I/O failed or was stalled around {when}. For the cause, see `pathfleet history`."
     if past.state == "not-slow":
         return f"Storage was not slower than usual at {when}, or for less than a minute."
     if past.at > time.time() - 1.5 * LAG_SECONDS:

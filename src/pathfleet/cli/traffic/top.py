@@ -69,8 +69,8 @@ def top(
     the busiest. MS is the mean latency. REL LATENCY (in a pipe: PACE) is the relative latency, compared with other
     paths of the same LUNs.
 
-    Exit code: 0 nothing is known to be slow; 1 a port is slow or lossy, or a guest, LUN or storage is slow; 3 the
-    I/O of a node is unknown, or pathfleet cannot tell.
+    Exit code: 0 nothing is known to be slow; 1 a port is slow or lossy, or a guest, LUN or storage is slow, or its
+    I/O failed --at that time; 3 the I/O of a node is unknown, or pathfleet cannot tell.
     """
     if paths and stalls:
         raise click.UsageError("use either --paths or --stalls")
