@@ -59,15 +59,10 @@ from pathfleet.cluster.alerts.node_sender import OwnAlerts
 from pathfleet.cluster.alerts.sender import ClusterSender
 from pathfleet.cluster.alerts.store_failure import Outage
 from pathfleet.cluster.config import drift
-from pathfleet.cluster.doctor.accept import end_with_problems
-from pathfleet.cluster.fabric.maintenance import end_expired
-from pathfleet.cluster.fabric.notes import keep_ids
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.storage import lun_list
-from pathfleet.cluster.storage.learned_luns import keep_storage_luns
 from pathfleet.cluster.store.copies import Copies
 from pathfleet.cluster.store.tokens import Access, new_secret
-from pathfleet.cluster.view.forgotten import end_with_returns, follow_kept_users
 from pathfleet.cluster.view.holders import Holders
 from pathfleet.cluster.view.live import Live, NoView
 from pathfleet.cluster.view.scaled_live import ScaledLive
@@ -93,9 +88,10 @@ from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.report.users import Users
 from pathfleet.core.storage.tasks import Examine, ExamineWithoutLvm
 from pathfleet.core.use.ended import unusable_luns
+from pathfleet.duties import cluster_tasks
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
-from pathfleet.store import Store, open_store
+from pathfleet.store import open_store
 from pathfleet.store.common.extras import LargeStore, extras
 from pathfleet.system.alerts.deliver import deliver_with
 from pathfleet.system.alerts.standby import Standby
@@ -240,7 +236,7 @@ class Member:
             ask_permit=partial(ask_permit, self._holders, self._peers),
             boot=collector.boot[0],
         )
-        self._on_store |= _cluster_tasks(self._store, self._live, self._alerts, self._holders)
+        self._on_store |= cluster_tasks(self._store, self._live, self._alerts, self._holders)
         self._on_store["own-alerts-store"] = self._own_alerts.follow_store
         self._beside["own-maps"] = own_report.keep_maps_current
         self._beside["own-users"] = own_report.keep_users_current
@@ -486,30 +482,3 @@ class Member:
             found = with_size_zero(found, {row.wwid for row in found.maps if mark(row.wwid) in sizeless})
         misled = self._examiner.misled
         return with_other_luns(found, lambda wwid: mark(wwid) in misled) if misled else found
-
-
-def _cluster_tasks(store: Store, live: Live, alerts: ClusterSender, holders: Holders | None) -> dict[str, Body]:
-    """Return by name the tasks that follow the whole cluster and act for it."""
-    # in a large cluster, only the holders of the view run these
-    duties: dict[str, Body] = {
-        "acceptances": partial(end_with_problems, store, live),
-        "alerts": alerts.run,
-        "fabric-ids": partial(keep_ids, store, live),
-        "last-users": partial(follow_kept_users, store, live),
-        "maintenance": partial(end_expired, store, live),
-        "storage-luns": partial(keep_storage_luns, store, live),
-    }
-    if platform_of(store).keeps_members:
-        duties["forgotten"] = partial(end_with_returns, store, live)
-    if not holders:
-        return {"live": live.run, **duties}
-    tasks: dict[str, Body] = {name: partial(holders.duty, body) for name, body in duties.items()}
-    tasks |= {"live": holders.follow, "role": holders.run}
-    # 3 MiB that other stores do not need; this runs at the start
-    from pathfleet.cluster.etcd.upkeep import Upkeep  # noqa: PLC0415
-    from pathfleet.store.etcd.engine import EtcdStore  # noqa: PLC0415
-    from pathfleet.system.services.etcd_service import EtcdService  # noqa: PLC0415
-
-    if isinstance(store, EtcdStore):
-        tasks["etcd"] = Upkeep(store, lambda: holders.on_duty.value, EtcdService()).run
-    return tasks

@@ -10,8 +10,8 @@ import pytest
 from pathfleet.agent.history import continuation, faults
 from pathfleet.core.alerts.deliveries import of_message
 from pathfleet.core.history.changes import Copy
-from pathfleet.core.history.episodes import Episodes
 from pathfleet.core.history.faults import Wanted
+from pathfleet.core.history.following import Episodes
 from pathfleet.lab.fabric.faults import inflict
 from pathfleet.library import read_node
 from tests.agent.outages import empty

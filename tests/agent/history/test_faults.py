@@ -6,7 +6,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent.history import continuation, faults, tables
+from pathfleet.agent.history import continuation, faults, present, tables
 from pathfleet.core.alerts import deliveries
 from pathfleet.core.alerts.deliveries import Deliveries
 from pathfleet.core.alerts.record import Alert, Item, Message, Record
@@ -241,8 +241,8 @@ def test_a_failed_switch_takes_few_statements_however_many_luns_it_has(db, whole
 
     luns, statements = tuple(map(str, range(1000))), []
     db.set_trace_callback(statements.append)
-    tables.record(db, 50, cells(b'["optimal",4,4]'), whole=True)
-    tables.record(db, 100, cells(b'["degraded",2,4]'), whole=whole)
+    present.record(db, 50, cells(b'["optimal",4,4]'), whole=True)
+    present.record(db, 100, cells(b'["degraded",2,4]'), whole=whole)
     record(db, "switch:A/1", "", 100, None, luns=luns)
     assert len(statements) < 100
 

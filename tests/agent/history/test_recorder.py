@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.agent.history import faults, tables
+from pathfleet.agent.history import faults, present, tables
 from pathfleet.agent.history.recorder import NAME, Recorder
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.history.availability import Selection
@@ -236,7 +236,7 @@ def db():
 
 def flaps(db: sqlite3.Connection, now: int, active: int) -> None:
     seen = [(now, f"{number:032x}", "a", f'["degraded",{active},9,[]]'.encode()) for number in range(12)]
-    tables.record(db, now, [(now, "", "a", b'[true,"running"]'), *seen], whole=True)
+    present.record(db, now, [(now, "", "a", b'[true,"running"]'), *seen], whole=True)
 
 
 def test_an_empty_file_does_not_say_that_nothing_changed_before(db: sqlite3.Connection) -> None:
@@ -277,10 +277,10 @@ def test_luns_that_lose_paths_in_steps_are_one_entry_with_the_number_of_failures
     def lose(time: int, active: int, *luns: str) -> None:
         state = "optimal" if active == 4 else "degraded"
         facts = f'["{state}",{active},4,[]]'.encode()
-        tables.record(db, time, [(time, lun, "a", facts) for lun in luns], whole=False)
+        present.record(db, time, [(time, lun, "a", facts) for lun in luns], whole=False)
 
     healthy = [(1, lun, "a", b'["optimal",4,4,[]]') for lun in "xyz"]
-    tables.record(db, 1, [(1, "", "a", b'[true,"running"]'), *healthy], whole=True)
+    present.record(db, 1, [(1, "", "a", b'[true,"running"]'), *healthy], whole=True)
     for time in (100, 200):
         lose(time, 2, "x", "y")
         lose(time + 3, 3, "z")

@@ -14,8 +14,8 @@ from pathfleet.core.doctor import mutes
 from pathfleet.core.doctor.accepting import plan
 from pathfleet.core.doctor.diagnosis import named, problems
 from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.history.episodes import Episodes
 from pathfleet.core.history.faults import Wanted
+from pathfleet.core.history.following import Episodes
 from pathfleet.core.report import failed_io
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.users import GUEST, MOUNT, POOL, FileSystem, User, Users

@@ -16,7 +16,7 @@ from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.causes.actions import action_of
 from pathfleet.core.fabric.model.naming import Names
 from pathfleet.core.fabric.model.parts import KINDS
-from pathfleet.core.history.episodes import Episodes
+from pathfleet.core.history.following import Episodes
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.published import Published
 from pathfleet.core.report import users as users_value

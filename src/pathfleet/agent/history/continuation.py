@@ -8,6 +8,7 @@ from typing import Final
 import msgspec
 
 from pathfleet.agent.history import faults, slow_times, tables
+from pathfleet.agent.history.present import set_present
 from pathfleet.core.history.changes import Change, CopiedEntry, Copy, Present
 from pathfleet.core.history.spans import within
 
@@ -61,7 +62,7 @@ def append(db: Connection, copy: Copy) -> None:
         for each in copy.present:
             luns, nodes = ([ids[name] for name in names] for names in (each.luns, each.nodes))
             for lun in luns:
-                tables.set_present(db, lun, nodes, each.facts)
+                set_present(db, lun, nodes, each.facts)
     faults.add(db, copy.episodes, copy.watched)
     slow_times.add(db, copy.slow)
     tables.alive(db, copy.until)

@@ -16,26 +16,23 @@ from typing import Final, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.agent.history import continuation, faults, gaps, intervals, node_events, slow_times, tables
+from pathfleet.agent.history import continuation, faults, gaps, intervals, node_events, present, slow_times, tables
+from pathfleet.agent.history.causes import STARTING_SECONDS, Causes
 from pathfleet.agent.history.peers import GapFiller
-from pathfleet.agent.history.tables import Seen
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.rules import OF_STORE
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.fabric.model import ids as san_ids
 from pathfleet.core.history.availability import Availability, Selection
-from pathfleet.core.history.changes import HELD_SECONDS, Copy, History, Query, Source, of_cell, of_head
+from pathfleet.core.history.changes import HELD_SECONDS, Copy, History, Query, Source
 from pathfleet.core.history.components import RecordedNames
-from pathfleet.core.history.episodes import STORE, CauseState, Episode, Episodes
+from pathfleet.core.history.episodes import STORE, Episode
 from pathfleet.core.history.faults import Outages, Wanted
+from pathfleet.core.history.following import Episodes
 from pathfleet.core.history.merge import Gap
 from pathfleet.core.history.no_alert import routing_of
 from pathfleet.core.load.slow_times import SlowRecord
 from pathfleet.core.load.slow_watch import LAG_SECONDS
-from pathfleet.core.matrix.causes import CauseEntry
-from pathfleet.core.matrix.change import CellChange, NodeChange
-from pathfleet.core.matrix.matrix import Document
 from pathfleet.core.view.view import Change, ProblemsChange
 from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable
 from pathfleet.migrations import history as migration
@@ -52,10 +49,6 @@ NAME: Final = "history.db"
 QUIET_SECONDS: Final = 10.0
 #: Changes of this time are read together.
 GATHER_SECONDS: Final = 1.0
-#: Recording starts after this time at the latest, while the agents start.
-STARTING_SECONDS: Final = 5
-#: A cause that is found this long after its beginning is what a repair left. It counts once it has settled.
-FOUND_SECONDS: Final = 2
 #: While nothing changes, only the time is written, this often.
 ALIVE_SECONDS: Final = 600.0
 
@@ -139,17 +132,8 @@ class Recorder:
         self._whole = True
         #: The last event that was read from the journal.
         self._last: str | None = None
-        #: The current causes as `_joined` returns them.
-        self._causes: dict[str, CauseEntry] = {}
-        #: The causes that a repair may have left for a moment.
-        self._left: set[str] = set()
-        self._viewed: float | None = None
-        #: The causes that ended, each with the time and its `unresolved`, until the file has them.
-        self._ended: list[tuple[CauseEntry, int, str | None]] = []
-        #: When recording began or went on, and the causes that the last write left for the next one.
-        self._began = 0
-        self._later: set[str] = set()
         self._episodes = self._new_episodes()
+        self._causes = self._new_causes()
         #: The numbers of ended causes and episodes in the running transaction.
         self._uncommitted = 0, 0
 
@@ -175,8 +159,8 @@ class Recorder:
     async def find(self, query: Query) -> History:
         """Return recorded changes. Raises StoreError."""
         now, copying = int(self._clock()), _COPYING if self._is_copying else None
-        held = (_HELD,) if _changed(self._unwritten()) else ()
-        entries, since = await self._do(lambda: self._file.read(lambda db: tables.find(db, query, now)))
+        held = (_HELD,) if present.seen_in(self._unwritten()) else ()
+        entries, since = await self.read(lambda db: tables.find(db, query, now))
         return History(
             entries=entries, since=since, trouble=self._trouble or copying or self._moved, unseen=self._unseen(held)
         )
@@ -184,14 +168,14 @@ class Recorder:
     async def outages(self, wanted: Wanted) -> Outages:
         """Return recorded outages and the errors that wait for a write, without deliveries. Raises StoreError."""
         changes = self._unwritten()
-        is_held = self._whole or self._later or any(isinstance(change, ProblemsChange) for _, change in changes)
-        copying, held = _COPYING if self._is_copying else None, (_HELD,) if is_held or _changed(changes) else ()
+        is_held = self._whole or self._causes.later or any(isinstance(change, ProblemsChange) for _, change in changes)
+        copying, held = _COPYING if self._is_copying else None, (_HELD,) if is_held or present.seen_in(changes) else ()
         latest = (*self._episodes.current.values(), *self._episodes.ended[::-1]) if held else ()
         errors = [episode for episode in latest if episode.severity == "error" and not episode.is_passing]
         errors += self._own_outages()
-        ends = {cause.id: end for cause, end, _ in self._ended[::-1]}
+        ends = {cause.id: end for cause, end, _ in self._causes.ended[::-1]}
         find = partial(faults.find, wanted=wanted, is_recording=self._is_recording, held=errors, ends=ends)
-        found = await self._do(partial(self._file.read, find))
+        found = await self.read(find)
         return replace(found, trouble=self._trouble or copying or self._moved, unseen=self._unseen(held))
 
     async def availability(self, selection: Selection) -> Availability:
@@ -199,7 +183,7 @@ class Recorder:
         written_until = self._written_until() if self._is_recording else None
         until = max(selection.since, min(selection.until, written_until or self._now()))
         read = partial(intervals.availability, selection=replace(selection, until=until), idle_until=written_until)
-        return await self._do(partial(self._file.read, read))
+        return await self.read(read)
 
     async def slow_times(self, since: int, until: int, is_wanted: Callable[[str], bool]) -> SlowRecord:
         """Return the slow times of some guests and LUNs in a range. Raises StoreError."""
@@ -208,7 +192,7 @@ class Recorder:
 
     async def names(self) -> RecordedNames:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
-        return await self._do(lambda: self._file.read(faults.known_names))
+        return await self.read(faults.known_names)
 
     async def luns_of(self, causes: Sequence[str], since: int, until: int) -> set[str]:
         """Return the LUNs that some causes had in a range. Raises StoreError."""
@@ -218,7 +202,7 @@ class Recorder:
         """Return the first changes after a time, for another node. Raises StoreError."""
         now = self._now() if self._is_recording else None
         written_until = self._written_until()
-        page = await self._do(lambda: self._file.read(lambda db: continuation.page(db, after, now)))
+        page = await self.read(lambda db: continuation.page(db, after, now))
         # a crash loses measured times from before the gap
         slow = await self.slow_times(after - slow_times.WRITE_SECONDS - LAG_SECONDS, page.until, bool)
         return migration.with_open_causes(replace(page, written_until=written_until, slow=slow))
@@ -228,11 +212,14 @@ class Recorder:
         return await self._do(partial(self._file.read, work))
 
     async def write(self, work: Callable[[Connection], T]) -> T:
-        """Run `work` in a transaction, for tables that another task keeps. Raises StoreError."""
+        """Run `work` in a transaction. Raises StoreError."""
         return await self._do(partial(self._file.write, work, kept=False))
 
     def _new_episodes(self) -> Episodes:
         return Episodes(lambda: routing_of(self._routes()), self._successor)
+
+    def _new_causes(self) -> Causes:
+        return Causes(self._live, lambda: STORE in self._episodes.current, self._quiet_seconds)
 
     def _successor(self, cause: str) -> str | None:
         return self._live.fabric.successor(cause)
@@ -245,13 +232,11 @@ class Recorder:
         now = self._now()
         if self._whole:
             return now - _WRITTEN_SECONDS
-        waiting = [time for time, _ in self._changes[:1]]
-        waiting += [self._since(cause) for cause in self._causes.values() if cause.id in self._later]
-        waiting += [self._since(cause) for cause, *_ in self._ended if cause.id in self._later]
+        waiting = [*(time for time, _ in self._changes[:1]), *self._causes.waiting()]
         return max(min([now, *waiting]), now - _WRITTEN_SECONDS)
 
     async def _gaps(self) -> list[Gap]:
-        return await self._do(partial(self._file.read, gaps.find)) if self._is_recording else []
+        return await self.read(gaps.find) if self._is_recording else []
 
     async def _fill(self, gap: Gap, copy: Copy, peer: str) -> bool:
         written_until = min(self._written_until(), copy.written_until or self._now() - _WRITTEN_SECONDS)
@@ -262,7 +247,7 @@ class Recorder:
             is_filled = gaps.fill(db, gap, copy, written_until)
             return is_filled and gaps.add_witnessed(db, gap, copy, peer, written_until)
 
-        return await self._do(partial(self._file.write, fill, kept=False))
+        return await self.write(fill)
 
     def _unwritten(self) -> list[tuple[int, Change]]:
         """Return the changes since the last write, also those that `_follow` has not read yet."""
@@ -272,10 +257,10 @@ class Recorder:
         """Copy what another node recorded after this one. Return whether that reaches the present."""
         try:
             while True:
-                end = await self._do(lambda: self._file.read(continuation.end))
+                end = await self.read(continuation.end)
                 copy = migration.current_page(await source(end))
                 if copy.until > end:
-                    await self._do(partial(self._file.write, partial(continuation.append, copy=copy), kept=False))
+                    await self.write(partial(continuation.append, copy=copy))
                 if copy.until <= end or copy.present is not None:
                     return copy.is_current
         except PathfleetError as error:
@@ -296,7 +281,7 @@ class Recorder:
         if abs(seconds) < tables.JUMP_SECONDS:
             return
         before = self._now()
-        self._offset, self._began = self._offset + seconds, 0
+        self._offset, self._causes.began = self._offset + seconds, 0
         after = self._now()
         correct = partial(_corrected, now=after, seconds=seconds)
         if seconds > 0:
@@ -312,7 +297,7 @@ class Recorder:
                 faults.change_open(db, partial(Episode.with_corrected_times, correct=correct))
             tables.jump(db, now, seconds)
             faults.add(db, (), [(now, now)])
-            self._began = now
+            self._causes.began = now
             return True
 
         if self._is_recording:  # else it is part of the gap
@@ -343,16 +328,18 @@ class Recorder:
             self._whole |= news is None
             self._changes += ((now, event.change) for event in news or ())
             self._look_at_problems(now, None if news is None else (event.change for event in news))
-            self._look_at_causes(now)
-            limit = HELD_SECONDS if self._began else STARTING_SECONDS
+            self._causes.look(now, is_alone=self._is_alone())
+            limit = HELD_SECONDS if self._causes.began else STARTING_SECONDS
             is_old = bool(self._changes) and now - self._changes[0][0] >= limit
             if not is_old and await journal.wait(self._last, self._patience()):
                 await asyncio.sleep(self._gather_seconds)
                 continue
             self._look_at_problems(self._now(), None)
-            self._look_at_causes(self._now())
+            self._causes.look(self._now(), is_alone=self._is_alone())
             self._allow_time()
-            seen = _all(self._live.document(), self._now()) if self._whole else _changed(self._changes)
+            seen = (
+                present.all_seen(self._live.document(), self._now()) if self._whole else present.seen_in(self._changes)
+            )
             may_end_gap = self._whole or any(episode.id == STORE for episode in self._episodes.ended)
             self._whole = not await self._write(partial(self._record, seen, self._whole))
             del seen  # it can have every cell of the cluster
@@ -375,7 +362,7 @@ class Recorder:
             if events != recorded:
                 record = partial(node_events.record, before=recorded, after=events, now=self._now())
                 with suppress(StoreError):  # `_write` reports the errors of the file
-                    await self._do(partial(self._file.write, record, kept=False))
+                    await self.write(record)
                     recorded = events
 
     def _is_alone(self) -> bool:
@@ -393,28 +380,8 @@ class Recorder:
             return self._quiet_seconds * _AGAIN
         if not self._is_recording:
             return self._gather_seconds
-        is_idle = not (self._changes or self._whole or self._later or self._unsettled(self._now()))
+        is_idle = not (self._changes or self._whole or self._causes.later or self._causes.unsettled(self._now()))
         return self._alive_seconds if is_idle else self._quiet_seconds
-
-    def _look_at_causes(self, now: int) -> None:
-        before, fabric = self._causes, self._live.fabric
-        found = {cause.id: _joined(cause, before.get(cause.id)) for cause in fabric.causes(now).causes}
-        if self._is_alone():
-            found = {name: cause for name, cause in found.items() if name in before or name == STORE}
-        new = {name for name, cause in found.items() if name not in before and cause.state != "unsteady"}
-        # an update in a large cluster takes seconds, so there a cause is late only if the last view could have had it
-        late, self._viewed = min(now - FOUND_SECONDS, self._viewed or now), fabric.pinned_at
-        left = {name for name in new if self._since(found[name]) < late} | self._left
-        left = {name for name in left if name in found and not found[name].settled}
-        # a cause that is now unknown or part of a larger one has not ended
-        self._causes = {name: each for name, each in before.items() if each.settled and self._goes_on(name)} | found
-        # one that gave way to another before it settled was an error, because not all nodes had reported
-        errors = self._left if new <= left else before.keys()
-        ended = (each for name, each in before.items() if name not in self._causes)
-        self._ended += (
-            (each, now, fabric.unresolved(each.id)) for each in ended if each.settled or each.id not in errors
-        )
-        self._left = left
 
     def _look_at_problems(self, now: int, news: Iterable[Change] | None) -> None:
         """Follow the harm. During a failure the problems come from the `news`, so that no rule runs again."""
@@ -427,40 +394,14 @@ class Recorder:
                 problems = tuple(problem for problem in problems if problem.id in known or problem.code in codes)
             self._episodes.look(problems, view.examined(now), now)
 
-    def _unsettled(self, now: int) -> set[str]:
-        """Return the causes that began just now."""
-        recent = now - self._quiet_seconds  # a clock that was set back must not delay anything for long
-        return {each.id for each in self._causes.values() if not each.settled or recent < self._since(each) <= now}
-
-    def _since(self, cause: CauseEntry) -> int:
-        """Return when a cause began, or was found after a gap."""
-        return max(cause.since or 0, self._began)
-
-    def _is_late_report(self, cause: CauseEntry, end: int) -> bool:
-        """Return whether a node only seemed silent, because its report arrived just after this node first looked."""
-        return cause.kind == "report" and end <= max(self._began + STARTING_SECONDS, self._since(cause))
-
-    def _goes_on(self, name: str) -> bool:
-        """Return whether a former cause is hidden or has a successor. A stall ends when its part is down."""
-        former = san_ids.CauseId.parse(name)
-        if former.kind == STORE:
-            return STORE in self._episodes.current
-        if former.kind in ("report", "daemon"):
-            column = self._live.columns.get(former.name)
-            return column is not None and column.is_unheard
-        heir = self._live.fabric.successor(name)
-        return heir is not None and (
-            san_ids.mode_of(heir) is san_ids.Mode.STALLED or former.mode is not san_ids.Mode.STALLED
-        )
-
-    def _record(self, seen: list[Seen], whole: bool, db: Connection, now: int) -> bool:
+    def _record(self, seen: list[present.Seen], whole: bool, db: Connection, now: int) -> bool:
         if not self._is_recording:
             self._undo_leap(db, now, now - continuation.end(db))
             tables.begin(db, now)
-            self._began = self._began or now  # causes are followed while writes fail
-        if not tables.record(db, now, seen, whole=whole):
+            self._causes.began = self._causes.began or now  # causes are followed while writes fail
+        if not present.record(db, now, seen, whole=whole):
             return False
-        causes, episodes = [*self._ended], [*self._episodes.ended]
+        causes, episodes = [*self._causes.ended], [*self._episodes.ended]
         self._uncommitted = len(causes), len(episodes)
         episodes += self._episodes.current.values()
         if not self._is_recording:
@@ -469,33 +410,17 @@ class Recorder:
         impacts = [episode for episode in episodes if episode.is_cause and not episode.states]
         problems = [episode for episode in episodes if episode.states or not episode.is_cause]
         is_new_file = not continuation.end(db)  # it can have replaced a damaged one
-        faults.add(db, problems, [(now if is_new_file else self._began, now)])
+        faults.add(db, problems, [(now if is_new_file else self._causes.began, now)])
         ending = {cause.id for cause, *_ in causes}
         for shown in impacts:
             if shown.id in ending:  # else the harm in the file would last until the end of its cause
                 faults.add_impact(db, shown)
-        self._record_causes(db, causes, now)
+        self._causes.record(db, causes, now)
         for shown in impacts:
             faults.add_impact(db, shown)
         faults.trim(db, now, size_limit=self._size_limit)
         tables.alive(db, now)
         return True
-
-    def _record_causes(self, db: Connection, ended: Iterable[tuple[CauseEntry, int, str | None]], now: int) -> None:
-        """Write when causes began and ended. That of the store is written with its problem."""
-        for cause, end, unresolved in ended:
-            if cause.id == STORE:
-                continue
-            if not self._is_late_report(cause, end):
-                faults.add_cause(db, cause.id, CauseState.of(cause, min(self._since(cause), end)), end)
-            faults.end_cause(db, cause.id, end, unresolved)
-        self._later = self._unsettled(now)
-        for cause in self._causes.values():
-            if cause.id != STORE and cause.id not in self._later:
-                faults.add_cause(db, cause.id, CauseState.of(cause, min(self._since(cause), now)), now)
-        for cause_id in faults.open_causes(db):  # those that ended during a gap
-            if cause_id not in self._causes and not self._goes_on(cause_id):
-                faults.end_cause(db, cause_id, now, self._live.fabric.unresolved(cause_id))
 
     async def _write(self, work: Callable[[Connection, int], bool]) -> bool:
         """Return whether the file has all changes now. An error is logged once."""
@@ -504,13 +429,13 @@ class Recorder:
         def commit() -> bool:
             self._uncommitted = 0, 0
             result = self._file.write(lambda db: work(db, now), kept=False)
-            del self._ended[: self._uncommitted[0]], self._episodes.ended[: self._uncommitted[1]]
+            del self._causes.ended[: self._uncommitted[0]], self._episodes.ended[: self._uncommitted[1]]
             return result
 
         try:
             is_complete = await self._do(commit)
         except StoreError as error:
-            del self._ended[:-_UNWRITTEN], self._episodes.ended[:-_UNWRITTEN]
+            del self._causes.ended[:-_UNWRITTEN], self._episodes.ended[:-_UNWRITTEN]
             why = f"{error.store}: {error.why}" if error.store else str(error)
             if self._trouble is None:
                 log.warning("history-not-recorded error=%s", why)
@@ -558,15 +483,15 @@ class Recorder:
         def last(db: Connection) -> None:
             now = self._now()
             if not self._whole:
-                self._record(_changed(self._changes), False, db, now)
+                self._record(present.seen_in(self._changes), False, db, now)
             slow_times.add(db, self._slow.unwritten())
             tables.alive(db, now, stopped=True)
 
         if self._is_recording:
             with suppress(StoreError):
                 self._file.write(last, kept=False)
-        self._is_recording, self._changes, self._causes, self._ended, self._began = False, [], {}, [], 0
-        self._episodes, self._last = self._new_episodes(), None
+        self._is_recording, self._changes, self._last = False, [], None
+        self._episodes, self._causes = self._new_episodes(), self._new_causes()
         self._file.close()
 
 
@@ -579,30 +504,6 @@ def _uptime() -> float:
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
-def _joined(cause: CauseEntry, before: CauseEntry | None) -> CauseEntry:
-    """Return a cause with the most LUNs that it had, because they return one by one. It needs to settle only once."""
-    if before is None:
-        return cause
-    widest = before if len(before.luns) > len(cause.luns) else cause
-    return replace(widest, settled=before.settled or cause.settled)
-
-
 def _is_damage(error: Exception) -> bool:
     code = getattr(error.__cause__, "sqlite_errorcode", 0) & 0xFF
     return isinstance(error, msgspec.DecodeError) or code in _DAMAGED
-
-
-def _all(document: Document, now: int) -> list[Seen]:
-    cells = ((now, lun.wwid, node, of_cell(cell)) for lun in document.luns for node, cell in lun.nodes.items())
-    return [*((now, "", node.node, of_head(node)) for node in document.nodes), *cells]
-
-
-def _changed(changes: Iterable[tuple[int, Change]]) -> list[Seen]:
-    seen: list[Seen] = []
-    for now, change in changes:
-        match change:
-            case CellChange():
-                seen.append((now, change.wwid, change.node, of_cell(change.cell)))
-            case NodeChange():
-                seen.append((now, "", change.node, of_head(change.head)))
-    return seen

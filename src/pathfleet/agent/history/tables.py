@@ -1,4 +1,4 @@
-"""The tables of the history: entries by time, the names that they concern, and the last known facts.
+"""The tables of the history: its schema, the entries by time, and the names that they concern.
 
 The entries of causes are derived from their episodes, so only `faults.exchange` writes them.
 
@@ -21,13 +21,7 @@ from pathfleet.core.history.changes import (
     Change,
     CopiedEntry,
     Entry,
-    Point,
     Query,
-    completed,
-    grouped,
-    lun_changes,
-    node_changes,
-    steps,
 )
 from pathfleet.core.history.words import duration
 from pathfleet.core.text import typed_names
@@ -92,9 +86,6 @@ JUMP_SECONDS: Final = 120
 #: A longer gap may be a node that started with a wrong date.
 _LONG_GAP_SECONDS: Final = 86400
 
-#: A time, a LUN, a node and the facts about them, None if they are gone. For a node itself, the LUN is empty.
-Seen = tuple[int, str, str, bytes | None]
-
 
 class Ids(dict[str, int]):
     """The ids of names. A new name gets one."""
@@ -112,9 +103,11 @@ class Ids(dict[str, int]):
         """Read or make the ids of many names at once."""
         # the JSON of SQLite ends a text at a null character
         if new := [name for name in dict.fromkeys(names) if name not in self and "\0" not in name]:
-            self.db.execute("INSERT OR IGNORE INTO name (text) SELECT value FROM json_each(?)", (_json(new),))
+            self.db.execute("INSERT OR IGNORE INTO name (text) SELECT value FROM json_each(?)", (as_json(new),))
             query = "SELECT json_group_object(text, name.id) FROM json_each(?) CROSS JOIN name ON text = value"
-            self.update(msgspec.json.decode(self.db.execute(query, (_json(new),)).fetchone()[0], type=dict[str, int]))
+            self.update(
+                msgspec.json.decode(self.db.execute(query, (as_json(new),)).fetchone()[0], type=dict[str, int])
+            )
 
     def get_known(self, name: str) -> int | None:
         """Return the id of a name, None for an unknown one."""
@@ -122,7 +115,8 @@ class Ids(dict[str, int]):
         return row[0] if row else None
 
 
-def _json(value: object) -> str:
+def as_json(value: object) -> str:
+    """Return a value as an argument for `json_each`."""
     return msgspec.json.encode(value).decode()
 
 
@@ -186,94 +180,11 @@ def alive(db: Connection, now: int, *, stopped: bool = False) -> None:
     db.execute("INSERT INTO alive VALUES (?, ?)", (now, stopped))
 
 
-def record(db: Connection, now: int, seen: Sequence[Seen], *, whole: bool) -> bool:
-    """Record what differs from the last known facts. `whole`: LUNs and nodes that are not in `seen` are gone.
-
-    Returns False in an empty file, which needs the whole state first.
-    """
-    is_first = db.execute("SELECT 1 FROM present LIMIT 1").fetchone() is None
-    if is_first and not whole:
-        return False
-    ids, found = Ids(db), list[tuple[int, str, str, Change]]()
-    names = dict.fromkeys(name for _, lun, node, _ in seen for name in (lun, node))
-    ids.load(names)
-    known = _present(db, None if whole else [ids[name] for name in names])
-    fresh = dict[tuple[int, bytes], list[int]]()
-    for (lun, node), each in _of_whole(ids, now, seen, known) if whole else _points(seen).items():
-        key = ids[lun], ids[node]
-        before = old = known.get(key[1], {}).get(key[0])
-        for time, seen_then in steps(old, each) if lun and not whole else each:
-            facts = seen_then if lun else completed(before, seen_then)
-            if not is_first:
-                changes = lun_changes(before, facts) if lun else node_changes(before, facts)
-                found += ((time, lun, node, change) for change in changes)
-            before = facts
-        if before is None:
-            db.execute("DELETE FROM present WHERE lun = ? AND node = ?", key)
-        elif before != old:
-            fresh.setdefault((key[0], before), []).append(key[1])
-    alike = dict[tuple[bytes, str], list[int]]()
-    for (number, same), nodes in fresh.items():
-        alike.setdefault((same, _json(nodes)), []).append(number)
-    query = "INSERT OR REPLACE INTO present SELECT lun.value, node.value, ? FROM json_each(?) node, json_each(?) lun"
-    db.executemany(query, ((*shared, _json(luns)) for shared, luns in alike.items()))
-    if is_first:
-        add_start(ids, now, Change("gap", "recording starts"))
-    for group in grouped(found):
-        add(ids, group.time, group.change, group.nodes, group.luns)
-    return True
-
-
-def _points(seen: Iterable[Seen]) -> dict[tuple[str, str], list[Point]]:
-    """Return the facts by LUN and node."""
-    points: dict[tuple[str, str], list[Point]] = {}
-    for time, lun, node, facts in seen:
-        points.setdefault((lun, node), []).append((time, facts))
-    return points
-
-
-def _of_whole(
-    ids: Ids, now: int, seen: Iterable[Seen], known: dict[int, dict[int, bytes]]
-) -> Iterator[tuple[tuple[str, str], list[Point]]]:
-    """Yield the facts of one moment that differ from the `known` ones. Those that are not `seen` are gone."""
-    texts = _Texts(ids.db)
-    texts.update((number, name) for name, number in ids.items())
-    left = {texts[node]: {texts[lun]: facts for lun, facts in luns.items()} for node, luns in known.items()}
-    for time, lun, node, facts in seen:
-        if node not in left or left[node].pop(lun, None) != facts:
-            yield (lun, node), [(time, facts)]
-    gone: list[Point] = [(now, None)]
-    yield from (((lun, node), gone) for node, luns in left.items() for lun in luns)
-
-
-def _present(db: Connection, names: Sequence[int] | None) -> dict[int, dict[int, bytes]]:
-    """Return the facts by node and LUN: all, or those whose LUN and node are among `names`."""
-    every = (
-        "SELECT facts, nodes, group_concat(lun) FROM (SELECT lun, facts, group_concat(node) AS nodes FROM present"
-        " GROUP BY lun, facts) GROUP BY facts, nodes"
-    )
-    # the plus keeps SQLite from trying each pair of names
-    some = every.replace("FROM present", "FROM present WHERE lun IN named AND +node IN named")
-    named = "WITH named AS (SELECT value FROM json_each(?)) "
-    found: dict[int, dict[int, bytes]] = {}
-    for facts, nodes, luns in db.execute(every) if names is None else db.execute(named + some, (_json(names),)):
-        by_lun = dict.fromkeys(map(int, luns.split(",")), facts)
-        for node in nodes.split(","):
-            found.setdefault(int(node), {}).update(by_lun)
-    return found
-
-
-def set_present(db: Connection, lun: int, nodes: Sequence[int], facts: bytes) -> None:
-    """Set the last known facts of a LUN on several nodes."""
-    query = "INSERT OR REPLACE INTO present SELECT ?, value, ? FROM json_each(?)"
-    db.execute(query, (lun, facts, _json(nodes)))
-
-
 def add(ids: Ids, time: int, change: Change, *concerned: Iterable[str]) -> None:
     """Add an entry that concerns nodes, LUNs and other names."""
     lists = [[*names] for names in concerned]
     ids.load(name for names in lists for name in names)
-    _insert(ids.db, time, change, _json([[ids[name] for name in names] for names in lists]))
+    _insert(ids.db, time, change, as_json([[ids[name] for name in names] for names in lists]))
 
 
 def add_start(ids: Ids, time: int, change: Change) -> None:
@@ -287,7 +198,7 @@ def _insert(db: Connection, time: int, change: Change, concerned: str) -> None:
     while db.execute("SELECT 1 FROM entry WHERE id = ?", (number,)).fetchone():
         number += 1
     db.execute("INSERT INTO entry VALUES (?, ?, ?)", (number, msgspec.json.encode(change).decode(), concerned))
-    db.execute("INSERT INTO about SELECT value, ? FROM json_each(?)", (number, _json(_ids_in(concerned))))
+    db.execute("INSERT INTO about SELECT value, ? FROM json_each(?)", (number, as_json(_ids_in(concerned))))
 
 
 def _ids_in(concerned: str) -> set[int]:
@@ -369,7 +280,7 @@ def remove_cause_entry(db: Connection, entry: CopiedEntry) -> None:
 
 
 def _with_names(db: Connection, rows: Iterable[tuple[int, str, str]]) -> dict[int, CopiedEntry]:
-    texts, entries = _Texts(db), {}
+    texts, entries = Texts(db), {}
     for number, change, concerned in rows:
         about = [
             [texts[name] if name else "" for name in names]
@@ -428,7 +339,7 @@ def find(db: Connection, query: Query, now: int) -> tuple[tuple[Entry, ...], int
         is_step = change.kind == "lun" and change.before != change.after and change.tag != SIMULATED
         key = (change.before, change.after, tuple(nodes)) if is_step else (replace(change, missed=None), concerned)
         same.setdefault(number if query.each else key, []).append(_Row(number, change, nodes, luns))
-    texts = _Texts(db)
+    texts = Texts(db)
     return tuple(_entry(texts, alike) for alike in same.values()), max(
         query.since, now if oldest is None else oldest >> _NUMBERS
     )
@@ -493,7 +404,7 @@ def _rows(
     return db.execute(query, (numbers[0], since, end, numbers[len(numbers) // 2], numbers[-1], limit)).fetchall()
 
 
-class _Texts(dict[int, str]):
+class Texts(dict[int, str]):
     """The names by id. Each is read once."""
 
     def __init__(self, db: Connection) -> None:
@@ -505,7 +416,7 @@ class _Texts(dict[int, str]):
         return self[number]
 
 
-def _entry(texts: _Texts, alike: Sequence[_Row]) -> Entry:
+def _entry(texts: Texts, alike: Sequence[_Row]) -> Entry:
     """Return rows with the same change as one entry. It has the number of times that a LUN changed so."""
     last, luns = alike[0], dict.fromkeys(lun for row in alike for lun in row.luns)
     times = Counter(lun for row in alike for lun in row.luns[:_LUNS_SHOWN])

@@ -13,7 +13,8 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import Condition, problems_of
 from pathfleet.core.alerts.node_impact import paths_id
-from pathfleet.core.history.episodes import Episode, Episodes
+from pathfleet.core.history.episodes import Episode
+from pathfleet.core.history.following import Episodes
 from pathfleet.core.history.hits import Hit, Part
 from pathfleet.core.history.no_alert import Routing
 from pathfleet.core.report import outages

@@ -10,8 +10,8 @@ from pathfleet.core.doctor.diagnosis import acceptance, problems
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.mutes import FOREVER
 from pathfleet.core.doctor.rules.failed_io import is_accepted
-from pathfleet.core.history.episodes import Episodes
 from pathfleet.core.history.faults import Wanted
+from pathfleet.core.history.following import Episodes
 from pathfleet.core.report.failed_io import FailedIo, Unchecked, both, content, decode
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.node import Versions
