@@ -171,7 +171,7 @@ TABLE = {
         "journalctl -b -k", "journalctl -u iscsid", "journalctl -u multipathd", "journalctl -u pathfleet-agent",
         "journalctl -u pathfleet-executor", "lsblk", "lsblk -S -o +STATE", "lsblk -f", "lsblk -o NAME,TRAN,MODEL",
         "multipath -d -v3", "multipath -ll", "multipath -t", "timeout 10 multipath -t", "multipathd show blacklist",
-        "multipathd show config", "multipathd show maps json", "multipathd show paths",
+        "multipathd show config", "multipathd show maps json", "multipathd show paths", "multipathd show topology",
         'multipathd show paths format "%w %d %s %z"', "pvs", "pvs -a -o pv_name,pv_uuid,pv_duplicate", "vgs",
         "systemctl status iscsid", "systemctl status multipathd", "systemctl status pathfleet-agent",
         "systemctl status pathfleet-executor", "systemctl status pathfleet-agent pathfleet-executor multipathd",

@@ -40,7 +40,7 @@ NO_PLAN = {
     "maps, events, maintenance plan, "
     "history, inspect, audit, baseline show, fabric list, name list, cluster members, cluster settings, store check, "
     "store show, token list, completion, POST /cluster/multipath/overrides/lint",
-    "it writes only the file that the admin names": "bundle, store backup",
+    "it writes only the file that the admin names": "bundle, report, store backup",
     "it only sends a message": "alerts test, POST /cluster/multipath/alerts/routes/{name}/test",
     "it is a service": "agent, executor",
     "it changes only a simulation": "demo, lab",

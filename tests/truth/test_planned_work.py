@@ -6,23 +6,9 @@ import pytest
 
 from pathfleet.system.services import executor
 from tests.truth.admin import FC, ISCSI, NVME, rehearse, site
+from tests.truth.planned_work import HIDDEN_DEPENDENCY, WORK, empties, restarts
 
 pytestmark = pytest.mark.system
-
-WORK = "--for 1h --reason update --yes"
-#: Hosts cannot see that the only port of the second array is at the first switch.
-HIDDEN_DEPENDENCY = f"""{site()}
-    [[arrays]]
-    name = "array2"
-    transport = "iscsi"
-    controllers = 1
-    ports = 1
-    [[luns]]
-    name = "backup"
-    alias = "backup"
-    array = "array2"
-    size = "9G"
-"""
 
 
 def on(*sans):
@@ -44,20 +30,10 @@ async def ends(admin, options="", code=0):
     return await admin.types(f"maintenance end {options} --timeout 0", code=code)
 
 
-async def restarts(admin, name, seconds=25):
-    await admin.breaks(name, wait=seconds)
-    await admin.repairs(name, wait=70)
-
-
 async def outages(admin, kind="no-path"):
     ended = await admin.reads("maintenance end 1 --timeout 0", code=1)
     assert ended["state"] == "ended"
     return [outage for outage in ended["outages"] if outage["kind"] == kind]
-
-
-async def empties(admin, node):
-    await admin.types(f"lab stop-guest 10{node[-1]}", code=None)  # the lab has no guests on NVMe
-    await asyncio.sleep(45)
 
 
 @on()

@@ -6,7 +6,7 @@ import pytest
 
 from pathfleet.cluster.fabric.window_start import RollCall
 from tests.truth.admin import rehearse, site
-from tests.truth.test_planned_work import HIDDEN_DEPENDENCY, WORK, empties, restarts
+from tests.truth.planned_work import HIDDEN_DEPENDENCY, WORK, empties, restarts
 
 pytestmark = pytest.mark.system
 

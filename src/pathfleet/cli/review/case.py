@@ -83,15 +83,19 @@ async def _evidence(peers: Peers, node: str, since: int, until: int) -> NodeEvid
             failures["its release of pathfleet is too old" if is_unknown_task else str(error)].append(subject)
             return None
 
+    async def result(subject: str, task: tasks.Task[R]) -> R | None:
+        request = peers.do(node, task)
+        return await reply(subject, request)
+
     topology, messages, setup, ports = await asyncio.gather(
-        reply("its maps", peers.do(node, tasks.ReadTopology())),
-        reply("its log", peers.do(node, ReadMessages(since, until))),
-        reply("its settings", peers.do(node, tasks.ReadSetup())),
+        result("its maps", tasks.ReadTopology()),
+        result("its log", ReadMessages(since, until)),
+        result("its settings", tasks.ReadSetup()),
         reply("its ports", peers.ports(node)),
     )
     facts = None
     if setup and ports and any(port.transport == "iscsi" for port in ports.ports):
-        facts = await reply("its IQN", peers.do(node, tasks.ExamineWithoutLvm()))
+        facts = await result("its IQN", tasks.ExamineWithoutLvm())
     return NodeEvidence(topology, messages, setup, ports, facts.initiator_names if facts else (), failures)
 
 

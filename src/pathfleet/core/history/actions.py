@@ -67,6 +67,6 @@ def decode(content: bytes | None) -> tuple[AdminAction, ...]:
 def added(content: bytes | None, action: AdminAction) -> bytes:
     """Return the file with a further action, and without the oldest ones if it is full. Raises LaterRelease."""
     entries = (*(FORM.salvage(content) or _File()).entries, action)
-    while len(content := msgspec.json.encode(_File(entries))) > _SIZE_LIMIT:
+    while len(encoded := msgspec.json.encode(_File(entries))) > _SIZE_LIMIT:
         entries = entries[1:]
-    return content
+    return encoded

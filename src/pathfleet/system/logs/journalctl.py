@@ -81,7 +81,7 @@ class Journalctl:
         reader._command = *self._program, *_OPTIONS
         await reader._check()
         async with aclosing(reader._after("", matches=())) as everything:
-            oldest = await anext(everything, [])
+            oldest: list[bytes] = await anext(everything, [])
         yield oldest[:1]
         async with aclosing(reader._after("", "--reverse", f"--since=@{since}", f"--until=@{until + 1}")) as past:
             async for lines in past:
