@@ -65,6 +65,38 @@ def test_the_requirement_of_a_vendor_stands_only_under_its_luns():
     rehearse(san(FC), work)
 
 
+def test_a_flapping_port_stands_only_under_its_own_array():
+    async def work(admin):
+        async def titles(lun):
+            (match,) = (await admin.reads(f"status {await array_of(admin, lun)}"))["matches"]
+            return match["problems"]
+
+        await admin.flaps("array1-ct0-p0")
+        assert await titles("vm1") == [(await admin.problem("part-unsteady"))["title"]]
+        assert await titles("other") == []
+
+    rehearse(site(hosts=2) + SECOND.format(FC), work)
+
+
+def test_the_report_of_a_forgotten_array_has_its_outage():
+    async def work(admin):
+        array, wwid = await array_of(admin, "other"), admin.wwid("other")
+        await admin.breaks("array2", wait=12)
+        await admin.repairs("array2", wait=20)
+        await admin.breaks("other", "unused", wait=35)
+        await admin.types(f"storage retire {wwid} --yes")
+        await admin.breaks("array2", wait=12)
+        name = (await admin.problem("part-down"))["short-id"]
+        with admin.hurrying():
+            await admin.types(f"accept {name} --decommission --yes")
+        (lun,) = (await admin.reads(f"report {array}"))["availability"]["luns"]
+        assert lun["name"] == wwid
+        assert lun["without-io-seconds"] > 0
+
+    lasting = site(hosts=2).replace("[[arrays]]", 'defaults = {dev_loss_tmo = "infinity"}\n[[arrays]]')
+    rehearse(lasting + SECOND.format(FC).replace("in-use = false", ""), work)
+
+
 @pytest.mark.parametrize("transport", [FC, ISCSI], ids=["fc", "iscsi"])
 def test_a_retired_array_is_forgotten_until_it_returns(transport):
     async def work(admin):

@@ -32,7 +32,7 @@ _NOTICE_SECONDS: Final = 10
 
 def describe(subject: Subject, view: View, now: float, logged: int | None = None) -> NameMatch:
     """Return the match for an object. LUNs with a problem come first. `logged`: the time of the line that names it."""
-    current = [problem for problem in view.findings(now).problems if _concerns(problem, subject)]
+    current = [problem for problem in view.findings(now).problems if _concerns(problem, subject, view, now)]
     problems = [problem for problem in current if logged is None or _had_begun(problem, logged)]
     later_note = _later_note(len(current) - len(problems), subject)
     titles = [problem.title for problem in problems[:_PROBLEMS]]
@@ -72,7 +72,7 @@ def _later_note(problems: int, subject: Subject) -> str | None:
     return f"Not shown: {count(problems, 'current problem')} that may have begun later. Look up {subject.name}."
 
 
-def _concerns(problem: Problem, subject: Subject) -> bool:
+def _concerns(problem: Problem, subject: Subject, view: View, now: float) -> bool:
     if problem.cause and CauseId.parse(problem.cause).part_id in (subject.parts or ()):
         return True
     for cells in problem.cells:
@@ -82,9 +82,11 @@ def _concerns(problem: Problem, subject: Subject) -> bool:
     if problem.cells:
         return False
     nodes = subject.luns.keys() & (problem.nodes or subject.luns)
+    # a port that flaps has no cells while it is up
+    wwids = {wwid for cause in view.examined(now).causes if cause.id == problem.cause for wwid in cause.luns}
     if problem.kind == "lun":
-        return any(problem.subject in subject.luns[node] for node in nodes)
-    return bool(nodes)
+        wwids = {problem.subject}
+    return any(not wwids or not wwids.isdisjoint(subject.luns[node]) for node in nodes)
 
 
 def _lun(wwid: str, node: str | None, view: View, now: float) -> MatchLun:
