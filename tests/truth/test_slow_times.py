@@ -75,3 +75,17 @@ def test_a_guest_whose_writes_failed_is_not_called_as_fast_as_usual():
         await admin.types(f"top vm2 --at @{start + 20}", code=0)
 
     rehearse(site(), work)
+
+
+def test_an_outage_after_a_slow_time_is_not_blamed_on_the_neighbor():
+    async def work(admin):
+        await asyncio.sleep(130)
+        await admin.breaks("vm1", "noisy", "pve1", wait=90)
+        await admin.repairs("vm1", "noisy", "pve1", wait=0)
+        cut = int(time.time())
+        await admin.breaks("array1", wait=40)
+        await admin.repairs("array1", wait=130)
+        past = await admin.reads(f"top 102 --at @{cut + 30}", code=1)
+        assert (past["state"], past["time"], past["nearest"]["diagnosis"]["verdict"]) == ("outage", None, "lun")
+
+    rehearse(site(hosts=2), work)

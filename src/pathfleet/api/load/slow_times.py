@@ -64,12 +64,14 @@ async def past(call: Call, query: PastLoadQuery) -> PastLoad:
     is_wanted, nodes = await _subjects(call, query.name)
     record = await call.service.history.slow_times(at - DAYS * _DAY, at + _DAY, is_wanted)
     answer = past_load(record, at, nodes)
-    if answer.time:
+    if answer.state == "stalled":
         return answer
     # failed requests and a missing map leave no latency
     then = await call.service.history.availability(availability.Selection(at - _MINUTE, at + _MINUTE))
     harmed = (row.name for row in (*then.guests, *then.luns) if row.without_io_seconds or row.failed_io_count)
-    return replace(answer, state="outage") if any(map(is_wanted, harmed)) else answer
+    if not any(map(is_wanted, harmed)):
+        return answer
+    return replace(answer, state="outage", time=None, nearest=answer.time or answer.nearest)
 
 
 @operation(

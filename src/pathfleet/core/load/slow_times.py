@@ -104,7 +104,8 @@ class PastLoad(Struct, frozen=True, rename="kebab"):
     """Whether a guest or LUN was slow `at` a time.
 
     `state`: it was `slow` or `stalled` in that `time`, or its latency was `unknown` for the reason given there.
-    Otherwise it had an `outage`, it was `not-slow`, or that is `not-recorded` on the `unrecorded` nodes.
+    Otherwise it was `not-slow`, or that is `not-recorded` on the `unrecorded` nodes. An `outage` outranks all but
+    `stalled`.
     `measured`: the other nodes. `nearest`: without a `time`, a slow one within three hours.
     `slow-days`: how many of the 7 days up to then had a slow time. `unrecorded-days`: the others without a record.
     """

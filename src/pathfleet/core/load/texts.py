@@ -149,7 +149,7 @@ def _remarks(diagnosis: LoadDiagnosis, names: Names) -> Iterator[str]:
     if diagnosis.has_one_path:
         yield "Only one path has enough I/O, so it may also be that path."
     if diagnosis.doubt == "no-past":
-        yield f"They wait neither in the queue of {diagnosis.node} nor on a slow path."
+        yield f"Requests wait neither in the queue of {diagnosis.node} nor on a slow path."
     if diagnosis.is_shared:
         yield "Its disk is shared, so these are the figures of all I/O on the LUN."
     if diagnosis.guest and diagnosis.guest.startswith("VM") and diagnosis.verdict in ("usual", "idle"):
