@@ -69,7 +69,7 @@ def line_with(text: str, words: str) -> str:
 async def test_availability_is_a_share_of_the_recorded_time(recorded: Site) -> None:
     text = (await ask(recorded, "--since", "21d", "--until", "1d")).out
     assert "Not recorded: 11 d 0 h from" in text or "Not recorded: 10 d 23 h from" in text
-    assert line_with(text, "VM 104").endswith("112 s 0 never 0 0 99.9855%")
+    assert line_with(text, "VM 104").endswith("99.9855% 112 s 0 never 0 0")
     assert "1 incident: 1 error." in text
     assert "no path for 112 s on pve3: VM 104" in text
 

@@ -55,15 +55,15 @@ def uptime(name, seconds, planned=0, *, is_upper_bound=False):
 def test_planned_time_is_apart_and_is_not_available():
     guests = (uptime("VM 3", 100, 60), uptime("VM 4", 100, 60), uptime("VM 5", 9, is_upper_bound=True))
     assert rows("Availability", availability=replace(RECORD, guests=guests)) == [
-        ("VM 3 and VM 4", "40 s", "60 s", "never", "0", "0", "99.8842%"),
-        ("VM 5", "up to 9 s", "0", "never", "0", "0", "99.9895%"),
-        ("2 others running now", "0", "0", "never", "0", "0", "100%"),
+        ("VM 3 and VM 4", "99.8842%", "40 s", "60 s", "never", "0", "0"),
+        ("VM 5", "99.9895%", "up to 9 s", "0", "never", "0", "0"),
+        ("2 others running now", "100%", "0", "0", "never", "0", "0"),
     ]
 
 
 def test_other_guests_are_unknown_if_an_outage_did_not_have_all_guests():
     (row,) = rows("Availability", availability=replace(RECORD, incomplete_nodes=("pve2",)))
-    assert row[-1] == "unknown"
+    assert row[1] == "unknown"
 
 
 def test_a_long_table_keeps_the_other_guests_and_counts_what_it_leaves_out():

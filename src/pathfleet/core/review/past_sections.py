@@ -30,7 +30,7 @@ _SHARES: Final = (
     "Shares are of all recorded time, also for a guest that ran only for a part of it. "
     "Planned time without I/O and unknown time count against them."
 )
-_UPTIME_HEADS: Final = ("No I/O", "Planned", "Failed I/O", "Last path", "Unknown", "Available")
+_UPTIME_HEADS: Final = ("Available", "No I/O", "Planned", "Failed I/O", "Last path", "Unknown")
 _MEASURES: Final = {
     "drops": "drops a day",
     "link-errors": "link errors a day",
@@ -124,12 +124,12 @@ def _figures(uptime: Uptime) -> tuple[str, ...]:
         return f"up to {_time(seconds)}" if uptime.is_upper_bound else _time(seconds)
 
     return (
+        percent(uptime.available_seconds, uptime.counted_seconds),
         time(uptime.without_io_seconds - uptime.planned_seconds),
         time(uptime.planned_seconds),
         {0: "never", 1: "once"}.get(uptime.failed_io_count, f"{uptime.failed_io_count} times"),
         time(uptime.last_path_seconds),
         time(uptime.unknown_seconds),
-        percent(uptime.available_seconds, uptime.counted_seconds),
     )
 
 
@@ -137,8 +137,8 @@ def _other_guests(report: SanReport, record: Availability) -> Sequence[str]:
     """Return the row of the guests without harm. Any of them can have run on a node that did not report all."""
     title = f"{count(len(report.other_guests), 'other' if record.guests else 'guest')} running now"
     if record.incomplete_nodes or not record.recorded_seconds:
-        return title, "?", "?", "?", "?", "?", "unknown"
-    return title, "0", "0", "never", "0", "0", "100%"
+        return title, "unknown", "?", "?", "?", "?", "?"
+    return title, "100%", "0", "0", "never", "0", "0"
 
 
 def incidents(report: SanReport) -> Iterator[Block]:
@@ -247,7 +247,7 @@ def capacity(report: SanReport) -> Iterator[Block]:
         yield "No size of a LUN is known for the end of the range."
         return
     yield Table(("Array", "LUNs", "Size", "Growth", "Allocated", "Growth"), [*map(_capacity_row, trends.arrays)])
-    yield "Growth is for 30 days. Hosts see neither the free space of an array, nor what thin LUNs take there."
+    yield "Growth is per 30 days. Hosts see neither the free space of an array, nor what thin LUNs take there."
     for array in trends.arrays:
         for measure, series in (("size", array.sizes), ("allocated", array.allocations)):
             if highest := max(filter(None, series), default=0):
