@@ -83,19 +83,18 @@ async def _evidence(peers: Peers, node: str, since: int, until: int) -> NodeEvid
             failures["its release of pathfleet is too old" if is_unknown_task else str(error)].append(subject)
             return None
 
-    async def result(subject: str, task: tasks.Task[R]) -> R | None:
-        request = peers.do(node, task)
-        return await reply(subject, request)
-
+    asked_topology = peers.do(node, tasks.ReadTopology())
+    asked_messages = peers.do(node, ReadMessages(since, until))
+    asked_setup = peers.do(node, tasks.ReadSetup())
     topology, messages, setup, ports = await asyncio.gather(
-        result("its maps", tasks.ReadTopology()),
-        result("its log", ReadMessages(since, until)),
-        result("its settings", tasks.ReadSetup()),
+        reply("its maps", asked_topology),
+        reply("its log", asked_messages),
+        reply("its settings", asked_setup),
         reply("its ports", peers.ports(node)),
     )
     facts = None
     if setup and ports and any(port.transport == "iscsi" for port in ports.ports):
-        facts = await result("its IQN", tasks.ExamineWithoutLvm())
+        facts = await reply("its IQN", peers.do(node, tasks.ExamineWithoutLvm()))
     return NodeEvidence(topology, messages, setup, ports, facts.initiator_names if facts else (), failures)
 
 
