@@ -48,6 +48,21 @@ def test_a_slow_time_needs_a_minute_and_has_one_cause(phases, times, diagnoses):
     assert (asked, value.since) == (diagnoses, NOW)
 
 
+@pytest.mark.parametrize("seconds", [20, 50, 70, 300])
+def test_a_slow_time_ends_where_a_stall_begins(seconds):
+    """The requests that have waited keep the mean high for 30 s after the stall."""
+    watch, start, end = SlowWatch(), NOW + 100, NOW + 100 + seconds
+    for now in range(NOW, end + 120, 10):
+        stalled = {"VM 1"} if start <= now < end else ()
+        watch.see({"VM 1"} if now < end + 30 else (), now, stalled)
+        if watch.due(now):
+            watch.explain([slow(now, now, verdict="stalled" if stalled else "lun")], now)
+    first, *others = times_in(decode(watch.value(NOW))).ended
+    assert (first.state, abs(first.end - start) <= 30) == ("slow", True)
+    assert [time.state for time in others] == ["stalled"] * (seconds > 60)
+    assert all(abs(time.start - start) <= 30 and abs(time.end - end) <= 30 for time in others)
+
+
 def test_a_night_of_backups_leaves_few_times_and_requests():
     """One guest after another gets slow, and the noisy one changes every two minutes."""
     watch, diagnoses = SlowWatch(), 0

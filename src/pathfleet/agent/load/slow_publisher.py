@@ -41,12 +41,13 @@ class SlowPublisher:
                 self._watch.see(None, int(time.time()))
             else:
                 now = int(time.time())
-                self._watch.see(subjects, now)
+                stalled = {subject for subject, verdict in subjects.items() if verdict == "stalled"}
+                self._watch.see(subjects, now, stalled)
                 if due := self._watch.due(now):
                     self._watch.explain(await self._diagnose(load, due, now), now)
                     self._has_news.set()
 
-    def _notable(self) -> tuple[NodeLoad, set[str]]:
+    def _notable(self) -> tuple[NodeLoad, Mapping[str, str]]:
         needs_look = self._loads.may_be_slow() or self._watch.has_suspects
         load = self._loads.load() if needs_look else NodeLoad()
         return load, notable_subjects(load)

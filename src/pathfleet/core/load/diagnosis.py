@@ -120,10 +120,11 @@ def trouble_of_lun(lun: LunLoad) -> Trouble | None:
     return _trouble(_of_lun_alone(lun))
 
 
-def notable_subjects(load: NodeLoad) -> set[str]:
-    """Return the names of the guests and the WWIDs of the LUNs whose figures on a node are notable."""
-    guests = {guest.name for guest in load.guests if is_notable(_of_guest_alone(guest, load))}
-    return guests | {lun.wwid for lun in load.luns if is_notable(_of_lun_alone(lun))}
+def notable_subjects(load: NodeLoad) -> dict[str, Verdict]:
+    """Return by name or WWID the verdicts of the guests and LUNs whose figures on a node are notable."""
+    found = {guest.name: _of_guest_alone(guest, load) for guest in load.guests}
+    found |= {lun.wwid: _of_lun_alone(lun) for lun in load.luns}
+    return {subject: diagnosis.verdict for subject, diagnosis in found.items() if is_notable(diagnosis)}
 
 
 def is_notable(diagnosis: LoadDiagnosis) -> bool:

@@ -53,6 +53,7 @@ class _Suspect:
     first: int
     last: int
     due: int
+    is_stalled: bool
     time: SlowTime | None = None
 
 
@@ -71,8 +72,8 @@ class SlowWatch:
         """Whether something was slow a moment ago."""
         return bool(self._suspects)
 
-    def see(self, subjects: Collection[str] | None, now: int) -> None:
-        """Take the subjects whose figures are notable now, None if there are no figures."""
+    def see(self, subjects: Collection[str] | None, now: int, stalled: Collection[str] = ()) -> None:
+        """Take the subjects whose figures are notable now, None without figures. A stall is a time of its own."""
         if subjects is None or not 0 <= now - self._looked_at <= PAUSE_SECONDS:
             for suspect in self._suspects.values():
                 if suspect.time:
@@ -83,7 +84,13 @@ class SlowWatch:
             return
         self._since = self._since or now
         for subject in subjects:
-            self._suspects.setdefault(subject, _Suspect(now, now, due=now + LASTING_SECONDS)).last = now
+            new = _Suspect(now, now, due=now + LASTING_SECONDS, is_stalled=subject in stalled)
+            suspect = self._suspects.setdefault(subject, new)
+            if suspect.is_stalled == new.is_stalled:
+                suspect.last = now
+            else:
+                self._end(suspect, suspect.last - _DELAY_SECONDS)
+                self._suspects[subject] = new
         for subject, suspect in [*self._suspects.items()]:
             if now - suspect.last > (LASTING_SECONDS if suspect.time else 0):
                 self._end(suspect, suspect.last - _DELAY_SECONDS)
