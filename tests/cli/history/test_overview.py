@@ -28,7 +28,7 @@ EVENTS = (
 
 @pytest.fixture
 def history(tmp_path, monkeypatch):
-    monkeypatch.setattr(render, "terminal_width", lambda **_: 100)
+    monkeypatch.setattr(render, "terminal_width", lambda **_: 80)
 
     async def lines(*options, faults=FAULTS, actions=()):
         labels = {wwid: f"lun{number}" for number, wwid in enumerate(LUNS)}
@@ -41,13 +41,25 @@ def history(tmp_path, monkeypatch):
 
 
 async def test_an_incident_has_two_lines_and_the_rest_is_in_the_totals(history):
-    window, head, impact, old, totals = await history()
+    window, head, impact, old, *rest = await history()
+    totals = " ".join(line.strip() for line in rest)
     assert window.endswith("maintenance  switch san-a: firmware, for 60 s")
-    assert head.endswith("Port hba1 is down, for 61 s")
-    assert impact == "  failed I/O on pve2: VM 102 (mail); LUNs lun0 and 10 more; also no path for 61 s"
+    assert head.endswith("Port hba1 is down")
+    assert impact == "  failed I/O: VM 102 (mail); also no path for 61 s"
     assert old.startswith("1 older warning lasted all this time: ")
     assert totals.startswith("1 incident since ")
     assert totals.endswith(": 1 error; outages hit VM 102 (mail)")
+
+
+async def test_a_wide_outage_with_a_second_fault_fits_two_lines(history):
+    title = "Controller 1 of array flash-01 (fabric A) is down"
+    faults = (
+        fault("a", 2000, 2101, "no-path", ["pve1"], title=title),
+        fault("b", 2040, 2101, "no-path", ["pve2", "pve1"]),
+    )
+    _, impact, *rest = [line for line in await history(faults=faults) if "maintenance" not in line]
+    assert impact == "  no path for 61 s to 101 s: VM 101 (web) and 1 more"
+    assert rest[0].startswith("1 incident since ")
 
 
 async def test_an_old_error_is_listed_and_so_is_an_old_warning_under_a_filter(history):

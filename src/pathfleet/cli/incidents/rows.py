@@ -34,28 +34,30 @@ def row(incident: Incident, past: Outages | None = None) -> Iterator[Line]:
     notes = [*_notes(incident, is_in_list=past is not None), *_action_notes(incident)]
     if past and faults:
         notes.append((history_outages.alerts_text(faults[0], faults, past), "dim"))
-    return with_notes(_head(incident, faults), notes)
+    return with_notes(_head(incident, _title(incident, faults)), notes)
 
 
 def short_row(incident: Incident, past: Outages) -> Iterator[Line]:
-    """Yield an incident, one line with its impact, and what admins did about it."""
-    impact = words.impact(incident, 1)
+    """Yield an incident, one line with its impact, and what an admin last did about it."""
+    faults = _members(incident, past)
+    title = _title(incident, faults) if any(fault.unresolved for fault in faults) else words.short_title(incident)
+    # a filter on a pipe also looks for nodes and LUNs
+    impact = words.short_impact(incident) if render.terminal_width() else "; ".join(words.impact(incident, 1))
     style = STYLES["failed"] if incident.severity == "error" else ""
-    notes = [("; ".join(impact), style)] if impact else []
-    return with_notes(_head(incident, _members(incident, past)), [*notes, *_action_notes(incident)], SHORT_INDENT)
+    notes = [(impact, style)] if impact else []
+    return with_notes(_head(incident, title), [*notes, *_action_notes(incident)[-1:]], SHORT_INDENT)
 
 
 def _members(incident: Incident, past: Outages) -> list[Outage]:
     return [past.outages[place] for place in (*incident.faults, *incident.drops)]
 
 
-def _head(incident: Incident, faults: Iterable[Outage]) -> Line:
-    return [(f"{timestamp(incident.start)}  ", ""), (f"{incident.short_id}  ", "bold"), (_title(incident, faults), "")]
+def _head(incident: Incident, title: str) -> Line:
+    return [(f"{timestamp(incident.start)}  ", ""), (f"{incident.short_id}  ", "bold"), (title, "")]
 
 
-def _action_notes(incident: Incident) -> Iterator[tuple[str, str]]:
-    for action in incident.actions:
-        yield f"{words.clock(action.time, incident.start)} {action.text}", ""
+def _action_notes(incident: Incident) -> list[tuple[str, str]]:
+    return [(f"{words.clock(action.time, incident.start)} {action.text}", "") for action in incident.actions]
 
 
 def with_notes(head: Line, notes: Iterable[tuple[str, str]], indent: int = INDENT) -> Iterator[Line]:

@@ -43,18 +43,41 @@ def title(incident: Incident) -> str:
     return f"{text}, {extent} {duration(incident.end - incident.start - incident.skipped)}"
 
 
+def short_title(incident: Incident) -> str:
+    """Return the main fault of an incident. If it is over, the duration is left to its harm."""
+    is_plain = incident.harm and incident.end is not None and incident.at - incident.start <= TOGETHER_SECONDS
+    return incident.title if is_plain else title(incident)
+
+
 def impact(incident: Incident, most: int) -> list[str]:
-    """Return what an incident did, with up to `most` names for its worst harm."""
+    """Return what an incident did, with up to `most` names for its worst harm, and its other faults."""
     notes = [harm_text(worst, incident, most) + luns_text(worst, most) for worst in incident.harm[:1]]
-    # a guest in an unknown state needs a check too
-    grave = [harm for harm in incident.harm[1:] if harm.severity == "error" or harm.kind == "unknown"]
-    notes += (f"also {_lasted(harm)}" for harm in grave)
-    if incident.remaining_title:
-        notes.append(f"ongoing: {incident.remaining_title}")
+    notes += _grave(incident)
     if len(incident.other_titles) == 1:
         notes.append(f"also: {incident.other_titles[0]}")
     elif incident.other_titles:
         notes.append(count(len(incident.other_titles), "more fault"))
+    return notes
+
+
+def short_impact(incident: Incident) -> str:
+    """Return what an incident did, usually in one line. Nodes and LUNs are named only if it hit no guest."""
+    notes = []
+    for worst in incident.harm[:1]:
+        if worst.guests:
+            notes.append(f"{_lasted(worst)}: {worst.guests[0]}{and_more(worst.guest_count - 1)}")
+        else:
+            notes.append(harm_text(worst, incident, 1) + luns_text(worst, 1))
+    return "; ".join((*notes, *_grave(incident)))
+
+
+def _grave(incident: Incident) -> list[str]:
+    """Return what no summary leaves out beside the worst harm."""
+    # a guest in an unknown state needs a check too
+    grave = [harm for harm in incident.harm[1:] if harm.severity == "error" or harm.kind == "unknown"]
+    notes = [f"also {_lasted(harm)}" for harm in grave]
+    if incident.remaining_title:
+        notes.append(f"ongoing: {incident.remaining_title}")
     if incident.is_incomplete:
         notes.append(INCOMPLETE)
     return notes
