@@ -260,7 +260,7 @@ async def past(page, lab):
     await lab.types("lab mend --all")
     await asyncio.sleep(60)
     report = (await page.runs("report")).out
-    assert re.search(r"VM 103 \(wiki\) +\d+ s +0 +never", report)
+    assert re.search(r"VM 103 \(wiki\) +[\d.]+% +\d+ s +0 +never", report)
     assert re.search(r"flash-01 +12 ", report)
     assert "VM 103 (wiki)" in Path("q4.html").read_text()
     assert "reaches back only to" in (await page.runs("report unity", 3)).err  # the logs of a demo are new

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
+import re
 import time
 from collections.abc import AsyncIterator
 
 import pytest
 
 from pathfleet.agent.history import day_tables, faults, slow_times, tables
+from pathfleet.cli.terminal import render
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.history.days.rows import DayRow, LunSize, day_of
 from pathfleet.core.history.episodes import Episode
@@ -71,13 +73,33 @@ async def test_availability_is_a_share_of_the_recorded_time(recorded: Site) -> N
     assert "Not recorded: 11 d 0 h from" in text or "Not recorded: 10 d 23 h from" in text
     assert line_with(text, "VM 104").endswith("99.9855% 112 s 0 never 0 0")
     assert "1 incident: 1 error." in text
-    assert "no path for 112 s on pve3: VM 104" in text
+    assert "no path for 112 s: VM 104" in text
+
+
+async def test_nine_incidents_fit_two_screens_with_the_longest_outages(recorded: Site, monkeypatch) -> None:
+    def write(db):
+        for number in range(1, 8):
+            start, guests = int(time.time()) - number * DAY - 7200, [(f"VM 20{number} (db)", "pve3")]
+            title = f"Port {number} of array flash-01 is down"
+            outages.record(
+                db, f"array-port:{number}", title, start, start + number * 10, harm="no-path", guests=guests
+            )
+
+    await recorded.service.history.write(write)
+    monkeypatch.setattr(render, "terminal_width", lambda **_: 80)
+    text = (await ask(recorded)).out
+    assert len(text.splitlines()) <= 2 * 25
+    assert "Not recorded: " in text
+    assert "In all, 8 guests had an outage" in text
+    assert "Without I/O for up to 392 s each: LUN " in text
+    assert re.findall(r"no path for (\d+) s", text) == ["112", "70", "60"]
+    assert "and 6 more in `pathfleet history`: 5 errors, 1 warning" in text
 
 
 async def test_a_range_before_the_recording_has_no_all_clear(recorded: Site) -> None:
     ran = await ask(recorded, "--since", "90d", "--until", "60d")
-    assert "Nothing was recorded in this range." in ran.out
-    assert ran.out.count("Cannot tell: nothing was recorded.") == 3
+    assert "Outages and incidents were not recorded in this range." in ran.out
+    assert ran.out.count("Cannot tell: this was not recorded.") == 3
     assert "%" not in ran.out
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from contextlib import suppress
-from itertools import pairwise
 from pathlib import Path
 from typing import Final
 
@@ -28,7 +27,7 @@ _PATH: Final = ("cluster", "multipath", "report")
 #: The agent may read 13 months, and ask other nodes.
 _DEADLINE_SECONDS: Final = 120.0
 _EXIT_INCOMPLETE: Final = 3
-_ROWS: Final = 10
+_ROWS: Final = 5
 _INDENT: Final = ("  ", "")
 
 
@@ -105,18 +104,15 @@ def _read(client: Client, query: dict[str, str | int]) -> SanReport:
 
 
 def lines(review: SanReport, width: int | None) -> Iterator[Line]:
-    """Yield a report for a terminal of this width, or for a pipe. It has no charts."""
-    worded = outline(review, _ROWS)
+    """Yield a brief report for a terminal of this width, or for a pipe. It has no charts."""
+    worded = outline(review, _ROWS, is_brief=True)
     yield from render.paragraph(worded.title, "bold", width)
     for section in worded.sections:
-        yield []
         yield [(section.title, "bold")]
-        for before, block in pairwise((None, *section.blocks)):
+        for block in section.blocks:
             if isinstance(block, str):
                 yield from render.paragraph(block, "", width, [_INDENT])
             elif isinstance(block, Table):
-                if isinstance(before, Table):
-                    yield []
                 yield from _table(block, width)
 
 

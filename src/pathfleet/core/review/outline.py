@@ -33,6 +33,12 @@ class Timeline(Struct, frozen=True):
 Block = str | Table | Bars | Timeline
 
 
+class Detail(Struct, frozen=True):
+    """A block that a brief report leaves out. It is never the only word of a doubt or an outage."""
+
+    block: Block
+
+
 class Section(Struct, frozen=True):
     """A heading with its paragraphs, tables and charts."""
 

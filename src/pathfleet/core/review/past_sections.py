@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.history import words
 from pathfleet.core.history.availability import Availability, Uptime
 from pathfleet.core.history.days.document import ArrayCapacity, Trends
@@ -16,16 +17,18 @@ from pathfleet.core.history.spans import Span, length
 from pathfleet.core.history.words import moment
 from pathfleet.core.load.slow_times import SlowTime
 from pathfleet.core.review.document import SanReport
-from pathfleet.core.review.outline import Bars, Block, Table, Timeline
+from pathfleet.core.review.outline import Bars, Block, Detail, Table, Timeline
 from pathfleet.core.text.quantities import duration_text, size_text
 from pathfleet.core.text.words import count, listed
 
 #: The history is usually written within this time.
 _WRITE_SECONDS: Final = 120
 _NAMED: Final = 3
+#: A brief report has this number of incidents.
+_WORST: Final = 3
 #: The word for each severity of an incident, the worst first.
 _KINDS: Final = {"error": "error", None: "unknown", "warning": "warning", "info": "planned"}
-_NO_RECORD: Final = "Cannot tell: nothing was recorded."
+_NO_RECORD: Final = "Cannot tell: this was not recorded."
 _SHARES: Final = (
     "Shares are of all recorded time, also for a guest that ran only for a part of it. "
     "Planned time without I/O and unknown time count against them."
@@ -67,7 +70,7 @@ def recorded(report: SanReport) -> Iterator[Block]:
         yield _unread(report, "availability")
         return
     if not record.recorded_seconds:
-        yield "Nothing was recorded in this range."
+        yield "Outages and incidents were not recorded in this range."
         return
     share = percent(record.recorded_seconds, record.until - record.since)
     yield f"Recorded: {_time(record.recorded_seconds)}, which is {share} of the range."
@@ -79,7 +82,7 @@ def recorded(report: SanReport) -> Iterator[Block]:
         yield f"The figures end at {moment(record.until)}, because the history has nothing later."
 
 
-def availability(report: SanReport, most: int) -> Iterator[Block]:
+def availability(report: SanReport, most: int) -> Iterator[Block | Detail]:
     """Yield the figures of guests, and of the LUNs that had an outage. A table has at most this number of rows."""
     record = report.availability
     if record is None:
@@ -88,25 +91,35 @@ def availability(report: SanReport, most: int) -> Iterator[Block]:
     if not (record.recorded_seconds or record.guests or record.luns):
         yield _NO_RECORD
         return
-    named = most // 3
+    named = max(most // 3, 2)
     rows = _uptime_rows(record.guests, str, named)
     if report.other_guests:
         rows.insert(most - 1, _other_guests(report, record))  # the last row that is shown
     yield Table(("Guest", *_UPTIME_HEADS), rows)
     if not rows:
         yield "No guest is known."
+    if len(rows) > most:
+        harmed = sum(bool(guest.without_io_seconds or guest.failed_io_count) for guest in record.guests)
+        unknown = sum(bool(guest.unknown_seconds) for guest in record.guests)
+        yield f"In all, {count(harmed, 'guest')} had an outage, and {unknown:,} had unknown time."
     luns = [lun for lun in record.luns if lun.without_io_seconds]
-    yield Table(("LUN", *_UPTIME_HEADS), _uptime_rows(luns, report.lun_names.__getitem__, named))
-    if not luns:
-        yield "No outage of a LUN was recorded."
+    yield _lun_outages(luns, report.lun_names.__getitem__)
+    yield Detail(Table(("LUN", *_UPTIME_HEADS), _uptime_rows(luns, report.lun_names.__getitem__, named)))
     if rows or luns:
-        yield _SHARES
+        yield Detail(_SHARES)
     if report.component:
-        yield "This covers the LUNs that have or had a path through the component, whatever caused their outage."
+        yield Detail("This covers the LUNs that have or had a path through the component, whatever caused an outage.")
     if record.incomplete_nodes:
         yield f"Further guests on {listed(record.incomplete_nodes)} may have had an outage."
     if report.guests_unknown:
         yield f"Not all guests on {listed(report.guests_unknown)} are known now."
+
+
+def _lun_outages(luns: Sequence[Uptime], label: Callable[[str], str]) -> str:
+    if not luns:
+        return "No outage of a LUN was recorded."
+    longest = _time(max(lun.without_io_seconds for lun in luns))
+    return f"Without I/O for up to {longest} each: {listed((f'LUN {label(lun.name)}' for lun in luns), 2)}."
 
 
 def _uptime_rows(uptimes: Iterable[Uptime], label: Callable[[str], str], named: int) -> list[Sequence[str]]:
@@ -141,13 +154,12 @@ def _other_guests(report: SanReport, record: Availability) -> Sequence[str]:
     return title, "100%", "0", "0", "never", "0", "0"
 
 
-def incidents(report: SanReport) -> Iterator[Block]:
+def incidents(report: SanReport, *, is_brief: bool) -> Iterator[Block]:
     """Yield the totals, a time line, and the incidents: the worst first, and then the newest."""
     if report.past is None:
         yield _unread(report, "past")
         return
-    order = [*_KINDS]
-    ranked = sorted(report.past.incidents, key=lambda incident: (order.index(incident.severity), not incident.actions))
+    ranked = sorted(report.past.incidents, key=_worst_first)
     if ranked:
         yield f"{count(len(ranked), 'incident')}: {by_severity(ranked)}."
     else:
@@ -155,11 +167,27 @@ def incidents(report: SanReport) -> Iterator[Block]:
     if report.past.cut:
         yield f"Those that ended by {moment(report.past.cut)} are left out; choose a shorter range."
     yield from (f"Warning: {doubt}" for doubt in report.past.doubts)
+    if is_brief:
+        for one in ranked[:_WORST]:
+            yield f"{moment(one.start)}  {one.short_id}  {words.short_title(one)}"
+            notes = (words.short_impact(one), *(action.text for action in one.actions[-1:]))
+            yield from (f"  {note}" for note in notes if note)
+        if others := ranked[_WORST:]:
+            yield f"and {len(others):,} more in `pathfleet history`: {by_severity(others)}"
+        return
     timeline = _timeline(report, ranked)
     if timeline.lanes:
         yield timeline
     rows = [(moment(one.start), one.short_id, _KINDS[one.severity], _incident_text(one)) for one in ranked]
     yield Table(("Start", "ID", "Kind", "What"), rows)
+
+
+def _worst_first(incident: Incident) -> tuple[int, ...]:
+    """Order incidents by severity, then those with failed I/O, the longest outage, and what admins noted."""
+    outages = [harm for harm in incident.harm if harm.severity == "error"]
+    has_failed_io = any(harm.kind == IO_FAILED for harm in outages)
+    longest = max((harm.seconds for harm in outages), default=0)
+    return [*_KINDS].index(incident.severity), not has_failed_io, -longest, not incident.actions
 
 
 def _timeline(report: SanReport, ranked: Iterable[Incident]) -> Timeline:
@@ -209,8 +237,8 @@ def _bars(caption: str, series: Sequence[float | None], trends: Trends) -> Bars:
     return Bars(caption, series, (first, last))
 
 
-def slow_times(report: SanReport) -> Iterator[Block]:
-    """Yield each LUN that was slow, with the diagnosis of its longest time."""
+def slow_times(report: SanReport, *, is_brief: bool) -> Iterator[Block]:
+    """Yield each LUN that was slow, with its longest time. A brief report leaves the diagnosis to `top`."""
     slow = report.slow
     if slow is None:
         yield _unread(report, "slow")
@@ -221,7 +249,8 @@ def slow_times(report: SanReport) -> Iterator[Block]:
     rows = []
     for times in sorted(times_by_lun.values(), key=_slow_seconds, reverse=True):
         longest = max(times, key=lambda time: time.end - time.start)
-        diagnosis = f"{moment(longest.start)}, for {_time(longest.end - longest.start)}: {longest.diagnosis.text}"
+        period = f"{moment(longest.start)}, for {_time(longest.end - longest.start)}"
+        diagnosis = period if is_brief else f"{period}: {longest.diagnosis.text}"
         rows.append((longest.title, f"{len(times):,}", _time(_slow_seconds(times)), diagnosis))
     yield Table(("LUN", "Times", "In total", "Longest"), rows)
     if not rows:
@@ -237,7 +266,7 @@ def _slow_seconds(times: Iterable[SlowTime]) -> int:
     return length((time.start, time.end) for time in times)
 
 
-def capacity(report: SanReport) -> Iterator[Block]:
+def capacity(report: SanReport) -> Iterator[Block | Detail]:
     """Yield the size and the allocated space of each array's LUNs, with their growth."""
     trends = report.trends
     if trends is None:
@@ -246,8 +275,8 @@ def capacity(report: SanReport) -> Iterator[Block]:
     if not trends.arrays:
         yield "No size of a LUN is known for the end of the range."
         return
-    yield Table(("Array", "LUNs", "Size", "Growth", "Allocated", "Growth"), [*map(_capacity_row, trends.arrays)])
-    yield "Growth is per 30 days. Hosts see neither the free space of an array, nor what thin LUNs take there."
+    yield Table(("Array", "LUNs", "Size", "Monthly", "Allocated", "Monthly"), [*map(_capacity_row, trends.arrays)])
+    yield Detail("Growth is per 30 days. Hosts see neither an array's free space, nor what thin LUNs take there.")
     for array in trends.arrays:
         for measure, series in (("size", array.sizes), ("allocated", array.allocations)):
             if highest := max(filter(None, series), default=0):

@@ -9,33 +9,38 @@ from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.history.words import moment
 from pathfleet.core.review import past_sections as past
 from pathfleet.core.review.document import OpenItems, SanReport
-from pathfleet.core.review.outline import Block, Outline, Section, Table
+from pathfleet.core.review.outline import Block, Detail, Outline, Section, Table
 from pathfleet.core.review.redundancy import Redundancy
 from pathfleet.core.text.words import count, listed
 
 
-def outline(report: SanReport, most: int) -> Outline:
+def outline(report: SanReport, most: int, *, is_brief: bool = False) -> Outline:
     """Return a report in words and local time. A table has at most this number of rows."""
     subject = ": ".join(filter(None, (report.cluster or "SAN", report.component)))
     sections = {
         "Coverage": _coverage(report),
         "Not redundant now": _redundancy(report.redundancy),
         "Availability": past.availability(report, most),
-        "Incidents": past.incidents(report),
+        "Incidents": past.incidents(report, is_brief=is_brief),
         "Getting worse": past.worse(report, most),
-        "Slow times": past.slow_times(report),
+        "Slow times": past.slow_times(report, is_brief=is_brief),
         "Capacity": past.capacity(report),
         "Open now in the cluster": _open(report.open),
     }
     return Outline(
         title=f"{subject}, {moment(report.since)} to {moment(report.until)}",
-        sections=[Section(title, [*_shortened(blocks, most)]) for title, blocks in sections.items()],
+        sections=[
+            Section(title, [*_shortened(blocks, most, is_brief=is_brief)]) for title, blocks in sections.items()
+        ],
     )
 
 
-def _shortened(blocks: Iterator[Block], most: int) -> Iterator[Block]:
+def _shortened(pieces: Iterator[Block | Detail], most: int, *, is_brief: bool) -> Iterator[Block]:
     """Yield blocks without empty tables, and with the number of the rows that long ones leave out."""
-    for block in blocks:
+    for piece in pieces:
+        if is_brief and isinstance(piece, Detail):
+            continue
+        block = piece.block if isinstance(piece, Detail) else piece
         if not isinstance(block, Table):
             yield block
             continue
@@ -45,13 +50,13 @@ def _shortened(blocks: Iterator[Block], most: int) -> Iterator[Block]:
             yield f"and {len(block.rows) - most:,} more, which the report has in JSON"
 
 
-def _coverage(report: SanReport) -> Iterator[Block]:
+def _coverage(report: SanReport) -> Iterator[Block | Detail]:
     yield from past.recorded(report)
     yield from (f"Warning: {warning}" for warning in report.warnings)
-    yield f"Made on {report.node} at {moment(report.time, '%Y-%m-%d %H:%M %Z')}."
+    yield Detail(f"Made on {report.node} at {moment(report.time, '%Y-%m-%d %H:%M %Z')}.")
 
 
-def _redundancy(redundancy: Redundancy) -> Iterator[Block]:
+def _redundancy(redundancy: Redundancy) -> Iterator[Block | Detail]:
     needed = []
     doubted = defaultdict[str, list[str]](list)
     for point in redundancy.weak_points:
@@ -69,7 +74,8 @@ def _redundancy(redundancy: Redundancy) -> Iterator[Block]:
         yield f"The paths of {listed(redundancy.unknown)} are unknown."
     if redundancy.can_fail:
         others = count(len(redundancy.can_fail), "other component" if redundancy.weak_points else "component")
-        yield f"{others} can fail without an outage, one at a time. A whole array or node is never redundant."
+        yield f"{others} can fail without an outage, one at a time."
+        yield Detail("A whole array or node is never redundant.")
     elif not redundancy.weak_points:
         yield "No port, switch or controller is known."
     yield Table(("Node", "Loss"), [(loss.node, loss.text) for loss in redundancy.after_reboot])
