@@ -78,9 +78,11 @@ def test_a_flapping_port_stands_only_under_its_own_array():
     rehearse(site(hosts=2) + SECOND.format(FC), work)
 
 
-def test_the_report_of_a_forgotten_array_has_its_outage():
+def test_the_report_of_a_forgotten_array_has_its_outage_and_its_names():
     async def work(admin):
         array, wwid = await array_of(admin, "other"), admin.wwid("other")
+        await admin.types(f"name set {array} unity")
+        await admin.types(f"name set {wwid} archive")
         await admin.breaks("array2", wait=12)
         await admin.repairs("array2", wait=20)
         await admin.breaks("other", "unused", wait=35)
@@ -89,9 +91,15 @@ def test_the_report_of_a_forgotten_array_has_its_outage():
         name = (await admin.problem("part-down"))["short-id"]
         with admin.hurrying():
             await admin.types(f"accept {name} --decommission --yes")
-        (lun,) = (await admin.reads(f"report {array}"))["availability"]["luns"]
+        await asyncio.sleep(60)
+        report = await admin.reads("report unity")
+        (lun,) = report["availability"]["luns"]
         assert lun["name"] == wwid
         assert lun["without-io-seconds"] > 0
+        assert (report["component"], report["lun-names"]) == (f"unity ({array})", {wwid: "archive"})
+        for command in ("history", "history --lun archive", "history --changes", "history -v --cause unity"):
+            text = (await admin.types(command)).out.replace(f"retired LUN {wwid}", "")
+            assert ("archive" in text, wwid in text) == (True, False), text
 
     lasting = site(hosts=2).replace("[[arrays]]", 'defaults = {dev_loss_tmo = "infinity"}\n[[arrays]]')
     rehearse(lasting + SECOND.format(FC).replace("in-use = false", ""), work)

@@ -50,6 +50,7 @@ _TABLES: Final = (
     "CREATE TABLE IF NOT EXISTS copied_1 (start INTEGER, end INTEGER)",
     "CREATE TABLE IF NOT EXISTS day_1 (scope TEXT, day INTEGER, rank INTEGER, content BLOB, UNIQUE (scope, day))",
     "CREATE TABLE IF NOT EXISTS lun_array (wwid TEXT PRIMARY KEY, array TEXT) WITHOUT ROWID",
+    "CREATE TABLE IF NOT EXISTS label (kind TEXT, id TEXT, text TEXT, PRIMARY KEY (kind, id)) WITHOUT ROWID",
 )
 #: The end of an episode that lasts.
 _OPEN: Final = 1 << 62

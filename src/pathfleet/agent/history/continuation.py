@@ -7,7 +7,7 @@ from typing import Final
 
 import msgspec
 
-from pathfleet.agent.history import faults, slow_times, tables
+from pathfleet.agent.history import faults, labels, slow_times, tables
 from pathfleet.agent.history.present import set_present
 from pathfleet.core.history.changes import Change, CopiedEntry, Copy, Present
 from pathfleet.core.history.spans import within
@@ -65,4 +65,5 @@ def append(db: Connection, copy: Copy) -> None:
                 set_present(db, lun, nodes, each.facts)
     faults.add(db, copy.episodes, copy.watched)
     slow_times.add(db, copy.slow)
+    labels.add_missing(db, copy.labels)
     tables.alive(db, copy.until)

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.agent.history import intervals, slow_times, tables
+from pathfleet.agent.history import intervals, labels, slow_times, tables
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
 from pathfleet.core.history import packing
@@ -136,7 +136,9 @@ def known_names(db: Connection) -> RecordedNames:
     """Return all names that a query can ask for. Causes and LUNs outlast their entries."""
     causes = (cause for (cause,) in db.execute("SELECT DISTINCT id FROM episode_1 WHERE is_cause"))
     arrays = dict(db.execute("SELECT wwid, array FROM lun_array"))
-    return RecordedNames(frozenset((*tables.known_names(db), *causes, *arrays, *arrays.values())), arrays)
+    last = labels.find(db)
+    names = frozenset((*tables.known_names(db), *causes, *arrays, *arrays.values(), *last.luns, *last.parts))
+    return RecordedNames(names, arrays, last)
 
 
 def add_watched(db: Connection, span: Span) -> None:

@@ -7,7 +7,7 @@ from sqlite3 import Connection
 
 from msgspec.structs import replace
 
-from pathfleet.agent.history import faults, node_events, slow_times, tables
+from pathfleet.agent.history import faults, labels, node_events, slow_times, tables
 from pathfleet.core.history import merge
 from pathfleet.core.history.changes import CLOCK, REBOOT, CopiedEntry, Copy
 from pathfleet.core.history.episodes import STORE, Episode
@@ -40,6 +40,7 @@ def _recorded_gaps(db: Connection) -> dict[int, Gap]:
 def fill(db: Connection, gap: Gap, copy: Copy, written_until: int) -> bool:
     """Take what a copy has of a gap. Return False if that must wait until both nodes have written later changes."""
     slow_times.add(db, copy.slow)
+    labels.add_missing(db, copy.labels)
     own = tables.entries_between(db, gap.start - MARGIN_SECONDS, gap.end + 2 * MARGIN_SECONDS)
     entry_times = {entry.time for entry in (*own.values(), *copy.entries)}
     for covered in merge.covered_by(copy, gap):

@@ -16,7 +16,17 @@ from typing import Final, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.agent.history import continuation, faults, gaps, intervals, node_events, present, slow_times, tables
+from pathfleet.agent.history import (
+    continuation,
+    faults,
+    gaps,
+    intervals,
+    labels,
+    node_events,
+    present,
+    slow_times,
+    tables,
+)
 from pathfleet.agent.history.causes import STARTING_SECONDS, Causes
 from pathfleet.agent.history.peers import GapFiller
 from pathfleet.cluster.view.live import Live
@@ -29,6 +39,7 @@ from pathfleet.core.history.components import RecordedNames
 from pathfleet.core.history.episodes import STORE, Episode
 from pathfleet.core.history.faults import Outages, Wanted
 from pathfleet.core.history.following import Episodes
+from pathfleet.core.history.last_labels import LastLabels
 from pathfleet.core.history.merge import Gap
 from pathfleet.core.history.no_alert import routing_of
 from pathfleet.core.load.slow_times import SlowRecord
@@ -194,6 +205,10 @@ class Recorder:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
         return await self.read(faults.known_names)
 
+    async def labels(self) -> LastLabels:
+        """Return the last labels, also of what is gone. Raises StoreError."""
+        return await self.read(labels.find)
+
     async def luns_of(self, causes: Sequence[str], since: int, until: int) -> set[str]:
         """Return the LUNs that some causes had in a range. Raises StoreError."""
         return await self.read(lambda db: intervals.luns_of(db, causes, since, until))
@@ -205,7 +220,8 @@ class Recorder:
         page = await self.read(lambda db: continuation.page(db, after, now))
         # a crash loses measured times from before the gap
         slow = await self.slow_times(after - slow_times.WRITE_SECONDS - LAG_SECONDS, page.until, bool)
-        return migration.with_open_causes(replace(page, written_until=written_until, slow=slow))
+        page = replace(page, written_until=written_until, slow=slow, labels=await self.labels())
+        return migration.with_open_causes(page)
 
     async def read(self, work: Callable[[Connection], T]) -> T:
         """Return the result of `work` on the file, also while this node does not record. Raises StoreError."""
@@ -341,7 +357,8 @@ class Recorder:
                 present.all_seen(self._live.document(), self._now()) if self._whole else present.seen_in(self._changes)
             )
             may_end_gap = self._whole or any(episode.id == STORE for episode in self._episodes.ended)
-            self._whole = not await self._write(partial(self._record, seen, self._whole))
+            names = labels.of_view(self._live.view)
+            self._whole = not await self._write(partial(self._record, seen, names, self._whole))
             del seen  # it can have every cell of the cluster
             self._changes = []
             if may_end_gap:
@@ -394,13 +411,14 @@ class Recorder:
                 problems = tuple(problem for problem in problems if problem.id in known or problem.code in codes)
             self._episodes.look(problems, view.examined(now), now)
 
-    def _record(self, seen: list[present.Seen], whole: bool, db: Connection, now: int) -> bool:
+    def _record(self, seen: list[present.Seen], names: LastLabels, whole: bool, db: Connection, now: int) -> bool:
         if not self._is_recording:
             self._undo_leap(db, now, now - continuation.end(db))
             tables.begin(db, now)
             self._causes.began = self._causes.began or now  # causes are followed while writes fail
         if not present.record(db, now, seen, whole=whole):
             return False
+        labels.put(db, names)
         causes, episodes = [*self._causes.ended], [*self._episodes.ended]
         self._uncommitted = len(causes), len(episodes)
         episodes += self._episodes.current.values()
@@ -483,7 +501,7 @@ class Recorder:
         def last(db: Connection) -> None:
             now = self._now()
             if not self._whole:
-                self._record(present.seen_in(self._changes), False, db, now)
+                self._record(present.seen_in(self._changes), LastLabels(), False, db, now)
             slow_times.add(db, self._slow.unwritten())
             tables.alive(db, now, stopped=True)
 

@@ -64,6 +64,7 @@ SCHEMA: Final = (
     "CREATE TABLE day_1 (scope TEXT, day INTEGER, rank INTEGER, content BLOB, UNIQUE (scope, day))",
     # the array of each LUN that a day has had
     "CREATE TABLE lun_array (wwid TEXT PRIMARY KEY, array TEXT) WITHOUT ROWID",
+    "CREATE TABLE label (kind TEXT, id TEXT, text TEXT, PRIMARY KEY (kind, id)) WITHOUT ROWID",
 )
 
 #: For how long single changes stay, and for how long episodes and gaps do.

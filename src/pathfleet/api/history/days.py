@@ -39,7 +39,8 @@ async def trends(
     if day_of(now) in days:
         await live.read_guests()
         rows[day_of(now)] = DayRow(sizes=lun_sizes(live.view))
-    found = await asyncio.to_thread(trends_of, rows, faults, labels_of(live.view), since, luns=luns, ports=ports)
+    last = await call.service.history.labels()
+    found = await asyncio.to_thread(trends_of, rows, faults, labels_of(live.view, last), since, luns=luns, ports=ports)
     return replace(found, silent=silent)
 
 

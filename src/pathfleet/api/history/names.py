@@ -11,6 +11,8 @@ from pathfleet.api.server.service import Service
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.fabric.answers.lookup import by_label
 from pathfleet.core.history.components import Component, RecordedNames, with_parts
+from pathfleet.core.history.days.trends import labels_of
+from pathfleet.core.history.last_labels import with_former
 from pathfleet.core.text import typed_names
 from pathfleet.errors import NotFound
 
@@ -22,6 +24,7 @@ class Meant:
         self._live = live
         self._recorded = recorded.names
         self._arrays = recorded.arrays
+        self._last = recorded.labels
         self.unknown: dict[str, str] = {}
 
     @classmethod
@@ -41,6 +44,8 @@ class Meant:
         if found not in known and found not in self._recorded:
             if labeled := by_label(text, self._live.labels) or self._live.view.matrix.formerly_labeled(text):
                 return labeled
+            if retired := by_label(text, with_former(self._live.labels, self._last.luns)):
+                return retired
             self._miss("lun", f"LUN {text[:127]!r}{typed_names.lun_hint(text, names)}")
         return found
 
@@ -61,6 +66,8 @@ class Meant:
         if parts.keys().isdisjoint(found):
             with suppress(NotFound):  # a portal, or the former id of a part
                 found += [ports.get(part.id, part.id) for part in self._live.fabric.named(text)]
+        if not found and (former := by_label(text, labels_of(self._live.view, self._last).parts)):
+            found = [former]
         current = (cause.id for cause in self._live.fabric.causes(time.time()).causes)  # the file can lack them
         recorded = RecordedNames(self._recorded.union(current), self._arrays)
         component = with_parts(found or [text], self._live.fabric, recorded)

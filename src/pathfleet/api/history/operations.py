@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from pathfleet.api.client.forward import Peers
 from pathfleet.api.history.names import Meant
-from pathfleet.api.incidents.reading import ALL, by_id, errors_since, incidents_in
+from pathfleet.api.incidents.reading import ALL, by_id, errors_since, harmed_luns, incidents_in, lun_labels
 from pathfleet.api.load.slow_times import guest_called, slow_times_in
 from pathfleet.api.lookup.operations import LookupQuery, search
 from pathfleet.api.server.operation import Call, operation
@@ -119,7 +119,7 @@ async def history(call: Call, query: HistoryQuery) -> History:
         unknown=meant.unknown,
         names={wwid: alias for wwid, alias in aliases.items() if alias},
         given_names={wwid: name for wwid, name in live.notes.lun_names.items() if wwid in luns},
-        labels={wwid: label for wwid, label in live.labels.items() if wwid in luns},
+        labels=await lun_labels(call.service, luns),
         losses=_counted_losses(live, (*causes, *component.parts), since, until) if causes else {},
     )
 
@@ -182,7 +182,7 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
         events=tuple(_until((*map(of_window, windows), *changes, *reboots), until)),
         incidents=await incidents_in(call.service, found, wanted, now),
         slow_times=slow_times,
-        names=_labels(found, live),
+        names=await lun_labels(call.service, harmed_luns(found.outages)),
         trouble="; ".join(filter(None, (found.trouble, trouble, live.fabric.windows_trouble))) or None,
         unknown=meant.unknown,
         unseen=(*found.unseen, *_silent(live, [node] if node else ())) if until >= now else held,
@@ -214,16 +214,12 @@ class IncidentsQuery(Struct, frozen=True):
 )
 async def _incidents(call: Call, query: IncidentsQuery) -> Outages:
     """Return the latest incidents with an id, or the one `at` a time. The list is empty if the history has none."""
-    live, now = recording(call), int(time.time())
+    recording(call)
+    now = int(time.time())
     at = None if query.at is None else past_moment(query.at)
     found = await by_id(call.service, query.id, at, now)
-    return replace(await _with_alerts(call, found, now, only_theirs=True), names=_labels(found, live))
-
-
-def _labels(found: Outages, live: Live) -> dict[str, str]:
-    wwids = (wwid for fault in found.outages for harm in fault.harm or () for wwid in harm.luns)
-    labels = live.labels
-    return {wwid: labels[wwid] for wwid in wwids if wwid in labels}
+    names = await lun_labels(call.service, harmed_luns(found.outages))
+    return replace(await _with_alerts(call, found, now, only_theirs=True), names=names)
 
 
 class LastOutageQuery(Struct, frozen=True):

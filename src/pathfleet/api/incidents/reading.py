@@ -18,6 +18,7 @@ from pathfleet.core.history.incidents.document import Incident
 from pathfleet.core.history.incidents.finding import LINK_SECONDS, with_id
 from pathfleet.core.history.incidents.grouping import TOGETHER_SECONDS, Group, grouped, key_of
 from pathfleet.core.history.incidents.summary import incidents_of, lacks_names
+from pathfleet.core.history.last_labels import with_former
 from pathfleet.errors import PathfleetError
 
 #: More faults, LUNs or guests than one answer has.
@@ -30,6 +31,19 @@ def errors_since(live: Live) -> dict[str, int]:
     """Return by node the start of the logged errors that `status` still marks."""
     failures = marked_failures(live.columns, live.files.mutes, time.time()) if live.ready else {}
     return {node: failure.start for node, failure in failures.items()}
+
+
+async def lun_labels(service: Service, wwids: Iterable[str]) -> dict[str, str]:
+    """Return the labels of some LUNs by WWID. One that is gone has its last label. Raises StoreError."""
+    wanted, labels = set(wwids), service.live.labels
+    if not wanted <= labels.keys():
+        labels = with_former(labels, (await service.history.labels()).luns)
+    return {wwid: labels[wwid] for wwid in sorted(wanted) if wwid in labels}
+
+
+def harmed_luns(faults: Iterable[Outage]) -> set[str]:
+    """Return the WWIDs that some faults list."""
+    return {wwid for fault in faults for harm in fault.harm or () for wwid in harm.luns}
 
 
 async def incidents_in(service: Service, found: Outages, wanted: Wanted, now: int) -> tuple[Incident, ...]:
@@ -77,14 +91,15 @@ async def around(service: Service, found: Outages, now: int) -> Outages:
 
 
 async def _summed_up(
-    service: Service, listed: Sequence[Outage], context: Iterable[Outage], named: int, now: int
+    service: Service, listed: Sequence[Outage], context: Sequence[Outage], named: int, now: int
 ) -> tuple[Incident, ...]:
     """Return incidents with the labels of their LUNs, and with the actions of admins if the store has them."""
     try:
         actions = await admin_actions.read(service.store) if listed else ()
     except PathfleetError:  # the history must work without the store
         actions = ()
-    return incidents_of(listed, context, named, now, labels=service.live.labels, actions=actions)
+    labels = await lun_labels(service, harmed_luns((*listed, *context)))
+    return incidents_of(listed, context, named, now, labels=labels, actions=actions)
 
 
 def _distinct(faults: Iterable[Outage]) -> list[Outage]:

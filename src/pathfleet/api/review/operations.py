@@ -24,8 +24,10 @@ from pathfleet.core.fabric.model.ids import PartId
 from pathfleet.core.fabric.model.parts import KINDS
 from pathfleet.core.history.availability import Selection
 from pathfleet.core.history.components import RecordedNames
+from pathfleet.core.history.days.trends import labels_of
 from pathfleet.core.history.faults import Wanted
 from pathfleet.core.load.node_load import guest_key
+from pathfleet.core.report.notes import labeled
 from pathfleet.core.review.document import OpenItems, PastIncidents, ReportPage, SanReport
 from pathfleet.core.review.redundancy import redundancy
 from pathfleet.core.review.scope import Scope
@@ -98,7 +100,7 @@ async def _made(call: Call, query: ReportQuery) -> SanReport:
     status, san = live.document(), live.fabric
     harmed = {guest_key(guest.name) for guest in availability.guests} if availability else set()
     others = {name for on_node in running.values() for name in on_node if guest_key(name) not in harmed}
-    names = san.names
+    labels = labels_of(live.view, recorded.labels).luns
     return SanReport(
         cluster=status.name,
         component=scope.title,
@@ -112,7 +114,7 @@ async def _made(call: Call, query: ReportQuery) -> SanReport:
         availability=availability,
         other_guests=tuple(in_order(others)),
         guests_unknown=guests_unknown,
-        lun_names={lun.name: names.lun(lun.name) for lun in availability.luns} if availability else {},
+        lun_names={lun.name: labels.get(lun.name, lun.name) for lun in availability.luns} if availability else {},
         past=past,
         trends=trends,
         slow=slow,
@@ -131,7 +133,9 @@ def _scope(live: Live, typed: str, recorded: RecordedNames) -> Scope:
         former = meant.component(typed)
         if recorded.names.isdisjoint(former.names) or PartId.parse(former.names[0]).kind not in KINDS:
             raise
-        return Scope(former.names[0], former, luns=former.luns)
+        part_id = former.names[0]
+        label = labels_of(live.view, recorded.labels).parts.get(part_id)
+        return Scope(labeled(part_id, label), former, luns=former.luns)
     if len(parts) > 1:
         raise NotFound(f"{typed!r} stands for several components; name one of {listed(part.id for part in parts)}")
     return Scope.of(parts[0], meant.component(parts[0].id), san)

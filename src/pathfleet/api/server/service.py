@@ -25,6 +25,7 @@ from pathfleet.core.history.changes import Copy, History, Query
 from pathfleet.core.history.components import RecordedNames
 from pathfleet.core.history.days.rows import DayIndex, DayRow, Scope
 from pathfleet.core.history.faults import Outages, Wanted
+from pathfleet.core.history.last_labels import LastLabels
 from pathfleet.core.load.history import NodeLoadHistory
 from pathfleet.core.load.node_load import NodeLoad
 from pathfleet.core.load.rings import SeriesKey
@@ -75,6 +76,9 @@ class Records(Protocol):
 
     async def names(self) -> RecordedNames:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
+
+    async def labels(self) -> LastLabels:
+        """Return the last labels, also of what is gone. Raises StoreError."""
 
     async def luns_of(self, causes: Sequence[str], since: int, until: int) -> set[str]:
         """Return the LUNs that some causes had in a range. Raises StoreError."""

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.ids import CauseId
 from pathfleet.core.history.episodes import Episode
+from pathfleet.core.history.last_labels import LastLabels
 from pathfleet.core.history.spans import Span
 from pathfleet.core.load.slow_times import SlowRecord
 from pathfleet.core.maps.health import Flag
@@ -132,6 +133,7 @@ class Copy(Struct, frozen=True, rename="kebab"):
     watched: list[Span] = []
     written_until: Time | None = None
     slow: SlowRecord = SlowRecord()
+    labels: LastLabels = LastLabels()
 
 
 #: Returns a page of another node's history after a time. Raises PathfleetError.

@@ -10,6 +10,7 @@ from msgspec import Struct
 from pathfleet.core.fabric.model.graph import Graph, controller_id
 from pathfleet.core.fabric.model.ids import CauseId, PartId, node_id
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.history.last_labels import LastLabels
 from pathfleet.core.report.fabric import Initiator, portal_of
 from pathfleet.core.report.notes import Notes
 
@@ -19,6 +20,7 @@ class RecordedNames(Struct, frozen=True):
 
     names: frozenset[str] = frozenset()
     arrays: Mapping[str, str] = {}
+    labels: LastLabels = LastLabels()
 
 
 class Component(Struct, frozen=True):

@@ -79,10 +79,17 @@ def _owners(luns: Iterable[LunHead], columns: Iterable[Column]) -> dict[str, set
 
 def _plain(lun: LunHead, owners: Mapping[str, Collection[str]]) -> str:
     """Return the name, the alias or the WWID of a LUN. An alias of several LUNs gets the end of the WWID."""
-    if lun.name or not lun.alias or len(namesakes := owners[lun.alias.casefold()]) == 1:
+    if lun.name or not lun.alias:
         return lun.known_as
-    tail = _tail(namesakes) or len(lun.wwid)
-    return f"{lun.alias}~{lun.wwid[-tail:]}"
+    return told_apart(lun.alias, lun.wwid, owners[lun.alias.casefold()])
+
+
+def told_apart(label: str, wwid: str, namesakes: Collection[str]) -> str:
+    """Return a label, with the end of its WWID or id if it stands for several `namesakes`."""
+    if len(namesakes) == 1:
+        return label
+    tail = _tail(namesakes) or len(wwid)
+    return f"{label}~{wwid[-tail:]}"
 
 
 def _tail(wwids: Collection[str]) -> int:

@@ -20,7 +20,7 @@ def trends(rows, faults=(), gaps=(), **limits):
     since, until = (END - 90) * DAY_SECONDS, END * DAY_SECONDS
     by_day = {day: row for day, row in enumerate(rows, END - len(rows)) if row}
     history = Outages(since, until, tuple(faults), gaps=tuple(gaps))
-    return trends_of(by_day, history, Labels({}, {PORT: "pve1 host1"}, str), since, **limits)
+    return trends_of(by_day, history, Labels({}, {PORT: "pve1 host1"}, [PORT]), since, **limits)
 
 
 def drop(days_ago, cause=PORT, severity="warning"):

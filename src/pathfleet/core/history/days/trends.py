@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from pathfleet.core.fabric.model.ids import PartId
@@ -12,26 +12,31 @@ from pathfleet.core.history.days.document import Measure, Trends, Worsening
 from pathfleet.core.history.days.rows import DAY_SECONDS, DayRow, day_of
 from pathfleet.core.history.days.worse import compare
 from pathfleet.core.history.faults import Outages
+from pathfleet.core.history.last_labels import LastLabels, with_former
 from pathfleet.core.history.spans import length, within
+from pathfleet.core.report.notes import port_name
 from pathfleet.core.text.typed_names import natural
 from pathfleet.core.view.view import View
 
 _PORT_KINDS: Final = ("host-port", "array-port", "interface")
 _NO_ROW: Final = DayRow()
+_NO_LABELS: Final = LastLabels()
 
 _Measures = dict[Measure, Sequence[float | None]]
 
 
 class Labels(NamedTuple):
-    """What texts call the LUNs by WWID, the ports by id, and an array."""
+    """What texts call the LUNs by WWID, and the arrays and ports (`parts`) by id. `ports`: those that exist."""
 
     luns: Mapping[str, str]
-    ports: Mapping[str, str]
-    array: Callable[[str], str]
+    parts: Mapping[str, str]
+    ports: Collection[str]
 
     def of_array(self, array_id: str) -> str:
         """Return the label for an id, which is empty for the LUNs whose array is unknown."""
-        return self.array(PartId.parse(array_id).name) if array_id else "unknown array"
+        if not array_id:
+            return "unknown array"
+        return self.parts.get(array_id) or port_name(PartId.parse(array_id).name)
 
 
 def days_for(since: int, until: int) -> range:
@@ -40,11 +45,13 @@ def days_for(since: int, until: int) -> range:
     return range(max(min(day_of(since), end - 2 * MONTH_DAYS), 0), end)
 
 
-def labels_of(view: View) -> Labels:
-    """Return the present names."""
+def labels_of(view: View, last: LastLabels = _NO_LABELS) -> Labels:
+    """Return the present names, and the `last` ones of what is gone."""
     fabric = view.fabric
     ports = {part.id: fabric.title(part) for part in fabric.parts.values() if part.kind in _PORT_KINDS}
-    return Labels(view.matrix.labels, ports, fabric.names.array)
+    names = fabric.names
+    arrays = {part.id: names.array(part.name) for part in fabric.parts.values() if part.kind == "array"}
+    return Labels(with_former(view.matrix.labels, last.luns), with_former(ports | arrays, last.parts), ports.keys())
 
 
 def trends_of(
@@ -77,7 +84,7 @@ def trends_of(
                 worsening = Worsening(
                     kind="lun" if subject in of_luns else "port",
                     id=subject,
-                    label=labels.luns.get(subject) or labels.ports.get(subject, subject),
+                    label=labels.luns.get(subject) or labels.parts.get(subject, subject),
                     measure=measure,
                     before=before,
                     before_days=len(comparison.before),
