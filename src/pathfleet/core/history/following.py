@@ -207,7 +207,7 @@ def _is_planned(problem: Problem, examined: Examined) -> bool:
     return problem.severity == "info" and routine.is_reboot(problem, examined)
 
 
-def _luns_by_kind(harmed: Harmed, examined: Examined) -> dict[str, LunsByNode]:
+def _luns_by_kind(harmed: Harmed, examined: Examined, *, is_planned: bool) -> dict[str, LunsByNode]:
     """Return the harmed LUNs by the kinds of `HARMS`. A disk without a map counts as a LUN."""
     by_kind = defaultdict[str, dict[str, frozenset[str]]](dict)
     for kind, by_node in harmed.by_kind().items():
@@ -221,7 +221,16 @@ def _luns_by_kind(harmed: Harmed, examined: Examined) -> dict[str, LunsByNode]:
         if disk.users:
             kind = "stalled" if harmed.are_disks_stalled else "no-disk"
             add_luns(by_kind[kind], disk.node, frozenset([disk.wwid or disk.device]))
-    return dict(by_kind)
+    if is_planned and "unknown" in by_kind:
+        unknown_luns = by_kind["unknown"].items()
+        by_kind["unknown"] = {node: luns for node, luns in unknown_luns if not _is_shut_down(node, examined)}
+    return {kind: luns for kind, luns in by_kind.items() if luns}
+
+
+def _is_shut_down(node: str, examined: Examined) -> bool:
+    """Return whether a node has said that it shuts down without guests. It needs no LUN while it is expected off."""
+    info = examined.columns[node].published.info if node in examined.columns else None
+    return info is not None and info.shut_down
 
 
 def _of_problem(problem: Problem, examined: Examined, now: int) -> Episode:
@@ -229,7 +238,7 @@ def _of_problem(problem: Problem, examined: Examined, now: int) -> Episode:
     hits = {}
     share = Share(((now, None),), _is_planned(problem, examined))
     guests_unknown = {disk.node for disk in harmed.disks if disk.users}
-    for kind, luns in _luns_by_kind(harmed, examined).items():
+    for kind, luns in _luns_by_kind(harmed, examined, is_planned=share.is_planned).items():
         victims = Victims(luns, examined)
         hits[kind] = Hit.of_parts([_part(luns, victims.last_known if kind == PROBABLY_HIT else victims.guests, share)])
         guests_unknown |= victims.nodes_with_unknown_guests
