@@ -93,13 +93,18 @@ class SlowFollower:
         self._values: dict[str, tuple[bytes, slow_value.SlowValue, slow_watch.RecentTimes]] = {}
         self._times: dict[tuple[str, str, int], SlowTime] = {}
         self._measured: dict[str, list[Span]] = {}
+        #: The last step of the clock. A value from before it says nothing about the time that was skipped.
+        self._stepped_at = 0
 
     async def run(self, live: Live, clock: Callable[[], int]) -> None:
         """Follow the values of all nodes until cancelled."""
-        written_at = clock()
+        written_at = looked_at = clock()
         while True:
             await asyncio.sleep(_STEP_SECONDS)
             now = clock()
+            if abs(now - looked_at) > slow_watch.PAUSE_SECONDS:
+                self._stepped_at = now
+            looked_at = now
             for column in live.view.matrix.columns.values() if live.ready else ():
                 self._look(column, now)
             if abs(now - written_at) >= (_SLOW_WRITE_SECONDS if self._times else WRITE_SECONDS):
@@ -125,7 +130,8 @@ class SlowFollower:
             times += (replace(time, end=max(now, time.end)) for time in recent.current)
         self._times |= {(node, time.subject, time.start): time for time in times}
         if is_current and value.since is not None:
-            self._add_measured(node, max(value.since, now - slow_watch.KEPT_SECONDS), now - slow_watch.LAG_SECONDS)
+            since = max(value.since, now - slow_watch.KEPT_SECONDS, self._stepped_at)
+            self._add_measured(node, since, now - slow_watch.LAG_SECONDS)
 
     def _add_measured(self, node: str, start: int, end: int) -> None:
         if start > end:
