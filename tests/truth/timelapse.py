@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import heapq
 import selectors
 import ssl
 import sys
@@ -74,6 +75,17 @@ class Loop(asyncio.SelectorEventLoop):
 
     def time(self) -> float:
         return self.now
+
+    @contextmanager
+    def holding_timers(self) -> Iterator[None]:
+        """Let no call that is scheduled now run before the body ends."""
+        held = self._scheduled  # type: ignore[has-type]
+        self._scheduled: list[asyncio.TimerHandle] = []
+        try:
+            yield
+        finally:
+            self._scheduled += held
+            heapq.heapify(self._scheduled)
 
 
 def run(work: Coroutine[Any, Any, T]) -> T:

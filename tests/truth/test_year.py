@@ -1,0 +1,31 @@
+"""After 13 months with whole agents, `report` and `top --at` equal the truth on each node."""
+
+import copy
+import os
+
+import pytest
+
+from tests.truth.year.answers import RANGES, answers_after_year
+from tests.truth.year.judge import complaints
+
+pytestmark = pytest.mark.system
+
+_SEED = int(os.environ.get("PATHFLEET_YEAR_SEED", "1"))
+#: By a word of the complaint, an error in the report of the whole range.
+_ERRORS = {
+    "unrecorded time lacks": lambda report: report["availability"]["unrecorded"].pop(),
+    "without-io-seconds": lambda report: report["availability"]["guests"].pop(0),
+    "no incident has": lambda report: report["past"]["incidents"].clear(),
+    "getting worse": lambda report: report["trends"]["worse"].append({"id": "other", "measure": "drops"}),
+    "size-growth": lambda report: report["trends"]["arrays"][0].update({"size-growth": 0}),
+    "slow time": lambda report: report["slow"]["times"].pop(),
+}
+
+
+def test_each_node_tells_the_truth_about_13_months():
+    answers = answers_after_year(_SEED)
+    assert complaints(answers) == []
+    for word, falsify in _ERRORS.items():
+        wrong = copy.deepcopy(answers)
+        falsify(wrong.reports["pve3", *RANGES[0]])
+        assert any(word in complaint for complaint in complaints(wrong)), word

@@ -1,0 +1,63 @@
+"""Play the story, and then ask each node about it."""
+
+import asyncio
+import time
+from dataclasses import dataclass, field
+from functools import partial
+from random import Random
+
+from tests.truth.deadlines.cases import simulate
+from tests.truth.year import story
+from tests.truth.year.site import Site, topology
+from tests.truth.year.truth import Truth, Witness, minus
+
+RANGES = [(story.START, story.END), *story.QUARTERS]
+#: The newest changes are in each history after this time.
+_WRITTEN_SECONDS = 130
+
+
+@dataclass
+class Answers:
+    """The JSON of `report` by node and range, and that of `top --at` by node, guest and time."""
+
+    truth: Truth
+    reports: dict = field(default_factory=dict)
+    tops: dict = field(default_factory=dict)
+
+
+def answers_after_year(seed):
+    return simulate(partial(_play, seed), f"with the seed {seed}")
+
+
+async def _play(seed, directory):
+    asyncio.get_running_loop().ahead += story.START - time.time()
+    site = Site.prepared(topology(), directory)
+    async with site.running():
+        witness = Witness(site)
+        looking = asyncio.create_task(witness.run())
+        await story.Story(site, witness, Random(seed)).play()
+        await asyncio.sleep(_WRITTEN_SECONDS)
+        looking.cancel()
+        return await _ask(site, witness.truth)
+
+
+async def _ask(site, truth):
+    answers = Answers(truth)
+    for node in truth.hosts:
+        for since, until in RANGES:
+            command = f"report --since @{since} --until @{until}"
+            answers.reports[node, since, until] = await site.admin.reads(command, on=node)
+        for guest in sorted(truth.guests):
+            for moment in _moments(truth):
+                command = f"top {guest.split()[1]} --at @{moment}"
+                answers.tops[node, guest, moment] = await site.admin.reads(command, on=node)
+    return answers
+
+
+def _moments(truth):
+    """Return the middle of each flood, a time before it, and the middle of each long time without some agent."""
+    floods = [span for wwid in sorted(truth.luns) for span in truth.times("flooded", wwid)]
+    gaps = {gap for host in truth.hosts for gap in minus(RANGES[:1], truth.times("measured", host))}
+    long_gaps = sorted((start, end) for start, end in gaps if end - start > 600)
+    middles = [(start + end) / 2 for start, end in (*floods, *long_gaps)]
+    return [int(moment) for moment in (*middles, *(start - 150 for start, _ in floods))]
