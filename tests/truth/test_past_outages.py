@@ -41,6 +41,24 @@ async def test_the_refusal_lasts_until_its_printed_command_runs(admin):
 
 
 @in_lab()
+async def test_the_notice_stands_only_under_what_the_outage_hit(admin):
+    await admin.types(WORK)
+    await admin.breaks("switch-a", wait=0)
+    await admin.breaks("pve1-hba1", wait=25)
+    await admin.repairs("switch-a", wait=0)
+    await admin.repairs("pve1-hba1", wait=90)
+    await admin.types("maintenance end", code=None)
+    problem = await admin.problem("maintenance-outage")
+    (array,) = (await admin.reads("impact"))["arrays"]
+    (match,) = (await admin.reads(f"status {array['id']}"))["matches"]
+    guests = [user for lun in match["inventory"]["luns"] for user in lun["users"] if user["name"].startswith("VM")]
+    assert {guest["node"] for guest in guests} == {"pve1", "pve2"}
+    for guest in guests:
+        page = (await admin.types(f"status '{guest['name']}'", code=None)).out
+        assert (problem["title"] in page) == (guest["node"] == "pve1"), page
+
+
+@in_lab()
 async def test_the_api_clears_the_outage(admin):
     await work_with_outage(admin)
     await admin.problem("maintenance-outage")

@@ -24,12 +24,16 @@ class WindowOutage(Struct, frozen=True, rename="kebab"):
 
 
 class PastOutage(Struct, frozen=True):
-    """What happened (`text`) during an ended `window` for a `subject`. `command` declares that its cause is gone."""
+    """What happened (`text`) during an ended `window` for a `subject`. `command` declares that its cause is gone.
+
+    `outages`: which LUNs it hit on which nodes.
+    """
 
     window: int
     subject: str
     text: str
     command: str
+    outages: tuple[WindowOutage, ...] = ()
 
     @property
     def reason(self) -> str:

@@ -108,4 +108,5 @@ class PastOutages:
             subject=window.subject,
             text=f"{', '.join(earlier)}, and {last}" if earlier else last,
             command=f"pathfleet accept {CODE}:window-{window.id} --decommission",
+            outages=window.outages,
         )

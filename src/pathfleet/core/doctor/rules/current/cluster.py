@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import Examined, Match, rule
+from pathfleet.core.doctor.problems.outputs import Concerned
 from pathfleet.core.fabric.maintenance.window_status import STOP_ACTION, STOP_REMEDY, MaintenanceWindow
 from pathfleet.core.matrix.causes import STORE_TITLE
 from pathfleet.core.text.remedy import step
@@ -111,6 +112,7 @@ def maintenance_outage(examined: Examined) -> Iterator[Match]:
             title=f"Maintenance of {outage.subject} had an outage",
             detail=outage.text,
             remedy=f"Find the cause with `pathfleet history`, and remove it. Then run `{outage.command}`.",
+            cells=tuple(Concerned(hit.nodes, hit.luns, hit.kind) for hit in outage.outages),
         )
 
 
