@@ -13,6 +13,8 @@ from pathfleet.core.report.notes import port_name
 from pathfleet.lab.host.startup import SECRET
 from tests.truth.admin import FC, ISCSI, NVME, add_file, rehearse, site
 from tests.truth.receivers import CHAT
+from tests.truth.storages import SECOND
+from tests.truth.test_arrays import array_of
 
 WEBHOOK = f"{CHAT}/hooks/planted-webhook"
 RESERVATION_KEY = "0x5ec2e7abcd"
@@ -112,3 +114,30 @@ def test_a_case_has_the_host_nqns_and_no_reason_of_planned_work():
         assert (summary.count("NVMe host: nqn."), SECRET in summary) == (3, False)
 
     rehearse(site(NVME), work)
+
+
+def test_an_array_has_the_outage_that_switches_caused_but_not_the_blame():
+    async def work(admin):
+        array = await array_of(admin, "vm1")
+        await admin.breaks("switch-a", wait=30)
+        await admin.repairs("switch-a", wait=200)
+        assert (await admin.reads(f"report {array}"))["past"]["incidents"] == []
+
+        await admin.breaks("switch-a", wait=30)
+        await admin.breaks("pve1-hba1", wait=30)
+        await admin.repairs("switch-a", wait=0)
+        await admin.repairs("pve1-hba1", wait=90)
+        file = admin.directory / "case.tar.gz"
+        await admin.types(f"report {array} --since 200s --save {file}", code=None)
+        summary = texts_in(file)["summary.txt"]
+        assert re.search(r"link is down \(not attributed to the array\)\n.*no path: 3 LUNs on pve1\n", summary), (
+            summary
+        )
+        past = (await admin.reads(f"report {array}"))["past"]
+        assert ([incident["severity"] for incident in past["incidents"]], past["elsewhere"]) == (["error"], 1)
+        assert "Not attributed to the array" in (await admin.types(f"report {array}")).out
+        last = (await admin.types(f"status {array}")).out.partition("Last incident:")[2]
+        assert ("link is down" in last, "no path" in last) == (True, True), last
+        assert (await admin.reads(f"history --outages --cause {array}"))["outages"] == []
+
+    rehearse(site(hosts=2) + SECOND.format(FC).replace("in-use = false", ""), work)

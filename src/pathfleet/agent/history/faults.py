@@ -16,6 +16,7 @@ from pathfleet.agent.history import intervals, labels, slow_times, tables
 from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
 from pathfleet.core.history import packing
+from pathfleet.core.history.availability import WITHOUT_IO
 from pathfleet.core.history.changes import Entry, entries_of
 from pathfleet.core.history.components import RecordedNames
 from pathfleet.core.history.episodes import CauseState, Episode
@@ -345,6 +346,8 @@ class _Reader:
         #: Whether a cause whose entries have expired concerns a wanted name. One episode stands for all of its id.
         self._is_old_part: dict[str, bool] = {}
         self._is_narrow = bool(wanted.node or wanted.lun or wanted.guest)
+        self._to_array = Narrowing(wanted, wanted.array_luns)
+        self._wants_elsewhere = wanted.with_elsewhere and bool(wanted.array_luns)
 
     def held(self, whole: Episode) -> Outage | None:
         wanted, episode = self._wanted, self._narrowing.of(whole)
@@ -352,8 +355,22 @@ class _Reader:
         is_in_range = found.start <= wanted.until and (found.end or _OPEN) >= wanted.since
         has_harm = episode.hits or not (wanted.guest or wanted.lun)
         is_of_component = found.id in (wanted.any_of or [found.id]) or wanted.has_refusal(whole)
-        fits = has_harm and wanted.node in (None, *found.nodes) and is_of_component
-        return found if is_in_range and fits else None
+        if not (is_in_range and has_harm and wanted.node in (None, *found.nodes)):
+            return None
+        if is_of_component:
+            return found
+        return self._elsewhere(whole) if self._wants_elsewhere else None
+
+    def _elsewhere(self, whole: Episode) -> Outage | None:
+        """Return a fault of something else with its harm to the array's LUNs, None unless it stopped their I/O."""
+        episode = self._to_array.of(whole)
+        if episode.hits.keys().isdisjoint(WITHOUT_IO):
+            return None
+        return replace(as_of_now(of_episode(episode, self._wanted.named), self._wanted), elsewhere=True)
+
+    def _may_have_stopped_io(self, row: _Row) -> bool:
+        brief = _brief(self._db, row.number)
+        return brief is None or any(harm.kind in WITHOUT_IO for harm in brief.harm or ())
 
     def _is_of_component(self, row: _Row) -> bool:
         if row.id in self._wanted.any_of or (row.id, row.start) in self._of_part:
@@ -364,13 +381,15 @@ class _Reader:
                 about = {name for entry in entries for names in entry.about for name in names}
                 self._is_old_part[row.id] = not about.isdisjoint(self._wanted.any_of)
             return self._is_old_part[row.id]
-        may_be_refusal = row.id == ALL_FAILED_IO and bool(self._wanted.refused_luns)
+        may_be_refusal = row.id == ALL_FAILED_IO and bool(self._wanted.array_luns)
         return may_be_refusal and self._wanted.has_refusal(_whole(self._db, row.number))
 
     def outage(self, row: _Row, newer: Episode | None) -> Outage | None:
         """Return an episode of the file or its `newer` form, None if a filter excludes it."""
         wanted = self._wanted
         if wanted.any_of and not self._is_of_component(row):
+            if self._wants_elsewhere and (newer or self._may_have_stopped_io(row)):
+                return self._elsewhere(newer or _whole(self._db, row.number))
             return None
         needs_whole = newer or self._is_narrow or wanted.named != Wanted(0, 0).named
         if not needs_whole and (brief := _brief(self._db, row.number)):

@@ -67,7 +67,8 @@ class OutagesQuery(Struct, frozen=True):
     """The faults to return. `since`, `until`, `lun`, `node` and `cause` are as in the history.
 
     `guest`: a name or an ID; faults whose guests are not recorded stay in the list. `id`: that of a fault, in the
-    place of `cause`. `named`: the number of LUNs and guests to list for each harm.
+    place of `cause`. `named`: the number of LUNs and guests to list for each harm. `elsewhere`: if `cause` is an
+    array, add the faults of other components that left its LUNs without I/O.
     """
 
     since: Moment = None
@@ -79,6 +80,7 @@ class OutagesQuery(Struct, frozen=True):
     id: str | None = None
     limit: Annotated[int, Meta(ge=1, le=10_000)] = 1000
     named: Annotated[int, Meta(ge=1, le=10_000)] = 3
+    elsewhere: bool = False
 
 
 @operation(
@@ -166,7 +168,8 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
         query.limit,
         query.named,
         errors_since=errors_since(live),
-        refused_luns=component.luns,
+        array_luns=component.luns,
+        with_elsewhere=query.elsewhere,
     )
     found = await call.service.history.outages(wanted)
     slow_times = await _slow_times(call, wanted)

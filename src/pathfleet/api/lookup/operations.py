@@ -109,7 +109,7 @@ async def _last_of_component(service: Service, part_id: str, now: int) -> Outage
     # a cause names the ports behind the part that failed
     names = (part_id, part.name) if part and part.kind.endswith("-port") else (part_id,)
     component = with_parts(names, service.live.fabric, await service.history.names())
-    wanted = Wanted(0, now, any_of=component.names, limit=1, refused_luns=component.luns)
+    wanted = Wanted(0, now, any_of=component.names, limit=1, array_luns=component.luns, with_elsewhere=True)
     return await reading.around(service, await service.history.outages(wanted), now)
 
 

@@ -144,12 +144,13 @@ def _scope(live: Live, typed: str, recorded: RecordedNames) -> Scope:
 async def _incidents(service: Service, scope: Scope, since: int, until: int, now: int) -> PastIncidents:
     wanted = Wanted(since, until, scope.whole_node, limit=ALL, errors_since=errors_since(service.live))
     if scope.component and not scope.whole_node:
-        wanted = replace(wanted, any_of=scope.component.names, refused_luns=scope.component.luns)
+        wanted = replace(wanted, any_of=scope.component.names, array_luns=scope.component.luns, with_elsewhere=True)
     found = await service.history.outages(wanted)
     incidents = await incidents_in(service, found, wanted, now)
     # their places refer to a list of faults, which a report does not have
     alone = tuple(replace(incident, faults=(), drops=()) for incident in incidents)
-    return PastIncidents(alone, found.cut, doubts=tuple(filter(None, (found.trouble, *found.unseen))))
+    elsewhere = sum(all(found.outages[place].elsewhere for place in (*one.faults, *one.drops)) for one in incidents)
+    return PastIncidents(alone, found.cut, tuple(filter(None, (found.trouble, *found.unseen))), elsewhere)
 
 
 def _range(query: ReportQuery, now: int) -> tuple[int, int]:

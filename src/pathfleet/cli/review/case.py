@@ -59,9 +59,9 @@ def save(current: Settings, component: str, since: int, until: int, file: Path) 
 
 
 def _past(current: Settings, component: str, since: int, until: int) -> Outages:
-    """Return the faults of a component and its parts, or why they are unknown."""
+    """Return the faults of a component and its parts, with all outages of an array's LUNs, or why they are unknown."""
     client = Client(current.api_socket_file, deadline_seconds=_HISTORY_SECONDS)
-    query = {"cause": component, "since": str(since), "until": str(until)}
+    query = {"cause": component, "since": str(since), "until": str(until), "elsewhere": "1"}
     try:
         past = client.get(("cluster", "multipath", "history", "outages"), Outages, query)
     except PathfleetError as error:

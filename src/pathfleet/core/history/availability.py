@@ -29,13 +29,13 @@ from pathfleet.core.text.typed_names import in_order
 
 #: The kinds of harm that stop I/O. Failed I/O counts with them, from its first error to its last.
 _STOPPED: Final = ("no-path", "no-map", "no-disk", "stalled", "suspended")
-_WITHOUT_IO: Final = (*_STOPPED, IO_FAILED)
+WITHOUT_IO: Final = (*_STOPPED, IO_FAILED)
 _UNKNOWN: Final = ("unknown", PROBABLY_HIT)
 _LAST_PATH: Final = "last"
 #: The kind that stands for all harm of an episode that has lost it.
 DAMAGED: Final = "damaged"
 #: The kinds of harm that the figures need.
-KINDS: Final = (*_WITHOUT_IO, *_UNKNOWN, _LAST_PATH, DAMAGED)
+KINDS: Final = (*WITHOUT_IO, *_UNKNOWN, _LAST_PATH, DAMAGED)
 
 
 class Selection(Struct, frozen=True):
@@ -138,7 +138,7 @@ def availability(
                 without_store += spans
             elif spans:
                 by_state[_State(kind, share.is_planned, share.is_upper_bound)] += spans
-                unsure.update(guests_unknown if kind in _WITHOUT_IO else ())
+                unsure.update(guests_unknown if kind in WITHOUT_IO else ())
         if reach and by_state:
             luns_by_node = reach.luns_of(reach.node_groups, partial(_has_node, selection), selection.luns)
             luns.add(luns_by_node, by_state)
@@ -198,7 +198,7 @@ class _Harms:
 
     def uptimes(self, unrecorded: Sequence[Span], range_seconds: int) -> tuple[Uptime, ...]:
         everyone = frozenset[str]().union(*self._by_node.values())
-        outages = self._where(lambda state: state.kind in _WITHOUT_IO)
+        outages = self._where(lambda state: state.kind in WITHOUT_IO)
         without_io = seconds_by_name(outages)
         # I/O fails as a result of other harm, so it makes no time unplanned
         stopped = seconds_by_name(self._where(lambda state: state.kind in _STOPPED))

@@ -86,7 +86,8 @@ class Outage(Struct, frozen=True, rename="kebab"):
     `no-alert-reason`: why `told` is `none`, null without evidence. `alert-delay`: the seconds that it had to last for
     an alert. `part-of`: the id of the cause that it became a part of. `events`: the messages with its reason.
     `simulated`: it is part of the past with which a demo starts. `skipped`: the seconds between its start and its end
-    that never passed, because the clock jumped ahead.
+    that never passed, because the clock jumped ahead. `elsewhere`: it is no fault of the array that was asked for, and
+    `harm` has only the LUNs of that array.
     """
 
     id: str
@@ -111,6 +112,7 @@ class Outage(Struct, frozen=True, rename="kebab"):
     events: tuple[LogEvent, ...] = ()
     simulated: bool = False
     skipped: int = 0
+    elsewhere: bool = False
 
     @property
     def is_logged_failure(self) -> bool:
@@ -149,7 +151,8 @@ class Wanted(Struct, frozen=True):
     """The outages to find. `any_of`: ids of problems, parts or ports. `named`: how many LUNs and guests to list.
 
     `during`: if given, an outage must reach into one of these times. `errors_since`: by node, the start of the
-    logged errors that `status` still marks. `refused_luns`: besides `any_of`, find I/O that their array has refused.
+    logged errors that `status` still marks. `array_luns`: besides `any_of`, find I/O that their array has refused,
+    and `with_elsewhere` also each other fault that left them without I/O.
     """
 
     since: int
@@ -162,11 +165,12 @@ class Wanted(Struct, frozen=True):
     named: int = 3
     during: tuple[Span, ...] = ()
     errors_since: dict[str, int] = {}
-    refused_luns: frozenset[str] = frozenset()
+    array_luns: frozenset[str] = frozenset()
+    with_elsewhere: bool = False
 
     def has_refusal(self, episode: Episode) -> bool:
         """Return whether an episode is failed I/O that the array of the wanted LUNs has refused."""
-        return bool(episode.over and is_refusal(episode.events)) and not self.refused_luns.isdisjoint(episode.luns)
+        return bool(episode.over and is_refusal(episode.events)) and not self.array_luns.isdisjoint(episode.luns)
 
     @property
     def earliest_end(self) -> int:
@@ -267,11 +271,15 @@ def seconds_by_node(harms: Iterable[PastHarm], now: int) -> Counter[str]:
 
 
 class Narrowing(dict[str, bool]):
-    """Reduces episodes to the wanted node, LUN and guest. It keeps whether each guest's name fits."""
+    """Reduces episodes to the wanted node, LUN and guest. It keeps whether each guest's name fits.
 
-    def __init__(self, wanted: Wanted) -> None:
+    `luns`: the WWIDs that count if no single LUN is wanted.
+    """
+
+    def __init__(self, wanted: Wanted, luns: frozenset[str] | None = None) -> None:
         super().__init__()
         self._wanted = wanted
+        self._luns = frozenset([wanted.lun]) if wanted.lun else luns
 
     def __missing__(self, name: str) -> bool:
         self[name] = Located(name, "", "unknown", frozenset()).is_called(self._wanted.guest or name)
@@ -279,8 +287,8 @@ class Narrowing(dict[str, bool]):
 
     def of(self, episode: Episode) -> Episode:
         """Return an episode with only the harm that these had, or may have had."""
-        node, lun, guest = self._wanted.node, self._wanted.lun, self._wanted.guest
-        if not (node or lun or guest):
+        guest = self._wanted.guest
+        if not (self._wanted.node or self._luns or guest):
             return episode
         hits = {}
         for kind, hit in episode.hits.items():
@@ -297,7 +305,7 @@ class Narrowing(dict[str, bool]):
     def _reach(self, reach: Reach, unsure: frozenset[str]) -> Reach:
         """Return the wanted part of a reach. A wanted guest may have run on the `unsure` nodes."""
         node, guest = self._wanted.node, self._wanted.guest
-        only = frozenset([self._wanted.lun]) if self._wanted.lun else None
+        only = self._luns
         guests = reach.luns_of(reach.guest_groups, lambda pair: node in (None, pair[1]) and self[pair[0]], only)
         places = unsure if guest else reach.nodes
         nodes = reach.luns_of(reach.node_groups, (places & {node} if node else places).__contains__, only)

@@ -118,7 +118,8 @@ def _timeline(past: Outages) -> Iterator[str]:
     """Yield the faults with their impact, and the times without a record, the oldest first."""
     entries = [(start, [f"{_span(start, end)}  not recorded"]) for start, end in past.gaps]
     for fault in past.outages:
-        lines = [f"{_span(fault.start, fault.end)}  {fault.title}"]
+        remark = " (not attributed to the array)" if fault.elsewhere and fault.kind == "cause" else ""
+        lines = [f"{_span(fault.start, fault.end)}  {fault.title}{remark}"]
         for harm in fault.harm or ():
             luns = f"{count(harm.lun_count, 'LUN')} on {listed(harm.nodes, len(harm.nodes))}"
             lines.append(f"  {_span(harm.start, harm.end)}  {harm.text}: {luns}")

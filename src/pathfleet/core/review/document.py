@@ -25,12 +25,14 @@ class OpenItems(Struct, frozen=True):
 class PastIncidents(Struct, frozen=True):
     """The incidents that reach into a range, the newest first. `cut`: those that ended by this time are left out.
 
-    `doubts`: why others may be missing.
+    `doubts`: why others may be missing. `elsewhere`: in the report of an array, the number of those that left its LUNs
+    without I/O and are not attributed to it.
     """
 
     incidents: tuple[Incident, ...]
     cut: int | None
     doubts: tuple[str, ...]
+    elsewhere: int = 0
 
 
 class SanReport(Struct, frozen=True, kw_only=True, rename="kebab"):
