@@ -161,7 +161,7 @@ async def one_cable_fits_on_a_screen(admin) -> None:
         assert "other problem" not in text
     assert "after a reboot" in lines[2], "it follows the answer, which has two lines"
     assert "Not checked" not in text
-    assert "In use now" not in text
+    assert set(re.findall(r"process\s+(\w+)", text)) == {"fio"}, "only users that the answer has not named"
 
 
 async def each_fault_has_its_own_guests(admin) -> None:
