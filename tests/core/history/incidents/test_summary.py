@@ -22,6 +22,11 @@ def test_the_fault_that_took_the_last_path_leads_and_each_guest_counts_once():
     assert harms == [("io-failed", 21, ("VM 102 (mail)",)), ("no-path", 61, ("VM 102 (mail)",))]
 
 
+def test_an_array_that_returns_later_than_the_others_does_not_lead():
+    array = fault("array", 101, 180, lost=(165, 180))
+    assert incident_of(array, fault("node", 100, 165, "no-path")).title == "node"
+
+
 def test_the_time_between_two_outages_is_not_counted():
     switch = fault("switch", 100, 9000, lost=(500, 560, 4000, 4030))
     incident = incident_of(switch, fault("port", 500, 560, "no-path"), fault("port", 4000, 4030, "no-path"))

@@ -13,6 +13,7 @@ from pathfleet.core.history.episodes import HARMS
 from pathfleet.core.history.faults import Outage, PastHarm, seconds_by_guest, seconds_by_node
 from pathfleet.core.history.incidents.document import Incident, IncidentHarm
 from pathfleet.core.history.incidents.grouping import (
+    SKEW_SECONDS,
     Group,
     Key,
     end_of,
@@ -101,7 +102,10 @@ def _main_first(fault: Outage) -> tuple[float, ...]:
     if is_failed_io(fault):
         return severity, 1, fault.start
     if harms := interruptions(fault):
-        return severity, 0, _rank(harms[0]), *last_path_first(is_cause=fault.kind == "cause", start=fault.start)
+        # what a repair leaves for a moment is dated back to the failure, but it did not take the last path
+        began_outage = harms[0].start - fault.start <= SKEW_SECONDS
+        order = last_path_first(is_cause=fault.kind == "cause", start=fault.start if began_outage else None)
+        return severity, 0, _rank(harms[0]), *order, -fault.start
     return severity, 2, fault.start - _end_of_harm(fault), fault.start
 
 
