@@ -22,6 +22,7 @@ from tests.upgrade import released
 from tests.upgrade.records import RELEASES, unpacked
 
 ARCHIVES = [archive for release in RELEASES if release.name != "0.1" for archive in sorted(release.glob("*.tar.xz"))]
+NEW_FIELDS = "intervals", "skipped", "slow-times", "elsewhere"
 
 
 def old(module):
@@ -43,7 +44,7 @@ def plain(value):
     """Return a value as JSON has it, without the fields that 0.7 lacks."""
 
     def without_new(fields):
-        return {key: of for key, of in fields.items() if key not in ("intervals", "skipped", "slow-times")}
+        return {key: of for key, of in fields.items() if key not in NEW_FIELDS}
 
     return json.loads(msgspec.json.encode(value), object_hook=without_new)
 

@@ -58,3 +58,12 @@ async def removes_in_order(admin, lun, host):
     await admin.multipathd(host).remove_map(admin.wwid(lun))
     await asyncio.sleep(2)
     admin.deletes(host, lambda path: path.lun.lun.name == lun)
+
+
+async def array_of(admin, lun):
+    """Return the id of the array of a LUN."""
+    for array in (await admin.reads("impact"))["arrays"]:
+        (match,) = (await admin.reads(f"status {array['id']}"))["matches"]
+        if admin.wwid(lun) in (row["wwid"] for row in match["inventory"]["luns"]):
+            return array["id"]
+    raise AssertionError(lun)

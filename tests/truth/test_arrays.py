@@ -5,16 +5,7 @@ import asyncio
 import pytest
 
 from tests.truth.admin import FC, ISCSI, rehearse, site
-from tests.truth.storages import SECOND, san
-
-
-async def array_of(admin, lun):
-    """Return the id of the array of a LUN."""
-    for array in (await admin.reads("impact"))["arrays"]:
-        (match,) = (await admin.reads(f"status {array['id']}"))["matches"]
-        if admin.wwid(lun) in (row["wwid"] for row in match["inventory"]["luns"]):
-            return array["id"]
-    raise AssertionError(lun)
+from tests.truth.storages import SECOND, array_of, san
 
 
 def test_an_array_lists_each_lun_with_its_users():

@@ -13,8 +13,7 @@ from pathfleet.core.report.notes import port_name
 from pathfleet.lab.host.startup import SECRET
 from tests.truth.admin import FC, ISCSI, NVME, add_file, rehearse, site
 from tests.truth.receivers import CHAT
-from tests.truth.storages import SECOND
-from tests.truth.test_arrays import array_of
+from tests.truth.storages import SECOND, array_of
 
 WEBHOOK = f"{CHAT}/hooks/planted-webhook"
 RESERVATION_KEY = "0x5ec2e7abcd"
