@@ -34,10 +34,11 @@ def errors_since(live: Live) -> dict[str, int]:
 
 
 async def lun_labels(service: Service, wwids: Iterable[str]) -> dict[str, str]:
-    """Return the labels of some LUNs by WWID. One that is gone has its last label. Raises StoreError."""
+    """Return the labels of some LUNs by WWID. One that is gone has its given name or last label. Raises StoreError."""
     wanted, labels = set(wwids), service.live.labels
     if not wanted <= labels.keys():
-        labels = with_former(labels, (await service.history.labels()).luns)
+        recorded = (await service.history.labels()).luns
+        labels = with_former(labels, {**recorded, **service.live.notes.lun_names})
     return {wwid: labels[wwid] for wwid in sorted(wanted) if wwid in labels}
 
 
