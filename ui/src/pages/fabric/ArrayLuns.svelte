@@ -9,7 +9,7 @@
   let { id }: { id: string } = $props();
   const question = follow((name: string, signal) => get("/cluster/multipath/lookup", { query: { name }, signal }), {
     query: () => id,
-    every: 60_000,
+    every: 15_000,
   });
 </script>
 
