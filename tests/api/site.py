@@ -16,9 +16,11 @@ from typing import Any
 
 import httpx2
 
+from pathfleet.agent.history.days import DayKeeper
 from pathfleet.agent.history.recorder import Recorder
 from pathfleet.agent.traffic.recorder import IoRecorder
 from pathfleet.api.client.forward import Peers
+from pathfleet.api.history.days import PeerDays
 from pathfleet.api.server.operation import Operation
 from pathfleet.api.server.server import OPERATIONS, Server
 from pathfleet.api.server.service import Service
@@ -258,6 +260,7 @@ async def site(
             read_maps=partial(asyncio.sleep, 0, found) if reads_maps else None,
             io_history=IoRecorder(Path(where)).history if reads_maps else None,
             settings=current if reads_maps else None,
+            days=DayKeeper(name, recorder, live, None, PeerDays(peers)),
         )
         server = Server(current, service, secret, operations)
         tokens = {role: await access.add(f"{role.value}-{name}", role) for role in Role}

@@ -44,9 +44,11 @@ async def test_each_released_address_leads_to_its_content(here: Site, page: Page
         await expect(page.get_by_role("heading", name=heading, exact=True).first).to_be_visible()
 
 
-async def test_seven_tabs_lead_to_all_lists(cluster_page: Page) -> None:
+async def test_the_tabs_lead_to_all_lists(cluster_page: Page) -> None:
     tabs = cluster_page.get_by_role("navigation", name="Pages").get_by_role("link")
-    await expect(tabs).to_have_text(["Cluster", "History", "Fabric", "Nodes", "Storage", "Configuration", "Settings"])
+    await expect(tabs).to_have_text(
+        ["Cluster", "History", "Report", "Fabric", "Nodes", "Storage", "Configuration", "Settings"]
+    )
     await cluster_page.get_by_role("link", name="All problems").click()
     await expect(cluster_page.get_by_role("button", name="Examine now")).to_be_visible()
     await tabs.get_by_text("Storage").click()

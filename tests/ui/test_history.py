@@ -187,7 +187,9 @@ async def test_the_row_of_an_incident_counts_its_other_guests(page, tmp_path_fac
         file.write(lambda db: faults.add(db, [fewer.continued(none)], ()))
     async with site(name="pve1", directory=directory) as served:
         await signed_in(page, served, "#/history")
-        await expect(row(page, "LUNs lost paths")).to_contain_text("VM 101 (web) 5 more guests affected")
+        await expect(row(page, "LUNs lost paths")).to_contain_text(
+            re.compile(r"\(web\)\s+LUNs .*\s5 more guests affected")
+        )
 
 
 async def test_an_open_page_shows_a_new_error_without_waiting_for_its_next_turn(morning, page):

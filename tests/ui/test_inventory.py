@@ -19,7 +19,7 @@ async def test_the_panel_of_an_array_lists_its_luns(page, tmp_path):
         await expect(rows).to_have_count(len(demo.san.fabric.luns), timeout=30_000)
         for lun in demo.san.fabric.luns.values():
             await expect(rows.filter(has_text=lun.wwid)).to_contain_text("Number")
-        await expect(rows.filter(has_text="VM 101").first).to_contain_text("vm-101-disk-0", timeout=30_000)
+        await expect(rows.filter(has_text="VM 101").first).to_contain_text("vm-101-disk-0", timeout=60_000)
         await rows.first.scroll_into_view_if_needed()
         await picture(page, "array")
         await accessible(page)

@@ -30,7 +30,8 @@ async def test_a_slow_guest_leads_to_its_lun_and_its_noisy_neighbor(page, tmp_pa
     for host in demo.san.nodes:
         write_file(tmp_path / host / NAME, past_of_luns(demo.san, host, int(time.time())).content())
     monkeypatch.setattr("pathfleet.core.load.slow_watch.LASTING_SECONDS", 1)
-    monkeypatch.setattr("pathfleet.agent.load.slow_publisher._STEP_SECONDS", 1)
+    monkeypatch.setattr("pathfleet.agent.load.slow_publisher.ROUND_SECONDS", 1)
+    monkeypatch.setattr("pathfleet.core.load.slow_watch.ROUND_SECONDS", 1)
     monkeypatch.setattr("pathfleet.agent.history.slow_times._STEP_SECONDS", 1)
     inflict(demo.san, "noisy", "vm1", "pve1")
     await page.set_viewport_size(LAPTOP)
@@ -45,7 +46,8 @@ async def test_a_slow_guest_leads_to_its_lun_and_its_noisy_neighbor(page, tmp_pa
         await expect(page.get_by_role("table", name="Other guests").get_by_role("rowheader")).to_have_text(
             ["VM 101 (web)"]
         )
-        await expect(page.get_by_role("table", name="Slow times")).to_contain_text("from VM 101 (web) on pve1")
+        slow_times = page.get_by_role("table", name="Slow times")  # the page reads them every 30 s
+        await expect(slow_times).to_contain_text("from VM 101 (web) on pve1", timeout=100_000)
         await expect(page.get_by_text("the charts show the sum and the mean of all 2 disks")).to_be_visible()
         await accessible_in_both_themes(page)
         await picture(page, "guest-slow")

@@ -34,7 +34,7 @@ async def test_a_slow_port_shows_everywhere(page, tmp_path, monkeypatch):
         await until(is_named)
         top = await command("top")
         assert top.code == 1
-        assert re.match(rf"\S+ {port_name(port)} .* slow ", top.out.splitlines()[1])
+        assert re.match(rf"EXAMPLE ARRAY {port_name(port)} .* slow ", top.out.splitlines()[1]), top.out
         paths = (await command("top", "pve2", "--paths")).out.splitlines()[1:]
         assert [line.split()[0] for line in paths] == ["pve2"] * 12
         assert re.search(
