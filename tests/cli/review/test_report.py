@@ -88,7 +88,7 @@ async def test_nine_incidents_fit_two_screens_with_the_longest_outages(recorded:
     await recorded.service.history.write(write)
     monkeypatch.setattr(render, "terminal_width", lambda **_: 80)
     text = (await ask(recorded)).out
-    assert len(text.splitlines()) <= 2 * 25
+    assert len(text.splitlines()) <= 2 * 25, text
     assert "Not recorded: " in text
     assert "In all, 8 guests had an outage" in text
     assert "Without I/O for up to 392 s each: LUN " in text
