@@ -260,7 +260,7 @@ async def site(
             read_maps=partial(asyncio.sleep, 0, found) if reads_maps else None,
             io_history=IoRecorder(Path(where)).history if reads_maps else None,
             settings=current if reads_maps else None,
-            days=DayKeeper(name, recorder, live, None, PeerDays(peers)) if reads_maps else None,
+            days=DayKeeper(name, recorder, live, None, PeerDays(peers)),
         )
         server = Server(current, service, secret, operations)
         tokens = {role: await access.add(f"{role.value}-{name}", role) for role in Role}

@@ -27,6 +27,7 @@ from tests.cli.api import answering
 from tests.cli.commands import Ran, run_beside
 from tests.core.fabric.san import Fault, San, published, stored, topology
 from tests.fakes import MemoryStore
+from tests.patience import until
 
 
 async def ask(here: Site, *arguments: str) -> Ran:
@@ -87,7 +88,7 @@ async def test_nine_incidents_fit_two_screens_with_the_longest_outages(recorded:
 
     await recorded.service.history.write(write)
     monkeypatch.setattr(render, "terminal_width", lambda **_: 80)
-    text = (await ask(recorded)).out
+    text = (await until(lambda: ask(recorded), lambda ran: "try again" not in ran.out)).out
     assert len(text.splitlines()) <= 2 * 25, text
     assert "Not recorded: " in text
     assert "In all, 8 guests had an outage" in text

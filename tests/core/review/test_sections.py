@@ -69,7 +69,8 @@ def test_other_guests_are_unknown_if_an_outage_did_not_have_all_guests():
 def test_a_long_table_keeps_the_other_guests_and_counts_what_it_leaves_out():
     record = replace(RECORD, guests=tuple(uptime(f"VM {number}", 100 - number) for number in range(20)))
     assert rows("Availability", availability=record)[-1][0] == "2 others running now"
-    assert "and 11 more, which the report has in JSON" in blocks("Availability", availability=record)
+    counted = "In all, 20 guests had an outage, and 0 had unknown time. JSON has each."
+    assert counted in blocks("Availability", availability=record)
 
 
 def test_a_weak_point_names_its_guests_and_a_reboot_its_loss():

@@ -23,6 +23,7 @@ from pathfleet.core.history.changes import (
     Entry,
     Query,
 )
+from pathfleet.core.history.days.rows import DAY_SECONDS, KEPT_DAYS
 from pathfleet.core.history.words import duration
 from pathfleet.core.text import typed_names
 
@@ -68,8 +69,8 @@ SCHEMA: Final = (
 )
 
 #: For how long single changes stay, and for how long episodes and gaps do.
-CHANGES_SECONDS: Final = 90 * 86400
-KEPT_SECONDS: Final = 400 * 86400
+CHANGES_SECONDS: Final = 90 * DAY_SECONDS
+KEPT_SECONDS: Final = KEPT_DAYS * DAY_SECONDS
 SIZE_LIMIT: Final = 190_000_000  # 200 MB with the log of SQLite
 
 _NUMBERS: Final = 16

@@ -95,13 +95,13 @@ def availability(report: SanReport, most: int) -> Iterator[Block | Detail]:
     rows = _uptime_rows(record.guests, str, named)
     if report.other_guests:
         rows.insert(most - 1, _other_guests(report, record))  # the last row that is shown
-    yield Table(("Guest", *_UPTIME_HEADS), rows)
+    yield Table(("Guest", *_UPTIME_HEADS), rows[:most])
     if not rows:
         yield "No guest is known."
     if len(rows) > most:
         harmed = sum(bool(guest.without_io_seconds or guest.failed_io_count) for guest in record.guests)
         unknown = sum(bool(guest.unknown_seconds) for guest in record.guests)
-        yield f"In all, {count(harmed, 'guest')} had an outage, and {unknown:,} had unknown time."
+        yield f"In all, {count(harmed, 'guest')} had an outage, and {unknown:,} had unknown time. JSON has each."
     luns = [lun for lun in record.luns if lun.without_io_seconds]
     yield _lun_outages(luns, report.lun_names.__getitem__)
     yield Detail(Table(("LUN", *_UPTIME_HEADS), _uptime_rows(luns, report.lun_names.__getitem__, named)))
@@ -224,9 +224,8 @@ def worse(report: SanReport, most: int) -> Iterator[Block]:
         highest = max(filter(None, trend.series), default=0)
         figure = f"{highest:,.0f}" if highest >= 100 else f"{highest:.3g}"
         yield _bars(f"{trend.label}: up to {figure} {_MEASURES[trend.measure]}", trend.series, trends)
-    if trends.verdict != "worse":
-        yield "Nothing that was compared." if trends.verdict == "steady" else "Cannot tell."
-    yield f"LUNs and ports compared: {trends.compared:,}. Idle or with too few recorded days: {trends.not_compared:,}."
+    verdict = {"worse": "", "steady": "Nothing that was compared. "}.get(trends.verdict, "Cannot tell. ")
+    yield f"{verdict}LUNs and ports compared: {trends.compared:,}. Idle or too few days: {trends.not_compared:,}."
     if trends.silent:
         yield f"Figures of {listed(trends.silent)} may be missing."
     if trends.simulated:

@@ -20,8 +20,8 @@ from pathfleet.core.load.flows import Direction, io_of, tells_latency_of_lun
 from pathfleet.core.load.traffic.rates import NOTHING, Stat
 
 DAY_SECONDS: Final = 86_400
-#: 13 months.
-KEPT_DAYS: Final = 397
+#: 13 months, and a little more. Incidents stay as long as rows.
+KEPT_DAYS: Final = 400
 #: A row has the figures of one node, or those of all.
 Scope = Literal["own", "cluster"]
 #: With fewer requests in a day, a LUN is idle, and a few slow ones would decide its latency.
