@@ -6,6 +6,7 @@ import time
 import pytest
 
 from tests.patience import block_until
+from tests.vm import following
 from tests.vm.guest.refusing import CHAP_SECRET, HOST_KEY, WWIDS
 from tests.vm.guest.target import BACKING_FILES, PORTALS
 from tests.vm.messages.host import commands_in, device, fault
@@ -16,7 +17,7 @@ def follow(host, problem, *starts):
     """Run the printed commands that begin with these words."""
     for start in starts:
         command = next(command for command in commands_in(problem["remedy"]) if command.startswith(start))
-        print(f"$ {command}\n{host.run(command)}")
+        following.run(host, command)
 
 
 def failed_io(host, lun, kind, words, user="/mnt"):
