@@ -16,7 +16,7 @@ from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.storage.tasks import Holder, Task
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
-from pathfleet.errors import Busy, PathfleetError, Unreachable
+from pathfleet.errors import Busy, Malformed, PathfleetError, Unreachable
 from pathfleet.store import Store
 
 R = TypeVar("R")
@@ -123,6 +123,14 @@ async def names(store: Store, without: Collection[str] = ()) -> list[str]:
     if not (left := typed_names.in_order({*known} - {*without})):
         raise Unfit({"without": "no node is left to check whether the LUN is in use"})
     return left
+
+
+async def if_supported(nodes: Nodes, node: str, task: Task[R]) -> R | None:
+    """Run a task on a node. Return None if its executor lacks the task, as it can during an upgrade."""
+    try:
+        return await nodes.do(node, task)
+    except Malformed:
+        return None
 
 
 async def ask(nodes: Nodes, where: Iterable[str], task: Task[R]) -> tuple[dict[str, R], dict[str, PathfleetError]]:

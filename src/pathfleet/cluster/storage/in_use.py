@@ -9,13 +9,13 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster.client.node_tasks import Nodes, asked, named
+from pathfleet.cluster.client.node_tasks import Nodes, asked, if_supported, named
 from pathfleet.core.fabric.impact.answer import Impact
 from pathfleet.core.fabric.impact.residents import last_users
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.storage.tasks import AllOpeners, Holder, Openers
 from pathfleet.core.text.words import listed
-from pathfleet.errors import CannotTell, Malformed, PathfleetError, Refused
+from pathfleet.errors import CannotTell, PathfleetError, Refused
 
 #: The answer of `impact` does not depend on the list of users, so it waits no longer than this.
 _LISTING_SECONDS: Final = 5.0
@@ -107,10 +107,9 @@ async def node_users(
 
 
 async def _users_by_lun(nodes: Nodes, node: str, wwids: Sequence[str]) -> Mapping[str, tuple[Holder, ...]]:
-    try:
-        return (await nodes.do(node, AllOpeners())).users
-    except Malformed:  # during an upgrade, the node may lack that task
-        return {wwid: (await nodes.do(node, Openers(wwid))).users for wwid in wwids}
+    if found := await if_supported(nodes, node, AllOpeners()):
+        return found.users
+    return {wwid: (await nodes.do(node, Openers(wwid))).users for wwid in wwids}
 
 
 async def with_use(found: Impact, san: Fabric, nodes: Nodes) -> Impact:
