@@ -52,6 +52,7 @@ async def test_listing_the_commands_imports_none_of_them(
         "pathfleet.cli.terminal",
         "pathfleet.cli.terminal.second_process",
         "pathfleet.cli.terminal.crash",
+        "pathfleet.cli.terminal.lazy_group",
         "pathfleet.errors",
     }
     assert all(name in out.decode() for group in COMMANDS.values() for name in {*group} - HIDDEN)

@@ -15,7 +15,6 @@ import os
 import shlex
 import sys
 from collections.abc import Sequence
-from importlib import import_module
 from pathlib import Path
 
 import click
@@ -23,6 +22,7 @@ from click.shell_completion import CompletionItem
 
 from pathfleet.__about__ import __version__
 from pathfleet.cli.terminal import crash, second_process
+from pathfleet.cli.terminal.lazy_group import LazyGroup
 from pathfleet.errors import BadRequest, CannotTell, NotRunning, PathfleetError, SettingsError, StoreUnavailable
 
 _EXIT_UNKNOWN = 3
@@ -81,11 +81,9 @@ _HIDDEN = frozenset(("causes", "node", "events", "inspect", "baseline"))
 _SHOWN = {
     purpose: {name: text for name, text in group.items() if name not in _HIDDEN} for purpose, group in COMMANDS.items()
 }
-_OTHER_NAMES = {"acknowledge": "accept"}
 _FULL_LIST = "`man pathfleet` and the manual's reference/cli.md list all commands, including those for scripts."
 
-#: `pathfleet NAME` is the function NAME in the module NAME of this folder. Only the command that runs is imported,
-#: because imports take most of its time.
+#: `pathfleet NAME` is the function NAME in the module NAME of this folder.
 _FOLDERS = {
     "accept": "doctor",
     "agent": "services",
@@ -117,6 +115,8 @@ _FOLDERS = {
     "token": "store",
     "top": "traffic",
 }
+_FUNCTIONS = {name: f"{folder}.{name}:{name}" for name, folder in _FOLDERS.items()}
+_FUNCTIONS["acknowledge"] = _FUNCTIONS["accept"]
 
 #: What a group without a subcommand runs on a terminal. A script gets the usage and 64 for the missing word.
 _STATES = {
@@ -158,7 +158,7 @@ class _Called:
         return _EXIT_UNKNOWN if self.is_plugin or [*self.words[:1]] == ["audit"] else EXIT_UNAVAILABLE
 
 
-class _Commands(click.Group):
+class _Commands(LazyGroup):
     """The group of `COMMANDS`. Lists and completes them without an import."""
 
     def resolve_command(
@@ -170,23 +170,10 @@ class _Commands(click.Group):
             hint = f"more commands: `pathfleet {shlex.join(args[:-1])} --help`"
             ctx.call_on_close(lambda: click.secho(hint, dim=True, err=True))
         ctx.ensure_object(_Called).words = tuple(args)
-        try:
-            name, command, rest = super().resolve_command(ctx, args)
-        except click.NoSuchCommand as error:  # click suggests only commands that are loaded
-            names = [*self.list_commands(ctx), *_OTHER_NAMES]
-            raise click.NoSuchCommand(error.command_name, possibilities=names, ctx=ctx) from None
-        return args[0] if args[0] in _OTHER_NAMES else name, command, rest
+        return super().resolve_command(ctx, args)
 
     def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002 - click's signature
         return [name for group in COMMANDS.values() for name in group]
-
-    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        cmd_name = _OTHER_NAMES.get(cmd_name, cmd_name)
-        if cmd_name not in self.list_commands(ctx):
-            return None
-        command = getattr(import_module(f"pathfleet.cli.{_FOLDERS[cmd_name]}.{cmd_name}"), cmd_name)
-        assert isinstance(command, click.Command)  # noqa: S101 - see COMMANDS
-        return command
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """List the commands before the options."""
@@ -209,7 +196,7 @@ class _Commands(click.Group):
         return [*(CompletionItem(name, help=text) for name, text in commands), *options]
 
 
-@click.group(cls=_Commands, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(cls=_Commands, lazy=_FUNCTIONS, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(__version__, prog_name="pathfleet")
 @click.option(
     "--config",

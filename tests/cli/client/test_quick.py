@@ -1,10 +1,9 @@
-"""Commands that the agent answers print what they print without it, and load little."""
+"""Commands that the agent answers print what they print without it."""
 
 import asyncio
 import os
 import re
 import socket
-import sys
 import time
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -224,17 +223,6 @@ async def test_another_user_is_the_agent_only_in_their_own_directory(tmp_path, f
         assert any(asked)
 
 
-async def loaded(*arguments):
-    """Return the exit code of a command in another process, and the modules that it loads."""
-    code = "import atexit, sys; atexit.register(lambda: print(*sys.modules, file=sys.stderr))"
-    process = await asyncio.create_subprocess_exec(
-        sys.executable, "-c", f"{code}; from pathfleet.cli import main; main()", *arguments,
-        stdout=asyncio.subprocess.DEVNULL, stderr=asyncio.subprocess.PIPE,
-    )  # fmt: skip
-    _, modules = await asyncio.wait_for(process.communicate(), 60)
-    return process.returncode, {*modules.decode().split()}
-
-
 @asynccontextmanager
 async def demo_of(directory, monkeypatch):
     """Run a lab with two real agents. Commands run on the first, and `direct` grows when one does without it."""
@@ -280,15 +268,6 @@ async def same(demo, command, *, reads_maps=False):
     except (AssertionError, TimeoutError):
         assert (command, found[0], ageless(found[1])) == (command, True, ageless(found[2]))
     return found[1]
-
-
-async def test_a_quick_command_loads_few_modules(tmp_path, monkeypatch):
-    async with demo_of(tmp_path, monkeypatch):
-        for command, most in {"status --one-line": 31, "status": 197, "maps": 38, "impact fabric:A": 31}.items():
-            code, modules = await loaded(*command.split())
-            assert code in (0, 1)
-            assert not modules & {"asyncio", "ssl", "httpx2", "rich", "logging", "pathfleet.store"}, command
-            assert len([name for name in modules if name.startswith("pathfleet")]) <= most, command
 
 
 async def test_impact_maps_and_node_are_the_same_with_and_without_the_agent(tmp_path, monkeypatch):

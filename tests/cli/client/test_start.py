@@ -1,0 +1,52 @@
+"""A command loads only what it runs."""
+
+import asyncio
+import sys
+
+import pytest
+
+from tests.cli.commands import run_beside
+from tests.lab.demos import running
+from tests.patience import until
+
+pytestmark = pytest.mark.system
+
+#: The most modules of pathfleet for each command that works without the store and an event loop.
+WITHOUT_STORE = {
+    "status --one-line": 32,
+    "status": 198,
+    "maps": 39,
+    "impact fabric:A": 32,
+}
+#: The same for the other commands.
+LIMITS = {}
+SLOW = {"httpx2", "rich", "pathfleet.library"}
+OF_STORE = {"asyncio", "ssl", "logging", "pathfleet.store"}
+
+
+async def loaded(*arguments):
+    """Return the exit code of a command in another process, and the modules that it loads."""
+    code = "import atexit, sys; atexit.register(lambda: print(*sys.modules, file=sys.stderr))"
+    process = await asyncio.create_subprocess_exec(
+        sys.executable, "-c", f"{code}; from pathfleet.cli import main; main()", *arguments,
+        stdout=asyncio.subprocess.DEVNULL, stderr=asyncio.subprocess.PIPE,
+    )  # fmt: skip
+    _, modules = await asyncio.wait_for(process.communicate(), 60)
+    return process.returncode, {*modules.decode().split()}
+
+
+async def test_each_command_loads_few_modules(tmp_path, monkeypatch):
+    async def is_ready():
+        return "all paths return" in (await run_beside("impact", "node:pve2")).out
+
+    faults = {}
+    async with running(tmp_path / "lab") as demo:
+        monkeypatch.setenv("PATHFLEET_CONFIG", str(demo.settings_file("pve1")))
+        await until(is_ready)
+        for command, most in (WITHOUT_STORE | LIMITS).items():
+            code, modules = await loaded(*command.split())
+            count = sum(name.startswith("pathfleet") for name in modules)
+            needless = modules & (SLOW | OF_STORE if command in WITHOUT_STORE else SLOW)
+            if code not in (0, 1) or count > most or needless:
+                faults[command] = f"exit code {code}, {count} modules", *needless
+    assert not faults, "\n".join(map(str, faults.items()))
