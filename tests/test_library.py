@@ -7,7 +7,7 @@ import tomllib
 from pathlib import Path
 
 import pathfleet
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 from pathfleet.errors import PathfleetError
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file

@@ -14,10 +14,10 @@ from msgspec.structs import replace
 
 from pathfleet.agent.history import day_tables, faults, slow_times, tables
 from pathfleet.agent.history.recorder import history_file
-from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO, IO_FAILED
-from pathfleet.core.history.changes import Change
+from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, IO_FAILED
 from pathfleet.core.history.days.rows import DayRow, LunSize, Requests
-from pathfleet.core.history.episodes import HARMS, CauseState, Episode
+from pathfleet.core.history.document import HARMS, Change
+from pathfleet.core.history.episodes import CauseState, Episode
 from pathfleet.core.history.hits import Hit
 from pathfleet.core.history.no_alert import Alerting
 from pathfleet.core.load.document import LoadDiagnosis, LoadShare

@@ -8,7 +8,7 @@ from pathfleet.__about__ import __version__ as __version__
 if TYPE_CHECKING:
     from pathfleet.capture.audit.audit import Audit
     from pathfleet.core.maps.listing import Answer
-    from pathfleet.core.view.view import Status
+    from pathfleet.core.view.status import Status
     from pathfleet.errors import PathfleetError
     from pathfleet.library import read_captures, read_cluster, read_node
 
@@ -18,7 +18,7 @@ _MODULES = {
     "Answer": "core.maps.listing",
     "Audit": "capture.audit.audit",
     "PathfleetError": "errors",
-    "Status": "core.view.view",
+    "Status": "core.view.status",
 }
 
 if not TYPE_CHECKING:  # else a type checker would accept any name

@@ -16,7 +16,7 @@ from pathfleet.api.client.ask import Asker
 from pathfleet.api.client.client import AGENT_SECONDS, Client
 from pathfleet.core.maps.listing import Answer, with_io_errors, with_other_luns, with_stalls
 from pathfleet.core.matrix.column import UNREAD_STATE
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 from pathfleet.errors import BadRequest, PathfleetError
 from pathfleet.settings import Settings, load
 from pathfleet.system.process.deadlines import begun

@@ -5,7 +5,7 @@ import random
 import pytest
 
 from pathfleet.agent.history import faults, tables
-from pathfleet.core.history.changes import Change
+from pathfleet.core.history.document import Change
 from tests.agent.outages import record
 
 START, NOW = 1000, 9000

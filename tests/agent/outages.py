@@ -8,8 +8,8 @@ from msgspec.structs import replace
 from pathfleet.agent.history import faults, tables
 from pathfleet.agent.history.recorder import history_file
 from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.history.changes import Change
-from pathfleet.core.history.episodes import HARMS, CauseState, Episode
+from pathfleet.core.history.document import HARMS, Change
+from pathfleet.core.history.episodes import CauseState, Episode
 from pathfleet.core.history.hits import Hit
 from pathfleet.core.history.no_alert import Alerting
 

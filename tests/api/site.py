@@ -28,7 +28,7 @@ from pathfleet.cluster.store.tokens import Access, Role, digest, secret_for
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts.record import Message
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.config.drift import Effective
+from pathfleet.core.config.node_setup import Effective
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
 from pathfleet.core.maps import maps
 from pathfleet.core.maps.health import Facts, judge

@@ -8,8 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from pathfleet.cluster.client.node_tasks import Step
-from pathfleet.core.config.effects import Setup
-from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.node_setup import Seen, Setup
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, Ended, EndTrial, TrySettings, Unlist

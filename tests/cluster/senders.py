@@ -6,11 +6,11 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from pathfleet.cluster.alerts.courier import Deliver
 from pathfleet.cluster.alerts.sender import ClusterSender
 from pathfleet.cluster.alerts.store_failure import Ask, Elsewhere, Outage
 from pathfleet.cluster.view.live import Live
 from pathfleet.store import Store
+from pathfleet.system.alerts.deliver import Deliver
 
 
 async def _alone() -> Elsewhere:

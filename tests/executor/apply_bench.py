@@ -10,7 +10,8 @@ from msgspec.structs import replace
 
 from pathfleet.atomic_files import Disk
 from pathfleet.core.config.configuration import combined_digest
-from pathfleet.core.config.render import DropIns, Wanted
+from pathfleet.core.config.node_setup import DropIns
+from pathfleet.core.config.render import Wanted
 from pathfleet.executor.config.apply import Applier
 from pathfleet.executor.config.verify import Timing, Watch
 from pathfleet.lab.fabric import san_file

@@ -4,7 +4,8 @@ import random
 
 import pytest
 
-from pathfleet.core.config.language.effective import Model, Resolver, layered, merged, of_text
+from pathfleet.core.config.language.effective import Resolver, layered, merged, of_text
+from pathfleet.core.maps.maps import Model
 from tests.meaning import real
 
 ONTAP, LIO = Model("NETAPP", "LUN C-Mode", "9800"), Model("LIO-ORG", "disk", "4.0")

@@ -6,10 +6,9 @@ from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.alerts.node_state import OwnState
 from pathfleet.cluster.alerts.store_failure import Outage
 from pathfleet.core.alerts import record
-from pathfleet.core.alerts.record import Alert, Item, Message, Record
+from pathfleet.core.alerts.record import Alert, Item, Message, Record, message_id
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.text.length import Outline
-from pathfleet.core.alerts.text.wording import message_id
 from pathfleet.migrations.alerts import migrated
 from tests.core.alerts.made_up import made_up, replace
 from tests.core.alerts.story import PORT, ROUTES, SWITCH, Story

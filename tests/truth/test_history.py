@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from pathfleet.core.history.changes import Entry, History
+from pathfleet.core.history.document import Entry, History
 from pathfleet.core.matrix.causes import CausesDocument
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file

@@ -11,7 +11,7 @@ from playwright.async_api import Page, expect
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.config import configuration
-from pathfleet.core.config.drift import Effective
+from pathfleet.core.config.node_setup import Effective
 from pathfleet.core.facts.node_facts import Disk
 from pathfleet.store import File
 from tests.api.site import Site, site

@@ -19,8 +19,9 @@ from pathfleet.cluster.store.store_files import FORMS
 from pathfleet.core.doctor.lvm_scan import Scan
 from pathfleet.core.fabric.observation import Memory
 from pathfleet.core.history import packing
+from pathfleet.core.history.document import Outage
 from pathfleet.core.history.episodes import Episode
-from pathfleet.core.history.faults import Outage, Wanted
+from pathfleet.core.history.faults import Wanted
 from pathfleet.core.matrix import published
 from pathfleet.core.report import etcd
 from pathfleet.lab.fabric import san_file

@@ -8,10 +8,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.deadline import NO_IMPACT
-from pathfleet.core.alerts.record import Alert, Item, Message, Record
+from pathfleet.core.alerts.record import Alert, Item, Message, Record, message_id
+from pathfleet.core.alerts.state import NO_IMPACT
 from pathfleet.core.alerts.text.length import Outline
-from pathfleet.core.alerts.text.wording import message_id
 from pathfleet.core.fabric.model.ids import Mode, mode_of
 
 #: The `message` of a row that was sent to no route. It only kept nodes with 0.3 or 0.4 from sending that alert.

@@ -21,7 +21,8 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.ids import CauseId
 from pathfleet.core.history import packing
-from pathfleet.core.history.changes import CLOCK, Change, CopiedEntry, Copy, Present, entries_of
+from pathfleet.core.history.changes import CLOCK, CopiedEntry, Copy, Present, entries_of
+from pathfleet.core.history.document import Change
 from pathfleet.core.history.episodes import PLANNED, STORE, CauseState, Episode
 from pathfleet.core.history.faults import of_episode
 

@@ -5,7 +5,7 @@ import threading
 import pytest
 
 from pathfleet.agent.fabric.node_ports import PortReader
-from pathfleet.core.fabric.node_ports import PortHardware
+from pathfleet.core.fabric.answers.messages import PortHardware
 from pathfleet.core.report.fabric import Initiator, PhysicalPort, Target
 from pathfleet.core.report.node import Daemon
 from pathfleet.core.report.snapshot import Snapshot

@@ -10,9 +10,10 @@ from pathfleet.agent.history import continuation, faults, present, tables
 from pathfleet.core.alerts import deliveries
 from pathfleet.core.alerts.deliveries import Deliveries
 from pathfleet.core.alerts.record import Alert, Item, Message, Record
-from pathfleet.core.history.changes import Change, Copy, Query
+from pathfleet.core.history.changes import Copy, Query
+from pathfleet.core.history.document import Change, Outages
 from pathfleet.core.history.episodes import CauseState
-from pathfleet.core.history.faults import Outages, Wanted, of_episode, with_deliveries
+from pathfleet.core.history.faults import Wanted, of_episode, with_deliveries
 from pathfleet.core.history.hits import Hit
 from tests.agent.outages import DAY, LUNS, delivery, empty, episode, night, record
 

@@ -6,7 +6,8 @@ from msgspec.structs import replace
 
 from pathfleet.agent.history import continuation, faults, gaps, intervals, tables
 from pathfleet.core.history.availability import Selection
-from pathfleet.core.history.changes import Change, Copy, Query
+from pathfleet.core.history.changes import Copy, Query
+from pathfleet.core.history.document import Change
 from pathfleet.core.history.episodes import STORE, Episode
 from pathfleet.core.history.faults import Wanted, seconds_by_guest, seconds_by_node
 from pathfleet.core.history.hits import Hit

@@ -15,7 +15,8 @@ from pathfleet.agent.history import faults, present, tables
 from pathfleet.agent.history.recorder import NAME, Recorder
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.history.availability import Selection
-from pathfleet.core.history.changes import Change, Entry, History, Query
+from pathfleet.core.history.changes import Query
+from pathfleet.core.history.document import Change, Entry, History
 from pathfleet.core.history.episodes import CauseState
 from pathfleet.core.history.faults import Wanted
 from pathfleet.core.report import report

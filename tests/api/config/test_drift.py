@@ -3,7 +3,7 @@ from __future__ import annotations
 import time
 
 from pathfleet.core.config import configuration
-from pathfleet.core.config.drift import Effective
+from pathfleet.core.config.node_setup import Effective
 from pathfleet.core.config.rollout import applied
 from pathfleet.core.wire import wire
 from pathfleet.store import File

@@ -10,7 +10,7 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families 
 from prometheus_client.parser import text_string_to_metric_families as plain_text
 
 from pathfleet.api.metrics import families, metrics
-from pathfleet.core.alerts.overview import RouteEntry
+from pathfleet.core.alerts.document import RouteEntry
 from pathfleet.core.alerts.record import Alert
 from pathfleet.core.config.rollout.applied import Applied
 from pathfleet.core.fabric.answers.components import ArrayPort, FabricDocument, HostPort

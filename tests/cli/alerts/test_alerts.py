@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from pathfleet.core.alerts import routes
-from pathfleet.core.alerts.overview import AlertEntry, Overview, RouteEntry
+from pathfleet.core.alerts.document import AlertEntry, Overview, RouteEntry
 from pathfleet.core.alerts.routes import Route
 from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.api.site import site

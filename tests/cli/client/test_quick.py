@@ -22,7 +22,7 @@ from pathfleet.core.doctor import mutes
 from pathfleet.core.fabric.answers.messages import Mention, Summary
 from pathfleet.core.report import report
 from pathfleet.core.report.report import MapReport
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 from pathfleet.core.wire import wire
 from pathfleet.errors import StoreError, Unreachable
 from pathfleet.lab.fabric.faults import inflict, relieve

@@ -6,8 +6,7 @@ from msgspec.structs import replace
 
 from pathfleet.cli.terminal import render
 from pathfleet.core.history.actions import AdminAction
-from pathfleet.core.history.changes import ACTION, Entry
-from pathfleet.core.history.faults import Outages
+from pathfleet.core.history.document import ACTION, Entry, Outages
 from pathfleet.core.history.incidents.summary import incidents_of
 from tests.agent.outages import LUNS
 from tests.cli.api import answering

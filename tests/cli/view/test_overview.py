@@ -13,11 +13,10 @@ from msgspec.structs import replace
 from pathfleet.cli.doctor.problem_lines import problem_lines
 from pathfleet.cli.terminal import render
 from pathfleet.cli.view.overview import Choice, fitted, overview
-from pathfleet.core.doctor.harm import Harm
 from pathfleet.core.doctor.mutes import FOREVER, Mute
-from pathfleet.core.doctor.problems.outputs import Concerned, Problem, Unchecked
+from pathfleet.core.doctor.problems.outputs import Concerned, Harm, Problem, Unchecked
 from pathfleet.core.matrix.matrix import Document, NodeRow
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 from tests.cli.documents import applied, broken_switch, cell, document, lun, node, status_of
 
 SOME = document(

@@ -9,7 +9,8 @@ import pytest
 from pathfleet.cluster.config import drift, record, rollout_state
 from pathfleet.cluster.config.drift import ClusterDrift, NodeDrift, Standing
 from pathfleet.core.config import configuration
-from pathfleet.core.config.drift import Difference, Effective
+from pathfleet.core.config.drift import Difference
+from pathfleet.core.config.node_setup import Effective
 from pathfleet.core.config.record import Files
 from pathfleet.core.config.reservations import HIDDEN
 from pathfleet.core.config.rollout import applied

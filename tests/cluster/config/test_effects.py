@@ -12,8 +12,7 @@ from pathfleet.cluster.config import config_files, effects
 from pathfleet.cluster.config.plan import Plan
 from pathfleet.cluster.config.review import OnNodes, Review
 from pathfleet.core.config import configuration, renames
-from pathfleet.core.config.effects import Setup
-from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.node_setup import Seen, Setup
 from pathfleet.core.config.renames import Rename
 from pathfleet.core.facts.boot.outlook import NextBoot
 from pathfleet.core.report import examination, notes

@@ -12,14 +12,14 @@ from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import InUse
 from pathfleet.cluster.config import change_plan, config_files, effects, map_users
 from pathfleet.cluster.platform import guest_changes
-from pathfleet.cluster.storage import storages as storage
+from pathfleet.cluster.storage import storage_changes
 from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
 from pathfleet.cluster.storage.retire import retire
 from pathfleet.cluster.storage.volume_allocation import resize
 from pathfleet.cluster.storage.volume_removal import free
 from pathfleet.cluster.storage.volumes import Volumes
-from pathfleet.core.config.effects import Setup
-from pathfleet.core.config.map_names import Kept
+from pathfleet.core.config.node_setup import Setup
+from pathfleet.core.config.rollout.applied import Kept
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.tasks import MapUse, ZeroVolume
 from pathfleet.core.use.guests import configs
@@ -252,7 +252,7 @@ async def test_a_guest_is_named_among_more_maps_than_nodes_are_queried_about(tmp
 )
 async def test_a_change_of_a_storage_names_its_victims(values: dict[str, str], is_lost: bool, tmp_path: Path) -> None:
     async with cluster(San(), tmp_path, "scsi0: vms:vm-100-disk-0\nscsi1: other:a", LVM) as store:
-        await storage.change(store, San(), "vms", values, dry := Consent(dry_run=True))
+        await storage_changes.change(store, San(), "vms", values, dry := Consent(dry_run=True))
     loss = "VM 100 (erp) on b loses access to scsi0 and can no longer start or migrate"
     assert [danger.partition(";")[0] for danger in dry.plan.dangers] == [loss] * is_lost
 
@@ -260,7 +260,7 @@ async def test_a_change_of_a_storage_names_its_victims(values: dict[str, str], i
 async def test_the_removal_of_a_storage_names_its_guests_and_what_is_unknown(tmp_path: Path) -> None:
     san = San()
     async with cluster(san, tmp_path, "unused0: vms:vm-100-disk-0\n?", LVM) as store:
-        await storage.remove(store, san, "vms", dry := Consent(dry_run=True))
+        await storage_changes.remove(store, san, "vms", dry := Consent(dry_run=True))
     assert (dry.plan.dangers, dry.plan.warnings) == ((), ("VM 100 (erp) on b loses access to unused0",))
     assert "cannot check whether more guests have a disk in vms" in dry.plan.unchecked[0]
 

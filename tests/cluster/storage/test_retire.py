@@ -5,8 +5,9 @@ import asyncio
 import pytest
 
 from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client import node_tasks
 from pathfleet.cluster.client.node_tasks import InUse, Stopped
-from pathfleet.cluster.config import config_files, progress
+from pathfleet.cluster.config import config_files
 from pathfleet.cluster.storage.retire import retire
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.storage.tasks import Holder
@@ -283,7 +284,7 @@ async def test_on_proxmox_ve_an_interrupted_run_continues() -> None:
 async def test_the_run_after_an_interruption_still_names_the_nodes_to_unmap(step: str) -> None:
     class Counting(San):
         async def do(self, node, task):
-            return await progress.of_task(node, task, super().do(node, task))
+            return await node_tasks.of_task(node, task, super().do(node, task))
 
     san, told = Counting(disk=None), Told()
 

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import InUse, Stopped
+from pathfleet.cluster.storage import lun_list, storage_changes
 from pathfleet.cluster.storage import storages as storage
 from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
 from pathfleet.cluster.store import locks
@@ -61,14 +62,14 @@ async def test_on_proxmox_ve_an_lvm_storage_uses_a_lun_directly() -> None:
         await add_lvm(store, san, NewLvm("vms", WWID, "vms", "a"), Consent())
         found = (await storage.read(store)).storages.storages["vms"]
         assert found.properties == {"vgname": "vms", "content": "images,rootdir", "shared": "1"}
-        assert await storage.lun_named(store, san, "vms", "a") == WWID
+        assert await lun_list.lun_named(store, san, "vms", "a") == WWID
 
 
 async def test_on_proxmox_ve_a_multipath_storage_is_refused() -> None:
     async with opened(San(), storages="") as store:
         store.is_proxmox = True
         with pytest.raises(Refused, match="storage add lvm ID --base WWID"):
-            await storage.add_multipath(store, San(), "san", {}, Consent())
+            await storage_changes.add_multipath(store, San(), "san", {}, Consent())
         assert (await storage.read(store)).content == b""
 
 
@@ -189,24 +190,24 @@ async def test_a_group_without_its_storage_is_reported() -> None:
 async def test_the_lun_of_a_storage_is_its_base_or_the_disk_of_its_group(base: str) -> None:
     san = San()
     async with opened(san, storages=f"{SAN}lvm: vms\n\tvgname vms\n{base}\n") as store:
-        assert await storage.lun_named(store, san, "vms", "a") == WWID
-        assert await storage.lun_named(store, san, "3600c", "a") == "3600c"
+        assert await lun_list.lun_named(store, san, "vms", "a") == WWID
+        assert await lun_list.lun_named(store, san, "3600c", "a") == "3600c"
 
 
 async def test_a_storage_on_several_luns_needs_the_wwid() -> None:
     san = San(more_disks=(Disk(map_path("3600b"), "3600b", "vms", GIB, GIB),))
     async with opened(san, storages="lvm: vms\n\tvgname vms\n\n") as store:
         with pytest.raises(Refused, match=r"\(3600a, 3600b\); give the WWID"):
-            await storage.lun_named(store, san, "vms", "a")
+            await lun_list.lun_named(store, san, "vms", "a")
 
 
 async def test_a_change_with_an_outdated_digest_is_a_conflict() -> None:
     async with opened(San(), storages=SAN) as store:
         digest = (await storage.read(store)).digest
-        await storage.remove(store, San(), "san", Consent(), digest=digest)
+        await storage_changes.remove(store, San(), "san", Consent(), digest=digest)
         assert (await storage.read(store)).storages.storages == {}
         with pytest.raises(Conflict, match="read it again"):
-            await storage.add_multipath(store, San(), "more", {}, Consent(), digest=digest)
+            await storage_changes.add_multipath(store, San(), "more", {}, Consent(), digest=digest)
 
 
 async def test_a_volume_has_the_same_path_on_every_node() -> None:
@@ -225,11 +226,11 @@ async def test_on_proxmox_ve_9_3_its_own_command_changes_the_storages() -> None:
         known = (await storage.read(store)).storages.storages
         assert known["vms"].properties == {"vgname": "vms", "content": "rootdir,images", "shared": "1"}
         same = {"content": "images,rootdir", "disable": "0"}
-        await storage.change(store, san, "vms", same, Consent())
-        await storage.change(store, san, "vms", {"nodes": "a"}, Consent(), delete=["content"])
+        await storage_changes.change(store, san, "vms", same, Consent())
+        await storage_changes.change(store, san, "vms", {"nodes": "a"}, Consent(), delete=["content"])
         changed = (await storage.read(store)).storages.storages["vms"]
         assert (changed.nodes, changed.content) == (frozenset({"a"}), frozenset())
-        await storage.remove(store, san, "vms", Consent())
+        await storage_changes.remove(store, san, "vms", Consent())
         assert [*(await storage.read(store)).storages.storages] == ["local"]
     assert san.pvesh.calls == ["create /storage", "set /storage/vms", "delete /storage/vms"]
 
@@ -257,17 +258,17 @@ async def test_a_repeated_change_is_no_change() -> None:
     san = San()
     async with opened(san, storages="") as store:
         for change in (
-            lambda consent: storage.add_multipath(store, san, "san", {}, consent),
+            lambda consent: storage_changes.add_multipath(store, san, "san", {}, consent),
             lambda consent: add_lvm(store, san, PLAN, consent),
-            lambda consent: storage.change(store, san, "vms", {"nodes": "a"}, consent),
-            lambda consent: storage.remove(store, san, "vms", consent),
+            lambda consent: storage_changes.change(store, san, "vms", {"nodes": "a"}, consent),
+            lambda consent: storage_changes.remove(store, san, "vms", consent),
         ):
             await change(first := Consent())
             written = await storage.read(store)
             await change(second := Consent())
             assert (first.plan.no_change, bool(second.plan.no_change)) == (None, True)
             assert await storage.read(store) == written
-        await storage.remove(store, san, "sann", typo := Consent())
+        await storage_changes.remove(store, san, "sann", typo := Consent())
     assert typo.plan.no_change == "storage 'sann' does not exist (did you mean san?)"
     assert san.steps("CreateGroup") == [("a", "CreateGroup")]
 
@@ -326,7 +327,7 @@ async def test_a_node_with_an_open_volume_keeps_its_storage(values, is_open, is_
 
     san = Opening({"a": Host(), "b": Host(active={"disk"})}, volumes={"disk": GIB})
     async with opened(san) as store:
-        await storage.change(store, san, "vms", values, dry := Consent(dry_run=True))
+        await storage_changes.change(store, san, "vms", values, dry := Consent(dry_run=True))
     assert (bool(dry.plan.objections), bool(dry.plan.question)) == (is_danger, asks)
     assert dry.plan.affected == ("vms:disk on b",) * asks
     assert any("no node 'z'" in warning for warning in dry.plan.warnings) is (values == {"nodes": "z"})
@@ -343,8 +344,8 @@ async def test_a_node_with_an_open_volume_keeps_its_storage(values, is_open, is_
 async def test_a_node_keeps_a_multipath_storage_while_a_guest_has_a_whole_lun(user, is_danger) -> None:
     san = San({"a": Host(), "b": Host(active={"disk"}, holders=(user,))})
     async with opened(san, storages=SAN) as store:
-        await storage.change(store, san, "san", {"nodes": "a"}, changing := Consent(dry_run=True))
-        await storage.remove(store, san, "san", removing := Consent(dry_run=True))
+        await storage_changes.change(store, san, "san", {"nodes": "a"}, changing := Consent(dry_run=True))
+        await storage_changes.remove(store, san, "san", removing := Consent(dry_run=True))
     for plan in (changing.plan, removing.plan):
         assert (bool(plan.objections), plan.affected) == (is_danger, (f"san:{WWID} on b",) * is_danger)
 
@@ -353,13 +354,13 @@ async def test_a_storage_with_an_active_volume_is_removed_only_by_force() -> Non
     san = San({"a": Host(), "b": Host(active={"disk"})}, volumes={"disk": GIB})
     async with opened(san) as store:
         with pytest.raises(Dangerous, match="node b: disk is active"):
-            await storage.remove(store, san, "vms", Consent())
-        assert [*(await storage.remove(store, san, "vms", Consent(force=True))).storages.storages] == ["san"]
+            await storage_changes.remove(store, san, "vms", Consent())
+        assert [*(await storage_changes.remove(store, san, "vms", Consent(force=True))).storages.storages] == ["san"]
 
 
 @pytest.mark.parametrize(("error", "unchecked"), [(NotFound("no group"), 0), (Unreachable("no reply"), 1)])
 async def test_a_node_without_the_group_has_no_volume_but_a_silent_one_may(error, unchecked) -> None:
     san = San(fails={("b", "Volumes"): error})
     async with opened(san) as store:
-        await storage.remove(store, san, "vms", dry := Consent(dry_run=True))
+        await storage_changes.remove(store, san, "vms", dry := Consent(dry_run=True))
     assert (len(dry.plan.unchecked), dry.plan.dangers) == (unchecked, ())

@@ -7,7 +7,8 @@ from contextlib import suppress
 
 import pytest
 
-from pathfleet.cluster.config import progress, record
+from pathfleet.cluster.client import node_tasks
+from pathfleet.cluster.config import record
 from pathfleet.cluster.storage.unfinished_work import tracked
 from pathfleet.cluster.view import live
 from pathfleet.core.storage import tasks, unfinished_work
@@ -41,7 +42,7 @@ async def attempt(store, work, *errors):
     with suppress(PathfleetError):
         async with record.noted(store, "did it", work=work):
             for error in errors:
-                await progress.of_task("pve1", tasks.Flush("36a"), reply(error))
+                await node_tasks.of_task("pve1", tasks.Flush("36a"), reply(error))
 
 
 @pytest.mark.parametrize(

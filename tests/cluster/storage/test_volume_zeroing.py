@@ -3,8 +3,8 @@ import asyncio
 import pytest
 
 from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client import node_tasks
 from pathfleet.cluster.client.node_tasks import Stopped
-from pathfleet.cluster.config import progress
 from pathfleet.cluster.storage import unfinished_work
 from pathfleet.cluster.storage.volume_activation import activate
 from pathfleet.cluster.storage.volume_allocation import Wanted, allocate, resize
@@ -30,7 +30,7 @@ class RecordedSan(San):
     """Its tasks count as effects, as those of commands and requests do."""
 
     async def do(self, node, task):
-        return await progress.of_task(node, task, super().do(node, task))
+        return await node_tasks.of_task(node, task, super().do(node, task))
 
 
 class SlowSan(San):

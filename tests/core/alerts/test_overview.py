@@ -2,7 +2,8 @@
 
 import pytest
 
-from pathfleet.core.alerts.overview import AlertEntry, RouteEntry, entries, overview, without_problem
+from pathfleet.core.alerts.document import AlertEntry, RouteEntry
+from pathfleet.core.alerts.overview import entries, overview, without_problem
 from pathfleet.core.alerts.record import Alert, Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.problems.outputs import Concerned, Problem

@@ -165,7 +165,7 @@ def test_a_route_is_a_problem_after_three_minutes_and_a_loss_until_a_test() -> N
     assert record.failing_routes(known) == (("a", "its last refusal: no"),)
     known = outbox.accepted(outbox.refused(known, "a", "no", 90_000), "a", "2", 90_001)
     assert record.failing_routes(known) == (("a", "it lost 1 message"),)
-    assert record.failing_routes(outbox.tested(known, "a", 90_002)) == ()
+    assert record.failing_routes(record.tested(known, "a", 90_002)) == ()
 
 
 def test_a_message_that_a_working_route_keeps_refusing_becomes_brief() -> None:
@@ -328,7 +328,7 @@ def test_a_refused_message_is_tried_at_once_only_after_the_first_success_of_its_
 
 
 def test_a_successful_test_sends_the_waiting_messages_at_once():
-    known = outbox.tested(after_refusals(FIRST, 1000), "a", 1001)
+    known = record.tested(after_refusals(FIRST, 1000), "a", 1001)
     assert (outbox.due(known, 1001)["a"], known.routes["a"].error) == (FIRST, "no")
 
 

@@ -4,7 +4,8 @@ import pytest
 
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.config.drift import Difference, differences, not_taken
-from pathfleet.core.config.render import DropIns, render
+from pathfleet.core.config.node_setup import DropIns
+from pathfleet.core.config.render import render
 
 LUN = "3600a098038314c6c6e3f4b6f4c6c5a30"
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from pathfleet.core.config import effects, map_names
-from pathfleet.core.config.effects import Configured, Setup
-from pathfleet.core.config.hiding import Hiding, Paths
-from pathfleet.core.config.map_names import Kept, Seen
-from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.effects import Configured
+from pathfleet.core.config.hiding import Hiding
+from pathfleet.core.config.node_setup import DropIns, Paths, Seen, Setup
+from pathfleet.core.config.rollout.applied import Kept
 
 W1, W2 = "3600a098038314c6c6e3f4b6f4c6c5a30", "3600a098038314c6c6e3f4b6f4c6c5a31"
 NOTHING = Configured(DropIns(), frozenset())

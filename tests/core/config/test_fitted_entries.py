@@ -3,8 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.config.effects import Setup
-from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.node_setup import Seen, Setup
 from pathfleet.core.doctor.problems.examined import Examined
 from pathfleet.core.matrix.column import judge
 from pathfleet.core.matrix.expectation import Expected

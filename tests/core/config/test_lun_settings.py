@@ -1,10 +1,8 @@
 import pytest
 
-from pathfleet.core.config.language.effective import Model
 from pathfleet.core.config.lun_settings import SettingsOnNodes, grouped, settings_of
-from pathfleet.core.config.map_names import Seen
-from pathfleet.core.config.outranking import MappedLun
-from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.node_setup import DropIns, MappedLun, Seen
+from pathfleet.core.maps.maps import Model
 from pathfleet.core.maps.timers import Stall
 
 LUN = MappedLun("36001", "db", Model("ACME", "Box", "1"))

@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from pathfleet.core.config import map_names
-from pathfleet.core.config.map_names import Kept, Seen, pinned, render
-from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.map_names import pinned, render
+from pathfleet.core.config.node_setup import DropIns, Seen
+from pathfleet.core.config.rollout.applied import Kept
 
 W1, W2, W3 = (f"3600a098038314c6c6e3f4b6f4c6c5a3{number}" for number in range(3))
 FRIENDLY = "defaults {\n\tuser_friendly_names yes\n}\n"

@@ -3,9 +3,10 @@
 import pytest
 
 from pathfleet.core.config import drift, editing, outranking
-from pathfleet.core.config.language.effective import Model, merged
-from pathfleet.core.config.outranking import Layers, MappedLun
-from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.language.effective import merged
+from pathfleet.core.config.node_setup import DropIns, Effective, MappedLun
+from pathfleet.core.config.outranking import Layers
+from pathfleet.core.maps.maps import Model
 from pathfleet.errors import BadValue
 
 LUNS = MappedLun("w1", "db", Model("NETAPP", "LUN C-Mode")), MappedLun("w2", "log", Model("EXAMPLE", "ARRAY"))
@@ -65,14 +66,14 @@ def test_detection_may_outrank_every_section():
 
 
 def test_an_exception_in_the_cluster_configuration_is_no_drift():
-    node = drift.Effective(DEFAULT + DEVICE, luns=LUNS)
+    node = Effective(DEFAULT + DEVICE, luns=LUNS)
     assert [each.luns for each in drift.by_devices(DropIns(DEFAULT), node)] == [("db",)]
     assert drift.by_devices(DropIns(DEFAULT, DEVICE), node) == []
 
 
 def test_a_node_that_does_not_report_its_luns_is_unknown_if_an_entry_may_outrank():
-    assert drift.by_devices(DropIns(DEFAULT), drift.Effective(DEFAULT + DEVICE)) is None
-    assert drift.by_devices(DropIns(DEFAULT), drift.Effective(DEFAULT)) == []
+    assert drift.by_devices(DropIns(DEFAULT), Effective(DEFAULT + DEVICE)) is None
+    assert drift.by_devices(DropIns(DEFAULT), Effective(DEFAULT)) == []
 
 
 def test_an_edit_of_the_section_overrides_keeps_all_other_lines():

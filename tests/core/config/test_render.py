@@ -10,8 +10,9 @@ from hypothesis import strategies as st
 from pathfleet.core.config.configuration import Configuration, combined_digest, parse
 from pathfleet.core.config.language import syntax
 from pathfleet.core.config.language.syntax import Section
+from pathfleet.core.config.node_setup import DropIns
 from pathfleet.core.config.properties import BY_NAME, check, check_wwid
-from pathfleet.core.config.render import BASELINE_FILE, OVERRIDES_FILE, DropIns, Wanted, render, wanted
+from pathfleet.core.config.render import BASELINE_FILE, OVERRIDES_FILE, Wanted, render, wanted
 from pathfleet.errors import BadValue, Refused
 
 DATA = Path(__file__).parents[2] / "data/config"

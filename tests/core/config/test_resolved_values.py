@@ -3,9 +3,8 @@
 import pytest
 
 from pathfleet.core.config import effects
-from pathfleet.core.config.effects import Configured, Setup
-from pathfleet.core.config.map_names import Seen
-from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.effects import Configured
+from pathfleet.core.config.node_setup import DropIns, Seen, Setup
 
 PURE, NETAPP = "3624a93700000000000000001", "3600a098038314c6c6e3f4b6f4c6c5a31"
 BUILT_IN = "devices {\ndevice {\nvendor PURE\nproduct Flash\nfailback immediate\n}\n}\n"

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.config import configuration, reservations
 from pathfleet.core.config.configuration import Configuration
-from pathfleet.core.config.map_names import Kept
+from pathfleet.core.config.rollout.applied import Kept
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.facts.node_facts import (

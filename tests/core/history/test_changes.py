@@ -7,7 +7,6 @@ from msgspec.structs import replace
 
 from pathfleet.core.config.rollout.applied import Applied
 from pathfleet.core.history.changes import (
-    Change,
     Group,
     completed,
     grouped,
@@ -17,6 +16,7 @@ from pathfleet.core.history.changes import (
     of_head,
     steps,
 )
+from pathfleet.core.history.document import Change
 from pathfleet.core.matrix.matrix import Cell, NodeHead, State
 from pathfleet.core.report.node import Versions
 

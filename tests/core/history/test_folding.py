@@ -1,6 +1,6 @@
 """The history folded into incidents."""
 
-from pathfleet.core.history.changes import Entry
+from pathfleet.core.history.document import Entry
 from pathfleet.core.history.folding import incidents
 
 

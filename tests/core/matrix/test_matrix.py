@@ -13,7 +13,8 @@ from pathfleet.core.matrix import column
 from pathfleet.core.matrix.change import CellChange, Change, LunChange, Matrix, NodeChange
 from pathfleet.core.matrix.column import Column, Published, WrongClock
 from pathfleet.core.matrix.expectation import Expectations, Expected
-from pathfleet.core.matrix.matrix import WORST_FIRST, AgedCell, Document, Lun, NodeHead, State, is_calm, node_head
+from pathfleet.core.matrix.heads import node_head
+from pathfleet.core.matrix.matrix import WORST_FIRST, AgedCell, Document, Lun, NodeHead, State, is_calm
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.node import PublishedNodeInfo, Versions
 from pathfleet.core.report.report import MapReport, Report

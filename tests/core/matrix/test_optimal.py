@@ -13,7 +13,7 @@ from pathfleet.core.maps.ports import Port
 from pathfleet.core.maps.stalls import Stalls
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.expectation import Expected, expectations
-from pathfleet.core.matrix.matrix import node_head
+from pathfleet.core.matrix.heads import node_head
 from pathfleet.core.report.snapshot import Snapshot, contents
 from pathfleet.core.storage.storagecfg import Storages
 from pathfleet.core.view.view import wrong_clock

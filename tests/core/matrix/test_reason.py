@@ -3,7 +3,8 @@ from __future__ import annotations
 import pytest
 
 from pathfleet.core.matrix.expectation import Expected
-from pathfleet.core.matrix.reason import expecting, of_absence, of_word, shortened
+from pathfleet.core.matrix.reason import expecting, of_absence, of_word
+from pathfleet.core.text.words import shortened
 
 
 @pytest.mark.parametrize(("text", "shown"), [("abcd", "abcd"), ("abcde", "abc…")])

@@ -4,15 +4,15 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.impact.answer import AfterReboot
 from pathfleet.core.history.actions import AdminAction
-from pathfleet.core.history.availability import Availability, Uptime
 from pathfleet.core.history.days.document import ArrayCapacity, Trends, Worsening
+from pathfleet.core.history.document import Availability, Uptime
 from pathfleet.core.history.incidents.document import Incident
 from pathfleet.core.load.document import LoadDiagnosis
 from pathfleet.core.load.slow_times import SlowTime, SlowTimes
-from pathfleet.core.review.document import OpenItems, PastIncidents, SanReport
+from pathfleet.core.review.document import OpenItems, PastIncidents, Redundancy, SanReport
 from pathfleet.core.review.outline import Bars, Table
 from pathfleet.core.review.page import page
-from pathfleet.core.review.redundancy import Redundancy, redundancy
+from pathfleet.core.review.redundancy import redundancy
 from pathfleet.core.review.sections import outline
 from tests.core.fabric.small_cluster import column, followed, running, unplugged
 

@@ -11,10 +11,10 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.config import configuration, map_names, renames
-from pathfleet.core.config.map_names import Kept
-from pathfleet.core.config.render import DropIns, Wanted, wanted
+from pathfleet.core.config.node_setup import DropIns
+from pathfleet.core.config.render import Wanted, wanted
 from pathfleet.core.config.rollout import applied
-from pathfleet.core.config.rollout.applied import Applied
+from pathfleet.core.config.rollout.applied import Applied, Kept
 from pathfleet.executor.config import naming
 from pathfleet.executor.config.follow import Follower
 from pathfleet.system.maps.dropins import Files

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.node_setup import DropIns
 from pathfleet.core.config.rollout.map_changes import verdicts
 from pathfleet.core.maps.maps import Map
 from pathfleet.errors import CannotTell, NotRunning

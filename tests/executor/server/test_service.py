@@ -12,8 +12,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.core.config.effects import Setup
-from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.node_setup import Seen, Setup
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.storage import tasks

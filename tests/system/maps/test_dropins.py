@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from pathfleet.atomic_files import Disk, DiskTrouble
-from pathfleet.core.config.render import BASELINE_FILE, OUR_FILES, OVERRIDES_FILE, DropIns
+from pathfleet.core.config.node_setup import DropIns
+from pathfleet.core.config.render import BASELINE_FILE, OUR_FILES, OVERRIDES_FILE
 from pathfleet.system.maps.dropins import Attempt, Files, State
 from tests import hostile
 

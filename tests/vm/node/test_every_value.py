@@ -7,8 +7,9 @@ import pytest
 
 from pathfleet.core.config import drift, properties
 from pathfleet.core.config.configuration import Configuration
+from pathfleet.core.config.node_setup import DropIns
 from pathfleet.core.config.properties import Property
-from pathfleet.core.config.render import DropIns, render
+from pathfleet.core.config.render import render
 from pathfleet.core.maps import maps
 from tests.vm.machine import Machine
 from tests.vm.reading import lun

@@ -9,7 +9,8 @@ from functools import partial
 from msgspec.structs import replace
 
 from pathfleet.agent.traffic.meter import Traffic
-from pathfleet.core.fabric.node_ports import NodePort, NodePorts, reported_ports
+from pathfleet.core.fabric.answers.messages import NodePort, NodePorts
+from pathfleet.core.fabric.node_ports import reported_ports
 from pathfleet.core.report import fabric as report
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.wire import wire

@@ -9,7 +9,8 @@ import msgspec
 
 from pathfleet.agent.history import faults, labels, slow_times, tables
 from pathfleet.agent.history.present import set_present
-from pathfleet.core.history.changes import Change, CopiedEntry, Copy, Present
+from pathfleet.core.history.changes import CopiedEntry, Copy, Present
+from pathfleet.core.history.document import Change
 from pathfleet.core.history.spans import within
 
 #: A page ends with the second in which its entries reach this number of names.

@@ -13,21 +13,15 @@ import msgspec
 from msgspec.structs import replace
 
 from pathfleet.agent.history import intervals, labels, slow_times, tables
-from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
+from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO
 from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
 from pathfleet.core.history import packing
 from pathfleet.core.history.availability import WITHOUT_IO
-from pathfleet.core.history.changes import Entry, entries_of
+from pathfleet.core.history.changes import entries_of
 from pathfleet.core.history.components import RecordedNames
+from pathfleet.core.history.document import Entry, Outage, Outages
 from pathfleet.core.history.episodes import CauseState, Episode
-from pathfleet.core.history.faults import (
-    Narrowing,
-    Outage,
-    Outages,
-    Wanted,
-    as_of_now,
-    of_episode,
-)
+from pathfleet.core.history.faults import Narrowing, Wanted, as_of_now, of_episode
 from pathfleet.core.history.folding import RETURN_SECONDS, is_left_by_repair
 from pathfleet.core.history.hits import ended_hits
 from pathfleet.core.history.spans import Span, length, uncovered, within, without

@@ -12,7 +12,8 @@ import msgspec
 from msgspec.structs import astuple
 
 from pathfleet.core.history import availability as figures
-from pathfleet.core.history.availability import KINDS, Availability, Intervals, Recorded, Selection
+from pathfleet.core.history.availability import KINDS, Intervals, Recorded, Selection
+from pathfleet.core.history.document import Availability
 from pathfleet.core.history.hits import Share
 from pathfleet.core.history.packing import DAMAGE, ONLY_LUNS, Row, decode_reach, decode_times
 

@@ -11,7 +11,8 @@ from msgspec import Struct
 from pathfleet.agent.history import faults, tables
 from pathfleet.core.alerts.node_impact import paths_id
 from pathfleet.core.history import own_outages
-from pathfleet.core.history.changes import REBOOT, REBOOTS, Change, CopiedEntry
+from pathfleet.core.history.changes import REBOOT, REBOOTS, CopiedEntry
+from pathfleet.core.history.document import Change
 from pathfleet.core.history.episodes import Episode
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report import outages as _outages

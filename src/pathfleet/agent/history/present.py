@@ -7,7 +7,6 @@ from sqlite3 import Connection
 
 from pathfleet.agent.history.tables import Ids, Texts, add, add_start, as_json
 from pathfleet.core.history.changes import (
-    Change,
     Point,
     completed,
     grouped,
@@ -17,6 +16,7 @@ from pathfleet.core.history.changes import (
     of_head,
     steps,
 )
+from pathfleet.core.history.document import Change
 from pathfleet.core.matrix.change import CellChange, NodeChange
 from pathfleet.core.matrix.matrix import Document
 from pathfleet.core.view import view

@@ -31,19 +31,19 @@ from pathfleet.agent.history.causes import STARTING_SECONDS, Causes
 from pathfleet.agent.history.peers import GapFiller
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.doctor.rules import OF_STORE
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.history.availability import Availability, Selection
-from pathfleet.core.history.changes import HELD_SECONDS, Copy, History, Query, Source
+from pathfleet.core.history.availability import Selection
+from pathfleet.core.history.changes import HELD_SECONDS, Copy, Query, Source
 from pathfleet.core.history.components import RecordedNames
+from pathfleet.core.history.document import Availability, History, Outages
 from pathfleet.core.history.episodes import STORE, Episode
-from pathfleet.core.history.faults import Outages, Wanted
+from pathfleet.core.history.faults import Wanted
 from pathfleet.core.history.following import Episodes
 from pathfleet.core.history.last_labels import LastLabels
 from pathfleet.core.history.merge import Gap
 from pathfleet.core.history.no_alert import routing_of
-from pathfleet.core.load.slow_times import SlowRecord
-from pathfleet.core.load.slow_watch import LAG_SECONDS
+from pathfleet.core.load.slow_times import LAG_SECONDS, SlowRecord
 from pathfleet.core.view.view import Change, ProblemsChange
 from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable
 from pathfleet.migrations import history as migration

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.history.spans import Span
 from pathfleet.core.load import slow_watch
-from pathfleet.core.load.slow_times import SlowRecord, SlowTime
+from pathfleet.core.load.slow_times import LAG_SECONDS, SlowRecord, SlowTime
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report import slow_times as slow_value
 from pathfleet.errors import Malformed, StoreError
@@ -131,7 +131,7 @@ class SlowFollower:
         self._times |= {(node, time.subject, time.start): time for time in times}
         if is_current and value.since is not None:
             since = max(value.since, now - slow_watch.KEPT_SECONDS, self._stepped_at)
-            self._add_measured(node, since, now - slow_watch.LAG_SECONDS)
+            self._add_measured(node, since, now - LAG_SECONDS)
 
     def _add_measured(self, node: str, start: int, end: int) -> None:
         if start > end:

@@ -15,15 +15,9 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import asdict, replace
 
-from pathfleet.core.history.changes import (
-    CLOCK,
-    SIMULATED,
-    Change,
-    CopiedEntry,
-    Entry,
-    Query,
-)
+from pathfleet.core.history.changes import CLOCK, SIMULATED, CopiedEntry, Query
 from pathfleet.core.history.days.rows import DAY_SECONDS, KEPT_DAYS
+from pathfleet.core.history.document import Change, Entry
 from pathfleet.core.history.words import duration
 from pathfleet.core.text import typed_names
 

@@ -14,6 +14,7 @@ from pathfleet.agent.load.meter import LoadMeter, ReadStat
 from pathfleet.agent.traffic.path_samples import SampledLun
 from pathfleet.agent.traffic.sample_file import SampleFile, read_file
 from pathfleet.core.fabric.measured import Measured
+from pathfleet.core.load.document import CONCLUSIVE_SECONDS
 from pathfleet.core.load.flows import DIRECTIONS, Io
 from pathfleet.core.load.history import NodeLoadHistory
 from pathfleet.core.load.node_load import NodeLoad, Usual, guest_key
@@ -21,7 +22,7 @@ from pathfleet.core.load.rings import SERIES_LIMIT, LoadRings, Point, SeriesKey
 from pathfleet.core.load.totals import Totals
 from pathfleet.core.load.traffic.document import INTERVAL
 from pathfleet.core.load.traffic.history import SCALES, Span
-from pathfleet.core.load.usual import CONCLUSIVE_SECONDS, SLOW_MS, SUSPECT_MS, usual_of
+from pathfleet.core.load.usual import SLOW_MS, SUSPECT_MS, usual_of
 from pathfleet.core.report.users import Users
 from pathfleet.errors import CannotTell
 

@@ -22,10 +22,10 @@ from pathfleet.cluster.store.tokens import NODE, Role
 from pathfleet.cluster.view.holders import Holders
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts import routes
-from pathfleet.core.alerts.overview import Overview
+from pathfleet.core.alerts.document import Overview
 from pathfleet.core.alerts.permits import Permit, Permits
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 from pathfleet.core.wire.cluster_size import SMALL
 from pathfleet.errors import PathfleetError
 

@@ -16,7 +16,7 @@ from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
     from pathfleet.cluster.view.live import Live
-    from pathfleet.core.view.view import Status
+    from pathfleet.core.view.status import Status
     from pathfleet.store import Store
 
 _T = TypeVar("_T")
@@ -97,7 +97,7 @@ class Asker:
     async def view(self, store: Store) -> Live:
         """Return all reports from the store, with what only the agent knows. Raises StoreError."""
         from pathfleet.cluster.view import live
-        from pathfleet.core.view.view import Status
+        from pathfleet.core.view.status import Status
 
         found = await live.look(store, node=self._current.node)
         if not found.is_blind:  # the agent may not have noticed that yet
@@ -106,7 +106,7 @@ class Asker:
 
     async def status(self, store: Store) -> Status:
         """Return the `document` of the status."""
-        from pathfleet.core.view.view import Status
+        from pathfleet.core.view.status import Status
         from pathfleet.system.process.deadlines import begun
 
         if own := await begun(self.own_status):

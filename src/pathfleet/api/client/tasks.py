@@ -7,9 +7,9 @@ from typing import Any, Final, TypeVar
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.view.expected_luns import accept_on
 from pathfleet.api.view.nodes import disks, forwarded
-from pathfleet.cluster.config import progress
+from pathfleet.cluster.client import node_tasks
 from pathfleet.cluster.store.tokens import Role
-from pathfleet.core.config.drift import Effective
+from pathfleet.core.config.node_setup import Effective
 from pathfleet.core.facts.node_facts import Disk, NodeFacts, without_keys
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage import messages
@@ -55,7 +55,7 @@ class Executors:
 
     async def do(self, node: str, task: Task[R]) -> R:
         """Run a task on a node. Raises PathfleetError."""
-        return await progress.of_task(node, task, self._send(node, task))
+        return await node_tasks.of_task(node, task, self._send(node, task))
 
     async def _send(self, node: str, task: Task[R]) -> R:
         own = node == self._call.service.node

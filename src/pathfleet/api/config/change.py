@@ -31,8 +31,9 @@ from pathfleet.cluster.config.revert import Detail
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.config import configuration, record, renames
 from pathfleet.core.config.drift import Difference
-from pathfleet.core.config.importing.proposal import Left, NodeFiles
+from pathfleet.core.config.importing.proposal import Left
 from pathfleet.core.config.language.syntax import Diagnostic
+from pathfleet.core.config.node_setup import NodeFiles
 from pathfleet.core.config.properties import BY_NAME, PROPERTIES, Property
 from pathfleet.core.storage.tasks import ReadFiles
 from pathfleet.errors import Conflict, PathfleetError

@@ -15,7 +15,7 @@ from pathfleet.api.view.nodes import forwarded
 from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.config.lun_settings import LunSettings, SettingsOnNodes, grouped, settings_of
-from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.node_setup import Seen
 from pathfleet.core.maps.timers import Stall
 from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.core.text.typed_names import in_order

@@ -10,7 +10,7 @@ from pathfleet.api.server.operation import Call, operation
 from pathfleet.cluster.config import config_files, drift
 from pathfleet.cluster.config.drift import ClusterDrift
 from pathfleet.cluster.store.tokens import Role
-from pathfleet.core.config.drift import Effective
+from pathfleet.core.config.node_setup import Effective
 from pathfleet.core.config.properties import PROPERTIES, Property
 from pathfleet.core.text import typed_names
 from pathfleet.core.wire.sections import Problem

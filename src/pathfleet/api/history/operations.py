@@ -27,9 +27,10 @@ from pathfleet.core.fabric.answers.messages import LastOutage
 from pathfleet.core.fabric.evidence import Grounds
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric.model.ids import CauseId, node_id
-from pathfleet.core.history.changes import ACTION, HELD_SECONDS, REBOOT, REBOOTS, Copy, Entry, History, Query, Source
+from pathfleet.core.history.changes import HELD_SECONDS, REBOOT, REBOOTS, Copy, Query, Source
 from pathfleet.core.history.components import Component, RecordedNames
-from pathfleet.core.history.faults import Outages, Wanted, last_ended, unannounced, with_deliveries
+from pathfleet.core.history.document import ACTION, Entry, History, Outages
+from pathfleet.core.history.faults import Wanted, last_ended, unannounced, with_deliveries
 from pathfleet.core.history.folding import incidents, of_window
 from pathfleet.core.load.slow_times import SlowTime
 from pathfleet.core.storage.storagecfg import Unfit

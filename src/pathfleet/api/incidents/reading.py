@@ -13,10 +13,11 @@ from pathfleet.cluster.alerts import deliveries as alert_deliveries
 from pathfleet.cluster.doctor import actions as admin_actions
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.doctor.rules.failed_io import marked_failures
-from pathfleet.core.history.faults import Outage, Outages, Wanted
-from pathfleet.core.history.incidents.document import Incident
+from pathfleet.core.history.document import Outage, Outages
+from pathfleet.core.history.faults import Wanted
+from pathfleet.core.history.incidents.document import TOGETHER_SECONDS, Incident
 from pathfleet.core.history.incidents.finding import LINK_SECONDS, with_id
-from pathfleet.core.history.incidents.grouping import TOGETHER_SECONDS, Group, grouped, key_of
+from pathfleet.core.history.incidents.grouping import Group, grouped, key_of
 from pathfleet.core.history.incidents.summary import incidents_of, lacks_names
 from pathfleet.core.history.last_labels import with_former
 from pathfleet.errors import PathfleetError

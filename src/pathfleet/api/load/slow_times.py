@@ -22,8 +22,7 @@ from pathfleet.core.history.spans import uncovered
 from pathfleet.core.load.cluster_load import SanFacts, san_facts, slow_times_of
 from pathfleet.core.load.node_load import NodeLoad, guest_key
 from pathfleet.core.load.selection import Selection, nodes_to_ask, nodes_with
-from pathfleet.core.load.slow_times import DAYS, PastLoad, SlowTime, SlowTimes, joined, past_load
-from pathfleet.core.load.slow_watch import LAG_SECONDS
+from pathfleet.core.load.slow_times import DAYS, LAG_SECONDS, PastLoad, SlowTime, SlowTimes, joined, past_load
 from pathfleet.core.text import quantities
 from pathfleet.core.use.guests.located import Located
 from pathfleet.core.wire.cluster_size import SMALL

@@ -17,9 +17,10 @@ from pathfleet.api.view.nodes import forwarded
 from pathfleet.cluster.lookup.search import look_up
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.history.components import with_parts
-from pathfleet.core.history.faults import Outages, Wanted
+from pathfleet.core.history.document import Outages
+from pathfleet.core.history.faults import Wanted
+from pathfleet.core.history.incidents.document import SKEW_SECONDS
 from pathfleet.core.history.incidents.finding import can_be_id
-from pathfleet.core.history.incidents.grouping import SKEW_SECONDS
 from pathfleet.core.lookup.answer import LoggedAt, NameMatches, NodeDevice
 from pathfleet.errors import CannotTell, StoreError
 

@@ -32,7 +32,8 @@ from pathfleet.api.view.matrix import ready
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts.conditions import Condition, for_rules
-from pathfleet.core.alerts.overview import RouteEntry, entries
+from pathfleet.core.alerts.document import RouteEntry
+from pathfleet.core.alerts.overview import entries
 from pathfleet.core.alerts.record import Alert
 from pathfleet.core.fabric.answers.components import FabricDocument
 from pathfleet.core.fabric.model.ids import PartId
@@ -41,7 +42,7 @@ from pathfleet.core.maps.health import Flag, Health
 from pathfleet.core.maps.listing import Answer, MapRow, PathRow
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, State
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 
 T = TypeVar("T")
 

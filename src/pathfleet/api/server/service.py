@@ -17,14 +17,15 @@ from pathfleet.cluster.alerts.node_sender import OwnAlerts
 from pathfleet.cluster.alerts.sender import ClusterSender
 from pathfleet.cluster.store.tokens import Access
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.config.drift import Effective
-from pathfleet.core.fabric.node_ports import NodePorts
+from pathfleet.core.config.node_setup import Effective
+from pathfleet.core.fabric.answers.messages import NodePorts
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
-from pathfleet.core.history.availability import Availability, Selection
-from pathfleet.core.history.changes import Copy, History, Query
+from pathfleet.core.history.availability import Selection
+from pathfleet.core.history.changes import Copy, Query
 from pathfleet.core.history.components import RecordedNames
 from pathfleet.core.history.days.rows import DayIndex, DayRow, Scope
-from pathfleet.core.history.faults import Outages, Wanted
+from pathfleet.core.history.document import Availability, History, Outages
+from pathfleet.core.history.faults import Wanted
 from pathfleet.core.history.last_labels import LastLabels
 from pathfleet.core.load.history import NodeLoadHistory
 from pathfleet.core.load.node_load import NodeLoad

@@ -11,6 +11,7 @@ from pathfleet.api.client.tasks import Executors
 from pathfleet.api.server.operation import Call, DryRun, Force, operation
 from pathfleet.api.storage.luns import Names
 from pathfleet.cluster.client.node_tasks import Step, planned_steps
+from pathfleet.cluster.storage import storage_changes
 from pathfleet.cluster.storage import storages as storages_
 from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
 from pathfleet.cluster.store.tokens import Role
@@ -115,7 +116,7 @@ async def add(call: Call, body: NewStorage) -> dict[str, str]:
         if made and made.warnings:
             added["warning"] = "; ".join(made.warnings)
     else:
-        await storages_.add_multipath(store, Executors(call), body.storage, given, call.consent, digest=digest)
+        await storage_changes.add_multipath(store, Executors(call), body.storage, given, call.consent, digest=digest)
     return added
 
 
@@ -123,7 +124,7 @@ async def add(call: Call, body: NewStorage) -> dict[str, str]:
 async def change(call: Call, storage: str, body: StorageChange) -> None:
     """Change the given properties. The base and the volume group cannot change."""
     delete = [key for key in re.split(r"[,;\s]+", body.delete) if key]
-    await storages_.change(
+    await storage_changes.change(
         call.service.store,
         Executors(call),
         storage,
@@ -140,7 +141,7 @@ async def remove(call: Call, storage: str, query: RemovalQuery) -> list[Step] | 
 
     Only a dry run returns steps. They name its guests and the active volumes.
     """
-    await storages_.remove(call.service.store, Executors(call), storage, call.consent, digest=query.digest)
+    await storage_changes.remove(call.service.store, Executors(call), storage, call.consent, digest=query.digest)
     return planned_steps(call.consent.plan) if query.dry_run else None
 
 

@@ -23,7 +23,7 @@ from pathfleet.core.matrix.matrix import is_calm
 from pathfleet.core.text import typed_names
 from pathfleet.core.view.guest_status import FoundGuests
 from pathfleet.core.view.lun_status import LunStatus
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 from pathfleet.core.wire.wire import STALE
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store import Member

@@ -14,7 +14,8 @@ from pathfleet.cluster.storage.lun_list import LunsSeen
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.cluster.view.known_node import last_ports
 from pathfleet.core.fabric.answers.lookup import by_label
-from pathfleet.core.fabric.node_ports import NodePorts, placed
+from pathfleet.core.fabric.answers.messages import NodePorts
+from pathfleet.core.fabric.node_ports import placed
 from pathfleet.core.facts.node_facts import Disk
 from pathfleet.core.load.path_names import named_map
 from pathfleet.core.maps.listing import MapRow, with_known_commands

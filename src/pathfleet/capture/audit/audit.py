@@ -33,7 +33,8 @@ from pathfleet.core.matrix.matrix import Cell, Lun, NodeRow, State
 from pathfleet.core.report.node import Versions
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
-from pathfleet.core.view.view import Source, Status, Values, View
+from pathfleet.core.view.status import Status
+from pathfleet.core.view.view import Source, Values, View
 from pathfleet.core.wire.reasons import NodeDoubt
 from pathfleet.errors import NotFound
 

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from pathfleet.capture.bundle.model import Capture
 from pathfleet.core.doctor.diagnosis import in_turn, title
-from pathfleet.core.doctor.findings import AGENT, listed
-from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.findings import AGENT
+from pathfleet.core.doctor.problems.outputs import Problem, listed
 from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 
 #: The JSON of an audit has this advice under `problems`, and these codes once for each set of nodes.
 _AS_PROBLEMS: Final = ("single-path", "settings-differ")

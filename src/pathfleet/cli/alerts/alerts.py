@@ -19,12 +19,11 @@ from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cli.terminal.render import Line
 from pathfleet.cluster.alerts import routes
 from pathfleet.cluster.alerts.routes import Sent
-from pathfleet.core.alerts.overview import AlertEntry, Overview, RouteEntry
-from pathfleet.core.alerts.proxmox_notifications import MATCHER
-from pathfleet.core.alerts.routes import LOCAL_ROOT, PROXMOX, REMIND_LIMIT, Route
+from pathfleet.core.alerts.document import AlertEntry, Overview, RouteEntry
+from pathfleet.core.alerts.routes import LOCAL_ROOT, MATCHER, PROXMOX, REMIND_LIMIT, Route
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.silent_nodes import Remarked
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.system.alerts.deliver import DEADLINE_SECONDS
 

@@ -1,4 +1,8 @@
-"""Reach the nodes of the cluster from a command: this node directly, others through the local agent."""
+"""Reach the nodes of the cluster from a command: this node directly, others through the local agent.
+
+Few commands read this node themselves, so its readers are imported late.
+"""
+# ruff: noqa: PLC0415
 
 from __future__ import annotations
 
@@ -13,10 +17,9 @@ from typing import Final, TypeVar
 import msgspec
 
 from pathfleet.api.client.client import DEADLINE_SECONDS, Client, Success
-from pathfleet.cluster.config import drift, progress
-from pathfleet.cluster.storage import lun_list
-from pathfleet.core.config.drift import Effective
-from pathfleet.core.fabric.node_ports import NodePorts
+from pathfleet.cluster.client import node_tasks
+from pathfleet.core.config.node_setup import Effective
+from pathfleet.core.fabric.answers.messages import NodePorts
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage import messages
@@ -24,8 +27,6 @@ from pathfleet.core.storage.messages import Reply
 from pathfleet.core.storage.tasks import Examine, Task
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
-from pathfleet.system.facts.examine import LIMIT_SECONDS, SYSFS, examine
-from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.process.deadlines import begun
 from pathfleet.system.services.executor import Executor, with_executor
 
@@ -46,7 +47,7 @@ class Peers:
 
     async def do(self, node: str, task: Task[R]) -> R:
         """Run a task on a node's executor. Raises Unreachable if it gives no reply."""
-        return await progress.of_task(node, task, self._send(node, task))
+        return await node_tasks.of_task(node, task, self._send(node, task))
 
     async def _send(self, node: str, task: Task[R]) -> R:
         if node == self._settings.node:
@@ -83,12 +84,17 @@ class Peers:
     async def effective(self, node: str) -> Effective:
         """Return the effective configuration of a node's multipathd."""
         if node == self._settings.node:
+            from pathfleet.cluster.config import drift
+            from pathfleet.system.maps.multipathd import Multipathd
+
             return await drift.effective(Multipathd(self._settings.multipathd_socket))
         return await self._get(node, ("multipath", "effective"), Effective)
 
     async def disks(self, node: str) -> tuple[Disk, ...]:
         """Return the disks of a node that have a WWID."""
         if node == self._settings.node:
+            from pathfleet.cluster.storage import lun_list
+
             return await lun_list.of_this_node(Path(self._settings.sysfs))
         return await self._get(node, ("disks", "luns"), tuple[Disk, ...])
 
@@ -98,6 +104,9 @@ class Peers:
 
     async def facts(self, node: str) -> NodeFacts:
         """Examine a node for the doctor."""
+        from pathfleet.system.facts.examine import LIMIT_SECONDS, SYSFS, examine
+        from pathfleet.system.maps.multipathd import Multipathd
+
         current = self._settings
         if node != current.node:
             return await self._get(node, _FACTS, NodeFacts, LIMIT_SECONDS + 5.0)

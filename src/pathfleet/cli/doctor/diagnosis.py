@@ -13,8 +13,8 @@ from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
 from pathfleet.cluster.doctor.diagnosis import Diagnosis
 from pathfleet.core.doctor import silent_nodes
-from pathfleet.core.doctor.findings import Rule, listed
-from pathfleet.core.doctor.problems.outputs import Finding, Problem
+from pathfleet.core.doctor.findings import Rule
+from pathfleet.core.doctor.problems.outputs import Finding, Problem, listed
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.guards import with_conditions
 from pathfleet.core.facts.node_facts import Unexamined

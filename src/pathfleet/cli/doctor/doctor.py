@@ -29,7 +29,7 @@ from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.facts.node_facts import Unexamined
 from pathfleet.core.text import quantities, typed_names
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 from pathfleet.core.wire.cluster_size import SMALL
 from pathfleet.core.wire.reasons import Unread
 from pathfleet.errors import NotFound, StoreError

@@ -12,15 +12,13 @@ from msgspec.structs import replace
 
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
-from pathfleet.core.doctor.findings import SEVERITIES, listed
-from pathfleet.core.doctor.harm import Harm, ProblemImpact, needs_impact
 from pathfleet.core.doctor.mutes import FOREVER, Mute
-from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, Harm, Problem, ProblemImpact, Unchecked, listed
 from pathfleet.core.doctor.silent_nodes import folded
 from pathfleet.core.fabric.model.ids import Mode
 from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.text.words import count
+from pathfleet.core.wire.wire import SEVERITIES
 
 STYLES: Final = {"error": "bold red", "warning": "yellow", "info": "cyan"}
 
@@ -54,13 +52,15 @@ def problem_lines(
     by_id = {impact.problem: impact for impact in impacts}
     # the row of several silent nodes has the id of the first, but no short id
     stated = {row.id for problems in shown.values() for row in problems if row.id in by_id and row.short_id}
-    harmful = {problem.id for problems in sections.values() for problem in problems if needs_impact(problem)}
+    unstated = [problem for problems in sections.values() for problem in problems if problem.id not in stated]
     short_ids = {problem.id: problem.short_id for problem in found}
     if not details:  # the row of acknowledged failed I/O has the same
         harm = [line for line in harm if (line.severity, line.kind) != ("info", IO_FAILED)]
     said: dict[str, str] = {}
     for name, problems in sections.items():
-        totals = [line for line in harm if line.severity == name] if name == "info" or harmful - stated else []
+        totals = [line for line in harm if line.severity == name]
+        if totals and name != "info" and not any(map(_needs_impact, unstated)):
+            totals = []
         heads = [_harm_text(line, details=details) for line in totals]
         heads += [count(len(problems), _NOUNS.get(name, "problem"))] if problems else []
         for text in heads:
@@ -96,6 +96,12 @@ def advice_in_brief(advice: Sequence[Problem], width: int | None) -> Iterator[Li
     if advice:
         text = f"{count(len(advice), 'suggestion')}; see `pathfleet status --problems`"
         yield from labeled("advice", "cyan", text, width)
+
+
+def _needs_impact(problem: Problem) -> bool:
+    from pathfleet.core.doctor.harm import needs_impact  # noqa: PLC0415 - it loads all rules
+
+    return needs_impact(problem)
 
 
 def _sections(problems: Iterable[Problem]) -> dict[str, list[Problem]]:

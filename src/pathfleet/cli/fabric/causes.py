@@ -15,8 +15,7 @@ from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
 from pathfleet.cluster.view import live
 from pathfleet.core.doctor.diagnosis import in_turn
-from pathfleet.core.doctor.harm import ProblemImpact
-from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.problems.outputs import Problem, ProblemImpact
 from pathfleet.core.fabric.causes.actions import action_of
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix.causes import CauseEntry, CausesDocument

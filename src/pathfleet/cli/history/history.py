@@ -26,8 +26,7 @@ from pathfleet.cli.load.past import summary_of
 from pathfleet.cli.maps.maps import complete_wwid
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
-from pathfleet.core.history.changes import ACTION, Entry, History
-from pathfleet.core.history.faults import Outage, Outages
+from pathfleet.core.history.document import ACTION, Entry, History, Outage, Outages
 from pathfleet.core.history.words import duration
 from pathfleet.core.text import quantities
 from pathfleet.core.text.words import count, listed

@@ -8,8 +8,7 @@ from pathfleet.cli.history import faults
 from pathfleet.cli.incidents import rows
 from pathfleet.cli.incidents.rows import timestamp
 from pathfleet.cli.terminal.render import Line
-from pathfleet.core.history.changes import Entry
-from pathfleet.core.history.faults import Outages
+from pathfleet.core.history.document import Entry, Outages
 from pathfleet.core.history.incidents.document import Incident, by_severity
 from pathfleet.core.history.words import duration
 from pathfleet.core.text.typed_names import in_order

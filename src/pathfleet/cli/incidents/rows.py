@@ -11,7 +11,7 @@ from pathfleet.cli.history import faults as history_outages
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
 from pathfleet.core.history import words
-from pathfleet.core.history.faults import Outage, Outages
+from pathfleet.core.history.document import Outage, Outages
 from pathfleet.core.history.incidents.document import Incident
 from pathfleet.core.text.words import count
 

@@ -9,8 +9,7 @@ from typing import Final
 from pathfleet.api.client.client import Client
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
-from pathfleet.core.load.slow_times import DAYS, PastLoad, SlowTime
-from pathfleet.core.load.slow_watch import LAG_SECONDS
+from pathfleet.core.load.slow_times import DAYS, LAG_SECONDS, PastLoad, SlowTime
 from pathfleet.core.text.quantities import duration_text
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed

@@ -23,7 +23,7 @@ from pathfleet.cluster.config import record
 from pathfleet.cluster.doctor.accept import cover_following, not_covered
 from pathfleet.core.doctor.accepting import FOLLOWS
 from pathfleet.core.doctor.baseline_plan import plan_baseline
-from pathfleet.core.doctor.findings import listed
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.column import UNREAD_STATE
 from pathfleet.core.matrix.matrix import NodeRow

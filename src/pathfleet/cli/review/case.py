@@ -18,7 +18,7 @@ from pathfleet.cli.audit.bundle import refuse_unwritable
 from pathfleet.cli.client.peers import Peers
 from pathfleet.cli.terminal import render
 from pathfleet.cluster.client.node_tasks import asked
-from pathfleet.core.history.faults import Outages
+from pathfleet.core.history.document import Outages
 from pathfleet.core.review.case import Case, NodeEvidence, files, gaps, nodes_of
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.log_task import ReadMessages

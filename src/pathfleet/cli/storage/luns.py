@@ -16,7 +16,7 @@ from pathfleet.cli.maps.maps import complete_wwid
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.client.node_tasks import Step, Tell, together
-from pathfleet.cluster.storage import discover, lun_list, storages
+from pathfleet.cluster.storage import discover, lun_list
 from pathfleet.cluster.storage import grow as growing
 from pathfleet.cluster.storage import retire as retiring
 from pathfleet.cluster.storage.discover import Scanned
@@ -151,7 +151,7 @@ def grow(ctx: click.Context, lun: str, without: tuple[str, ...], *, consent: Ask
     outlooks: list[Outlook] = []
 
     async def work(store: Store, tell: Tell) -> Grown | None:
-        wwid = await storages.lun_named(store, nodes, lun, here)
+        wwid = await lun_list.lun_named(store, nodes, lun, here)
         return await growing.grow(
             store, nodes, wwid, consent, tell, first=here, without=without, foresee=outlooks.append
         )

@@ -17,6 +17,7 @@ from pathfleet.cli.storage.volumes import activate, allocate, content, deactivat
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.client.node_tasks import planned_steps
+from pathfleet.cluster.storage import storage_changes
 from pathfleet.cluster.storage import storages as cluster_storage
 from pathfleet.cluster.storage.new_lvm import NewLvm
 from pathfleet.cluster.storage.storages import Current
@@ -123,7 +124,7 @@ def multipath(
 ) -> None:
     """Add a storage whose volumes are all LUNs that a node has. Not supported on Proxmox VE."""
     given = {key: value for key, value in {"content": content, "nodes": nodes}.items() if value}
-    change = partial(cluster_storage.add_multipath, name=name, values=given, digest=digest)
+    change = partial(storage_changes.add_multipath, name=name, values=given, digest=digest)
     _carry_out(ctx, change, consent, output, name, sentence=f"added storage {name}")
 
 
@@ -199,7 +200,7 @@ def set_(
         raise click.UsageError("give PROPERTY=VALUE, or --delete PROPERTY")
     values = dict(each.split("=", 1) for each in assignments)
     gone = [key for key in (delete or "").split(",") if key]
-    change = partial(cluster_storage.change, name=name, values=values, delete=gone, digest=digest)
+    change = partial(storage_changes.change, name=name, values=values, delete=gone, digest=digest)
     _carry_out(ctx, change, consent, output, name, sentence=f"changed storage {name}")
 
 
@@ -214,7 +215,7 @@ def remove(ctx: click.Context, name: str, digest: str | None, *, consent: Asking
 
     Refuses a storage with active volumes or guests, and the base of another storage. It asks for confirmation.
     """
-    change = partial(cluster_storage.remove, name=name, digest=digest)
+    change = partial(storage_changes.remove, name=name, digest=digest)
     _carry_out(ctx, change, consent, output, name, sentence=f"removed storage {name}; its data stays")
 
 

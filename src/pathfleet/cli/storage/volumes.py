@@ -17,8 +17,8 @@ from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.client.node_tasks import Step, Tell
 from pathfleet.cluster.config import namespaces
+from pathfleet.cluster.storage import lun_list, volume_activation, volume_allocation, volume_removal
 from pathfleet.cluster.storage import storages as cluster_storage
-from pathfleet.cluster.storage import volume_activation, volume_allocation, volume_removal
 from pathfleet.cluster.storage.volume_allocation import Wanted
 from pathfleet.cluster.storage.volumes import Volume, Volumes, logical
 from pathfleet.core.maps.listing import MapRow
@@ -122,7 +122,7 @@ def path(ctx: click.Context, volume: str) -> None:
     """Print the device path of a volume. VOLUME is STORAGE:WWID or STORAGE:NAME. All nodes have the same path."""
 
     async def find(store: Store) -> str:
-        volid = await cluster_storage.volume_named(store, volume)
+        volid = await lun_list.volume_named(store, volume)
         native = await namespaces.is_native(store, volid.partition(":")[2])
         return cluster_storage.path_of((await cluster_storage.read(store)).storages.storages, volid, native=native)
 

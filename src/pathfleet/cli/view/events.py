@@ -19,7 +19,8 @@ from pathfleet.cli.view.words import ONLINE, short
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, NodeChange, WarningsChange
 from pathfleet.core.matrix.matrix import Cell, LunHead, NodeHead, State
-from pathfleet.core.view.view import Change, ProblemsChange, Status
+from pathfleet.core.view.status import Status
+from pathfleet.core.view.view import Change, ProblemsChange
 from pathfleet.store import Store, open_store
 
 _LOOK_SECONDS = 1.0

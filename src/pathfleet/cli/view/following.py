@@ -11,7 +11,7 @@ from contextlib import asynccontextmanager
 from msgspec.structs import replace
 
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
 

@@ -28,9 +28,9 @@ from pathfleet.cli.view.grid import other_flags
 from pathfleet.cli.view.words import daemon_of, short
 from pathfleet.cluster.view.known_node import NodeKnown, ReportedMap, known_of
 from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.fabric.answers.messages import NodePort, NodePorts, PortHardware
 from pathfleet.core.fabric.model.ids import Mode
 from pathfleet.core.fabric.model.naming import device_of
-from pathfleet.core.fabric.node_ports import NodePort, NodePorts, PortHardware
 from pathfleet.core.load.path_names import named_map
 from pathfleet.core.maps.health import Health, rank
 from pathfleet.core.maps.listing import Answer, MapRow

@@ -14,7 +14,7 @@ from pathfleet.cli.terminal.render import Line
 from pathfleet.cli.view.following import Followed, following
 from pathfleet.cli.view.overview import Choice, fitted, overview
 from pathfleet.core.doctor.problems.outputs import Problem
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 from pathfleet.store import Store
 
 #: A terminal is redrawn at least this often, for the ages, and at most every _SPACING_SECONDS.

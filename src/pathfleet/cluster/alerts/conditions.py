@@ -15,8 +15,8 @@ from pathfleet.core.alerts.impact import LastMaps
 from pathfleet.core.alerts.record import Expected, Interruption, Item
 from pathfleet.core.alerts.senders import report_lag
 from pathfleet.core.alerts.text.subjects import subjects
-from pathfleet.core.doctor.harm import Harm, ProblemImpact
 from pathfleet.core.doctor.impacts import queue_of
+from pathfleet.core.doctor.problems.outputs import Harm, ProblemImpact
 from pathfleet.core.wire.wire import REFRESH
 
 

@@ -19,16 +19,12 @@ from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import PathfleetError
-from pathfleet.system.alerts.deliver import PartlyDelivered
+from pathfleet.system.alerts.deliver import Deliver, PartlyDelivered
 
 log = logging.getLogger(__name__)
 
 #: While a route hangs, the others get their new messages with this interval.
 _STEP_SECONDS: Final = 2.0
-
-#: Delivers a message and returns after the server accepted it. Raises PathfleetError.
-#: Only for Proxmox VE, it has a result: the targets that accepted the message.
-Deliver = Callable[[Route, Message | None], Awaitable[tuple[str, ...] | None]]
 
 
 class Attempt(Struct, frozen=True):

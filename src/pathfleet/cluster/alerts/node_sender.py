@@ -35,7 +35,7 @@ from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.report.notes import CLUSTER
-from pathfleet.core.view.view import Status
+from pathfleet.core.view.status import Status
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
 

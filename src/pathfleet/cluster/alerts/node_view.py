@@ -15,11 +15,11 @@ from pathfleet.core.alerts.impact import LastMaps
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.acknowledged_guests import covers_guests
-from pathfleet.core.doctor.harm import Harm, ProblemImpact
 from pathfleet.core.doctor.impacts import queue_of
 from pathfleet.core.doctor.problems.examined import Examined
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.view.view import Source, Status, View
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, Harm, ProblemImpact
+from pathfleet.core.view.status import Status
+from pathfleet.core.view.view import Source, View
 
 #: A shorter loss of paths sends no alert, as with the store.
 _BRIEF_SECONDS: Final = 10

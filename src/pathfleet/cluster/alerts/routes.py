@@ -14,24 +14,22 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
 from pathfleet.cluster.alerts import record_file
-from pathfleet.cluster.alerts.courier import Deliver
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.config.record import noted
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.store import removals
 from pathfleet.cluster.store.losses import refuse_lost
-from pathfleet.core.alerts import deliveries, outbox, routes
+from pathfleet.core.alerts import deliveries, record, routes
 from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.alerts.record import Message, Record, RouteState
+from pathfleet.core.alerts.record import Message, Record, RouteState, message_id
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.alerts.text.wording import message_id
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.wire.losses import BLANK
 from pathfleet.errors import BadRequest, Busy, Conflict, Malformed, NotFound, PathfleetError, Refused, StoreError
 from pathfleet.store import Store, change_file
 from pathfleet.stored import LaterRelease
-from pathfleet.system.alerts.deliver import NotDelivered, PartlyDelivered, Result, check_url
+from pathfleet.system.alerts.deliver import Deliver, NotDelivered, PartlyDelivered, Result, check_url
 
 _LIKE_PROXMOX: Final = re.compile(r"\s*proxmox\b", re.IGNORECASE)
 _NAME: Final = "1 to 64 letters, digits, '.', '_' and '-', starting with a letter or digit"
@@ -204,7 +202,7 @@ async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
         await _keep_result(store, partial(failing, name=name, error=str(error), since=now), delivery)
         raise
     delivery = deliveries.of_message(message, name, "sent", now, targets=targets)
-    await _keep_result(store, partial(outbox.tested, route=name, now=now), delivery)
+    await _keep_result(store, partial(record.tested, route=name, now=now), delivery)
     return Sent(message.id, targets)
 
 

@@ -20,7 +20,7 @@ from pathfleet.__about__ import __version__
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
 from pathfleet.cluster.alerts import record_file
 from pathfleet.cluster.alerts.conditions import Conditions
-from pathfleet.cluster.alerts.courier import Attempt, Deliver, Result, deliver_due, deliver_once, due_attempts
+from pathfleet.cluster.alerts.courier import Attempt, Result, deliver_due, deliver_once, due_attempts
 from pathfleet.cluster.alerts.store_failure import Outage
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view.live import Live
@@ -28,7 +28,8 @@ from pathfleet.core.alerts import deliveries, grouping, node_impact, outbox, rec
 from pathfleet.core.alerts.conditions import Condition, heir
 from pathfleet.core.alerts.deadline import undelivered_outages, waiting_outages
 from pathfleet.core.alerts.decision import follow
-from pathfleet.core.alerts.overview import UNREAD, Overview, overview
+from pathfleet.core.alerts.document import Overview
+from pathfleet.core.alerts.overview import UNREAD, overview
 from pathfleet.core.alerts.record import Alert, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.senders import has_running_agent, has_yielding_sender, is_outlier, later_senders
@@ -37,6 +38,7 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.column import Column
 from pathfleet.errors import Conflict, LockBusy, Malformed, StoreError
 from pathfleet.store import Store, keep_aside
+from pathfleet.system.alerts.deliver import Deliver
 
 log = logging.getLogger(__name__)
 

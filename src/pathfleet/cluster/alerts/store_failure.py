@@ -18,18 +18,18 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster.alerts.courier import Attempt, Deliver, Result, deliver_due, due_attempts
+from pathfleet.cluster.alerts.courier import Attempt, Result, deliver_due, due_attempts
 from pathfleet.cluster.alerts.routes import failing
 from pathfleet.core.alerts import outbox
 from pathfleet.core.alerts.clock_steps import on_this_clock
 from pathfleet.core.alerts.conditions import Condition, only_for_alert
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.alerts.record import Record, RouteState
+from pathfleet.core.alerts.record import Record, RouteState, message_id
 from pathfleet.core.alerts.situation import Now
-from pathfleet.core.alerts.text.wording import message_id
 from pathfleet.core.matrix.causes import STORE_TITLE
 from pathfleet.migrations.alerts import migrated
+from pathfleet.system.alerts.deliver import Deliver
 from pathfleet.system.process.state_file import KeptFile
 
 #: A restart of the store takes less time.

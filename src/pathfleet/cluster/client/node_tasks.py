@@ -9,14 +9,16 @@ from typing import Final, Protocol, TypeVar
 
 from msgspec import Struct
 
-from pathfleet.core.config.drift import Effective
+from pathfleet.cluster.config.progress import step
+from pathfleet.core.config.node_setup import Effective
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
 from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.storage import proxmox_tasks, tasks
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.storage.tasks import Holder, Task
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
-from pathfleet.errors import Busy, Malformed, PathfleetError, Unreachable
+from pathfleet.errors import Busy, Malformed, PathfleetError, Refused, Unreachable
 from pathfleet.store import Store
 
 R = TypeVar("R")
@@ -24,6 +26,26 @@ R = TypeVar("R")
 #: The number of nodes that are queried in parallel.
 _AT_ONCE: Final = 16
 REPAIR_NODE: Final = "repair its agent, or verify that the node is off"
+#: The tasks whose effect stays.
+_EFFECTS: Final[Mapping[type, str]] = {
+    tasks.Flush: "flushed the map",
+    tasks.DeletePaths: "deleted the paths",
+    tasks.KeepRetired: "kept the LUN from getting a map",
+    tasks.ResizeMap: "grew the map",
+    tasks.ResizeGroupDisk: "grew the physical volume",
+    tasks.CreateGroup: "created the volume group",
+    tasks.CreateTemporary: "reserved the space in a temporary volume",
+    tasks.RenameTemporary: "created the volume",
+    tasks.AppendTemporary: "grew the volume",
+    tasks.ResizeVolume: "grew the volume",
+    tasks.RefreshVolume: "refreshed the volume",
+    tasks.RenameVolume: "renamed the volume",
+    tasks.ZeroVolume: "overwrote a part of the volume",
+    tasks.RemoveVolume: "removed the volume",
+    tasks.Activate: "activated the volume",
+    tasks.Deactivate: "deactivated the volume",
+    proxmox_tasks.HandOver: "removed the files of pathfleet",
+}
 
 
 class Nodes(Protocol):
@@ -196,3 +218,25 @@ def stop(what: str, errors: Mapping[str, PathfleetError], tell: Tell) -> Stopped
     return Stopped(
         f"{what} failed: {by_node(errors)}. Completed steps stay; fix the cause and run the same command again"
     )
+
+
+async def of_task(node: str, task: tasks.Task[R], reply: Awaitable[R]) -> R:
+    """Return the reply to a task, and count its effect."""
+    if type(task) not in _EFFECTS:
+        return await reply
+    with step(_EFFECTS[type(task)], (Refused,), node) as effect:
+        answer = await reply
+    if _was_needless(task, answer):
+        effect.state = "none"
+    return answer
+
+
+def _was_needless(task: object, answer: object) -> bool:
+    match answer:
+        case tasks.Sizes():
+            return answer.before == answer.after
+        case tasks.MadeGroup():
+            return answer.adopted
+        case tasks.Paths():
+            return isinstance(task, tasks.DeletePaths) and not answer.paths
+    return False

@@ -18,12 +18,10 @@ from pathfleet.cluster.config.record import recorded
 from pathfleet.cluster.platform import proxmox
 from pathfleet.cluster.platform.proxmox_files import ProxmoxFiles
 from pathfleet.cluster.store import losses
-from pathfleet.cluster.view import live
 from pathfleet.core.config import configuration, renames
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
 from pathfleet.core.config.record import Files
 from pathfleet.core.config.renames import Rename
-from pathfleet.core.fabric.answers.lookup import refuse_label
 from pathfleet.core.report import node
 from pathfleet.core.report import proxmox as proxmox_report
 from pathfleet.core.storage import storagecfg
@@ -71,7 +69,7 @@ async def plan(store: Store, edit: Edit, *, digest: str | None = None) -> Plan:
     try:
         after = before.edited(edit)
     except UnknownLun as error:
-        refuse_label(error.text, (await live.look(store)).labels)
+        await _refuse_label(store, error.text)
         raise
     return await _examined(store, before, after)
 
@@ -109,10 +107,17 @@ async def plan_removal(store: Store, name: str, *, digest: str | None = None) ->
     before = await read(store)
     configured = before.configuration
     if configured.wwid_of(name) not in configured.wwids:
-        refuse_label(name, (await live.look(store)).labels)
+        await _refuse_label(store, name)
         hint = lun_hint(name, configured.names)
         return Plan(before, before, no_change=f"the allowlist has no LUN with the WWID or alias {name[:127]!r}{hint}")
     return await plan(store, lambda text: configuration.remove_wwid(text, name), digest=digest)
+
+
+async def _refuse_label(store: Store, name: str) -> None:
+    from pathfleet.cluster.view import live  # noqa: PLC0415 - only a name that is not configured needs the view
+    from pathfleet.core.fabric.answers.lookup import refuse_label  # noqa: PLC0415
+
+    refuse_label(name, (await live.look(store)).labels)
 
 
 async def plan_clear(store: Store, *, digest: str | None = None) -> Plan:

@@ -14,16 +14,16 @@ from msgspec.structs import replace
 from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.config import config_files, record, rollout_state
 from pathfleet.cluster.config.plan import Current
-from pathfleet.cluster.view import forgotten
+from pathfleet.cluster.view.node_values import without_forgotten
 from pathfleet.core.config import drift
-from pathfleet.core.config.drift import Difference, Effective
-from pathfleet.core.config.language.effective import model_of
-from pathfleet.core.config.map_names import Kept
-from pathfleet.core.config.outranking import MappedLun, Outranked
+from pathfleet.core.config.drift import Difference
+from pathfleet.core.config.node_setup import Effective, MappedLun
+from pathfleet.core.config.outranking import Outranked
 from pathfleet.core.config.rollout import applied
-from pathfleet.core.config.rollout.applied import Applied
+from pathfleet.core.config.rollout.applied import Applied, Kept
 from pathfleet.core.config.rollout.leftover_texts import remark
 from pathfleet.core.config.rollout.stages import Roll
+from pathfleet.core.maps.maps import model_of
 from pathfleet.core.matrix import column
 from pathfleet.core.report import proxmox
 from pathfleet.core.text import typed_names
@@ -100,7 +100,7 @@ async def look(store: Store, ask: Ask | None = None, *, briefly: bool = False) -
     values: Mapping[str, Mapping[str, bytes]] = await (
         store.all_values() if extras(store).may_have_proxmox else extras(store).values_of(members, applied.KEY)
     )
-    members, values = await forgotten.current(store, members, values)
+    members, values = await without_forgotten(store, members, values)
     names = typed_names.in_order({*members, *values})
     reports = {name: (members.get(name, Member(online=False)), values.get(name, {})) for name in names}
     now, digest = int(time.time()), current.wanted_digest

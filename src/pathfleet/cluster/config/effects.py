@@ -21,9 +21,9 @@ from pathfleet.cluster.storage import lun_list
 from pathfleet.cluster.storage.bad_time import cautions
 from pathfleet.core.config import effects, renames
 from pathfleet.core.config.drift import Difference
-from pathfleet.core.config.effects import Effects, Setup
-from pathfleet.core.config.hiding import Hiding, Paths
-from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.effects import Effects
+from pathfleet.core.config.hiding import Hiding
+from pathfleet.core.config.node_setup import Paths, Seen, Setup
 from pathfleet.core.config.outranking import Outranked
 from pathfleet.core.config.renames import Rename
 from pathfleet.core.matrix import column

@@ -15,8 +15,9 @@ from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view import live
 from pathfleet.core.config import configuration, properties
 from pathfleet.core.config.importing import merge, proposal
-from pathfleet.core.config.importing.proposal import Left, NodeFiles, Source
+from pathfleet.core.config.importing.proposal import Left
 from pathfleet.core.config.language import effective
+from pathfleet.core.config.node_setup import NodeFiles, Source
 from pathfleet.core.config.releases import Release, releases
 from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.core.text import typed_names

@@ -13,8 +13,8 @@ from pathfleet.cluster.config.change_plan import Harm
 from pathfleet.cluster.storage import guard
 from pathfleet.cluster.view import live
 from pathfleet.core.config.effects import Effects
-from pathfleet.core.config.map_names import Kept
 from pathfleet.core.config.renames import Rename
+from pathfleet.core.config.rollout.applied import Kept
 from pathfleet.core.config.rollout.map_changes import some
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.users import GROUP, User

@@ -26,11 +26,11 @@ from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.storage.bad_time import cautions
 from pathfleet.cluster.storage.unfinished_work import tracked
 from pathfleet.cluster.view import live
-from pathfleet.core.config.effects import Configured, Setup, of_migration
+from pathfleet.core.config.effects import Configured, of_migration
 from pathfleet.core.config.importing.migration import Migration, cause, migration
+from pathfleet.core.config.node_setup import DropIns, Setup
 from pathfleet.core.config.proxmox import out_of_reach
 from pathfleet.core.config.renames import Rename
-from pathfleet.core.config.render import DropIns
 from pathfleet.core.storage.proxmox_tasks import HandOver
 from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.core.storage.unfinished_work import Work

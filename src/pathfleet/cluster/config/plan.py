@@ -15,8 +15,8 @@ from pathfleet.core.config.configuration import FILE, Configuration
 from pathfleet.core.config.language.keywords import WITHOUT_EFFECT
 from pathfleet.core.config.language.lint import lint
 from pathfleet.core.config.language.syntax import Diagnostic
+from pathfleet.core.config.node_setup import DropIns
 from pathfleet.core.config.record import Files
-from pathfleet.core.config.render import DropIns
 from pathfleet.core.config.rollout.map_changes import some
 from pathfleet.core.maps import arrays
 from pathfleet.core.report.node import NodeInfo

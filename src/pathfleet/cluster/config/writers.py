@@ -14,7 +14,8 @@ from pathfleet.cluster.config.review import Review
 from pathfleet.cluster.platform import proxmox, proxmox_change
 from pathfleet.cluster.storage.unfinished_work import tracked
 from pathfleet.core.config import effects
-from pathfleet.core.config.effects import Configured, Effects, Setup
+from pathfleet.core.config.effects import Configured, Effects
+from pathfleet.core.config.node_setup import Setup
 from pathfleet.core.config.renames import Confirmed, Rename
 from pathfleet.core.config.retired import is_allowed
 from pathfleet.core.config.rollout.map_changes import some

@@ -26,9 +26,8 @@ from pathfleet.core.doctor import accepting, mutes
 from pathfleet.core.doctor.accepting import Action, How, Plan
 from pathfleet.core.doctor.diagnosis import failed_io_named, named, stands_for
 from pathfleet.core.doctor.io_errors.acknowledging import unacknowledged
-from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO, IO_FAILED
 from pathfleet.core.doctor.mutes import FOREVER, Mute
-from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, IO_FAILED, Problem
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.answers import edits
 from pathfleet.core.fabric.model.ids import CauseId, Mode

@@ -27,7 +27,7 @@ from pathfleet.cluster.view import live
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.doctor import mute_subjects, mutes, nodes_to_ask
 from pathfleet.core.doctor.diagnosis import in_turn, run, unread_messages
-from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match, Rule
+from pathfleet.core.doctor.findings import Examined, Match, Rule
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.problems.assembly import id_of, joined, problem_of
 from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT
@@ -38,12 +38,12 @@ from pathfleet.core.doctor.rules.nodes import no_executor
 from pathfleet.core.facts.node_facts import NodeFacts, Unexamined, sharing
 from pathfleet.core.history.actions import AdminAction
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
+from pathfleet.core.text.words import shortened
 from pathfleet.core.wire.reasons import Unread
-from pathfleet.core.wire.wire import REFRESH
+from pathfleet.core.wire.wire import REFRESH, SEVERITIES
 from pathfleet.errors import BadRequest, StoreError
 from pathfleet.migrations.store_files import migrated
 from pathfleet.store import Store, change_file

@@ -10,8 +10,8 @@ from pathfleet.cluster.config.plan import BadOverrides, Current, Edit, encoded_o
 from pathfleet.core.config import configuration, proxmox, proxmox_rules
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE, Configuration
 from pathfleet.core.config.language.syntax import Diagnostic
+from pathfleet.core.config.node_setup import DropIns
 from pathfleet.core.config.record import Files
-from pathfleet.core.config.render import DropIns
 from pathfleet.core.storage.proxmox_tasks import TEXT_LIMIT, writable
 from pathfleet.errors import BadRequest
 

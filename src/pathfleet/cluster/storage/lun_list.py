@@ -9,26 +9,28 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from shlex import quote
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 
-from pathfleet.cluster.client.node_tasks import asked
+from pathfleet.cluster.client.node_tasks import Nodes, asked
 from pathfleet.cluster.config import config_files
-from pathfleet.cluster.view import live
+from pathfleet.cluster.storage.storages import luns_below, read, split
 from pathfleet.core.config.properties import check_wwid
 from pathfleet.core.fabric.answers.lookup import find_lun, label_hint
 from pathfleet.core.facts.node_facts import Disk
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix import column
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import detail, notes, report
 from pathfleet.core.text import typed_names
-from pathfleet.core.text.words import listed
+from pathfleet.core.text.words import listed, shortened
 from pathfleet.core.wire.wire import Bytes
 from pathfleet.errors import BadValue, CannotTell, Malformed, Refused
 from pathfleet.store import Store
 from pathfleet.system.facts import examine_disks
+
+if TYPE_CHECKING:
+    from pathfleet.cluster.view.live import Live
 
 #: Reading thousands of disks takes a tenth of this, but the kernel can block a reader indefinitely.
 _LOOK_SECONDS: Final = 10.0
@@ -258,7 +260,7 @@ async def hint(store: Store, name: str) -> str:
     known = await known_names(store)
     if name in dict(known):
         return ""
-    view = (await live.look(store)).view
+    view = (await _look(store)).view
     given = view.fabric.stored_notes.lun_names
     if name in given:
         return ""
@@ -269,13 +271,19 @@ async def hint(store: Store, name: str) -> str:
 
 async def known_names(store: Store) -> list[tuple[str, str | None]]:
     """Return each LUN with the names of its maps, and with its alias unless a map has that name. Raises StoreError."""
-    columns = (await live.look(store)).columns.values()
+    columns = (await _look(store)).columns.values()
     maps = {(wwid, each.name_of(wwid)) for each in columns for wwid in (*each.maps, *each.had)}
     taken = {name for _, name in maps}
     aliases = (
         (wwid, values.get("alias")) for wwid, values in (await config_files.read(store)).configuration.wwids.items()
     )
     return [*maps, *((wwid, None if alias in taken else alias) for wwid, alias in aliases)]
+
+
+async def _look(store: Store) -> Live:
+    from pathfleet.cluster.view import live  # noqa: PLC0415 - the list needs no view
+
+    return await live.look(store)
 
 
 async def title(store: Store, wwid: str) -> str:
@@ -318,3 +326,24 @@ def _is_wwid(text: str) -> bool:
     except BadValue:
         return False
     return True
+
+
+async def lun_named(store: Store, nodes: Nodes, name: str, node: str) -> str:
+    """Return the LUN of the lvm storage `name`, or the LUN with this WWID or name if there is no such storage.
+
+    Raises Refused unless the storage has exactly one LUN, BadRequest if several LUNs have the name, and the executor's
+    PathfleetError.
+    """
+    known = (await read(store)).storages.storages
+    if name not in known or known[name].kind != "lvm":
+        return await wwid_of(store, name)
+    below = await luns_below(nodes, known, known[name], node)
+    if len(below) != 1:
+        raise Refused(f"storage {name} has several LUNs or none ({', '.join(below) or 'none'}); give the WWID instead")
+    return below[0]
+
+
+async def volume_named(store: Store, volid: str) -> str:
+    """Return a volume id in which a typed LUN is its WWID. Raises BadRequest, NotFound, StoreError."""
+    storage, name = split((await read(store)).storages.storages, volid)
+    return f"{storage.id}:{await wwid_of(store, name)}" if storage.kind == "multipath" else volid

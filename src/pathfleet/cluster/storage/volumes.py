@@ -10,6 +10,7 @@ from msgspec import Struct
 
 from pathfleet.cluster.client.node_tasks import Nodes
 from pathfleet.cluster.config import config_files
+from pathfleet.cluster.storage import lun_list
 from pathfleet.cluster.storage import storages as storage
 from pathfleet.core.maps.health import Health
 from pathfleet.core.maps.listing import MapRow
@@ -120,7 +121,7 @@ class Volumes:
     async def found(self, volid: str) -> tuple[Storage, str]:
         """Return the storage of a volume id, which must be available on this node, and the name of the volume."""
         known = (await storage.read(self.store)).storages.storages
-        place, name = storage.split(known, await storage.volume_named(self.store, volid))
+        place, name = storage.split(known, await lun_list.volume_named(self.store, volid))
         return await storage.on_node(self.store, place.id, self.node), name
 
     async def listed(self, group: str) -> dict[str, LogicalVolume]:

@@ -8,16 +8,15 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Mapping
 from typing import Final
 
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view.live import Live, look
-from pathfleet.core.report import proxmox, report
 from pathfleet.core.report.users import GROUP
 from pathfleet.core.use.guests import last_known
 from pathfleet.core.use.guests.last_known import LastKnown
 from pathfleet.core.view import forgotten
+from pathfleet.core.view.forgotten import of_proxmox
 from pathfleet.core.wire.wire import STALE
 from pathfleet.errors import Busy, PathfleetError
 from pathfleet.store import Member, Store, change_file
@@ -118,30 +117,8 @@ async def forget(store: Store, name: str, now: int, *, keeps_users: bool = True)
     await keep_users(store, name, await last_users(store, name) if keeps_users else LastKnown())
     await change_file(store, forgotten.FILE, change, form=forgotten.FORM)
     if name == store.node:  # only a node can clear its own values
-        for key in values.keys() - _of_proxmox(values).keys():
+        for key in values.keys() - of_proxmox(values).keys():
             await store.clear(key)
-
-
-async def current(
-    store: Store, members: Mapping[str, Member], values: Mapping[str, Mapping[str, bytes]]
-) -> tuple[Mapping[str, Member], Mapping[str, Mapping[str, bytes]]]:
-    """Return members and values without what is forgotten. Raises StoreError.
-
-    A forgotten node stays while it is online and Proxmox VE reports it.
-    """
-    file = await store.read(forgotten.FILE) if platform_of(store).keeps_members else None
-    nodes, members, values = forgotten.salvage(file.content if file else None), dict(members), dict(values)
-    for name in nodes:
-        if forgotten.is_forgotten(name, nodes, forgotten.last_report(values.get(name, {}))):
-            values[name] = _of_proxmox(values.get(name, {}))
-            if not (values[name] and name in members and members[name].online):
-                del values[name]
-                members.pop(name, None)
-    return members, values
-
-
-def _of_proxmox(values: Mapping[str, bytes]) -> dict[str, bytes]:
-    return {report.KEY: values[report.KEY]} if proxmox.wrote(values.get(report.KEY, b"")) else {}
 
 
 async def end_with_returns(store: Store, live: Live) -> None:

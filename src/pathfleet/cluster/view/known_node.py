@@ -8,10 +8,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster.view.live import Live
-from pathfleet.core.doctor.harm import ProblemImpact
-from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.problems.outputs import Problem, ProblemImpact
 from pathfleet.core.doctor.rules.failed_io import luns_with_errors
-from pathfleet.core.fabric.node_ports import NodePort, placed, reported_ports
+from pathfleet.core.fabric.answers.messages import NodePort
+from pathfleet.core.fabric.node_ports import placed, reported_ports
 from pathfleet.core.maps.listing import Answer, with_io_errors, with_other_luns, with_size_zero, with_stalls
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.matrix.cells import SIZE_ZERO, STALLED, own_reason

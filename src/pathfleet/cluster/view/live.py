@@ -22,8 +22,9 @@ from pathfleet.core.matrix.matrix import Lun
 from pathfleet.core.report.notes import CLUSTER, Notes
 from pathfleet.core.view.cluster_files import FILES, ClusterFiles
 from pathfleet.core.view.lun_status import LunStatus, lun_status
+from pathfleet.core.view.status import Status
 from pathfleet.core.view.view import Change as ViewChange
-from pathfleet.core.view.view import Source, Status, Values, View
+from pathfleet.core.view.view import Source, Values, View
 from pathfleet.core.wire.losses import FILE as LOSSES_FILE
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.migrations import reports

@@ -1,4 +1,4 @@
-"""Write this node's values to the store when they are due, and again when the store lost them."""
+"""Write this node's values when they are due or the store lost them, and tell which nodes no longer count."""
 
 from __future__ import annotations
 
@@ -11,10 +11,11 @@ from msgspec import Struct
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.core.report.node import KEY
 from pathfleet.core.view import forgotten
+from pathfleet.core.view.forgotten import of_proxmox
 from pathfleet.core.wire import wire
 from pathfleet.core.wire.wire import REFRESH, Content
 from pathfleet.errors import StoreError
-from pathfleet.store import Store
+from pathfleet.store import Member, Store
 
 log = logging.getLogger(__name__)
 
@@ -115,3 +116,21 @@ async def is_removed(store: Store, name: str) -> bool:
     """Return whether a node was removed, and its agent has not reported since. Raises StoreError."""
     file = None if platform_of(store).keeps_members else await store.read(forgotten.FILE)
     return file is not None and name in forgotten.salvage(file.content) and KEY not in await store.values(name)
+
+
+async def without_forgotten(
+    store: Store, members: Mapping[str, Member], values: Mapping[str, Mapping[str, bytes]]
+) -> tuple[Mapping[str, Member], Mapping[str, Mapping[str, bytes]]]:
+    """Return members and values without what is forgotten. Raises StoreError.
+
+    A forgotten node stays while it is online and Proxmox VE reports it.
+    """
+    file = await store.read(forgotten.FILE) if platform_of(store).keeps_members else None
+    nodes, members, values = forgotten.salvage(file.content if file else None), dict(members), dict(values)
+    for name in nodes:
+        if forgotten.is_forgotten(name, nodes, forgotten.last_report(values.get(name, {}))):
+            values[name] = of_proxmox(values.get(name, {}))
+            if not (values[name] and name in members and members[name].online):
+                del values[name]
+                members.pop(name, None)
+    return members, values

@@ -14,16 +14,15 @@ from pathfleet.core.alerts.proxmox_notifications import KINDS as PROXMOX_KINDS
 from pathfleet.core.alerts.proxmox_notifications import is_notified
 from pathfleet.core.alerts.record import Expected, Item
 from pathfleet.core.doctor.diagnosis import joined_matches
-from pathfleet.core.doctor.findings import PATHS, Examined, Severity
-from pathfleet.core.doctor.harm import Harm, harm
+from pathfleet.core.doctor.findings import PATHS, Examined
+from pathfleet.core.doctor.harm import harm
 from pathfleet.core.doctor.harmed import Harmed
 from pathfleet.core.doctor.problems import routine
 from pathfleet.core.doctor.problems.assembly import ForAlerts, for_alerts, id_of, share_of
-from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, LAST_REPORT_FAILED, Harm, Problem
 from pathfleet.core.doctor.problems.same_fact import partners
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE, RULES
-from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED, lost_by_last_report
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.rules.current.last_report import lost_by_last_report
 from pathfleet.core.fabric.maintenance.window_status import STOP_REMEDY
 from pathfleet.core.fabric.model.ids import LOGIN, CauseId, Mode, mode_of
 from pathfleet.core.matrix.causes import OF_UNKNOWN, CauseEntry
@@ -36,6 +35,7 @@ from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
 from pathfleet.core.use.reports import last_reported
 from pathfleet.core.use.texts import idle_sentence
+from pathfleet.core.wire.wire import Severity
 
 #: How long a cause must last before it is reported. Errors have settled, or are overdue.
 DELAYS: Final[Mapping[Severity, int]] = {"error": 0, "warning": 120, "info": 120}

@@ -11,10 +11,9 @@ from pathfleet.core.alerts.conditions import Condition, is_of_paths
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message, Record
 from pathfleet.core.alerts.state import OVER_SECONDS, State, entered, is_dormant, state_of
 from pathfleet.core.alerts.text.wording import UNPAGED
-from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, LAST_REPORT_FAILED
 from pathfleet.core.fabric.model.ids import LOGIN, Mode, mode_of
-from pathfleet.core.report.examination import mark, split
+from pathfleet.core.report.examination import split
 
 #: How long an outage waits for its diagnosis. The rest of its minute is for detection, and for a sender that fails.
 DIAGNOSIS_SECONDS: Final = 20
@@ -24,8 +23,6 @@ _TAKEOVER_SECONDS: Final = 40
 _RETURN_SECONDS: Final = 60
 #: Nodes see the same change within this time.
 _APART_SECONDS: Final = 10
-#: The `impact` of an error that covers no outage. An empty one is unknown, as in a record that had no room for it.
-NO_IMPACT: Final = mark("no impact")
 
 
 class ImpactClock:

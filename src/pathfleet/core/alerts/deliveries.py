@@ -16,8 +16,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.record import Event, Message, Record, RouteState
 from pathfleet.core.alerts.text.length import cut
-from pathfleet.core.doctor.findings import Severity
-from pathfleet.core.wire.wire import Count, Time
+from pathfleet.core.wire.wire import Count, Severity, Time
 from pathfleet.stored import Form
 
 FILE: Final = "pathfleet-deliveries.json"

@@ -9,14 +9,14 @@ from collections.abc import Collection, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import deadline, grouping
+from pathfleet.core.alerts import grouping
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert, Message
 from pathfleet.core.alerts.rows import Rows, titled
 from pathfleet.core.alerts.situation import Ending, Now, ending_of, item_of
-from pathfleet.core.alerts.state import CLOSING, OVER_SECONDS, State, entered, in_state, state_of
+from pathfleet.core.alerts.state import CLOSING, NO_IMPACT, OVER_SECONDS, State, entered, in_state, state_of
 from pathfleet.core.alerts.text import outcome, wording
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.report.examination import split
 
 
@@ -63,7 +63,7 @@ def _outage_marks(row: Alert) -> set[str]:
     """Return the marks of the nodes, LUNs and users for which a row has paged."""
     if row.severity != "error" and state_of(row) is not State.EASING:
         return set()
-    return set(split(row.impact)) - {deadline.NO_IMPACT}
+    return set(split(row.impact)) - {NO_IMPACT}
 
 
 def _lowered(rows: Rows, due: set[str], now: Now) -> Rows:
@@ -156,5 +156,5 @@ def _released(name: str, row: Alert, now: Now) -> Alert:
         return row
     is_present = any(condition.id == name for condition in now.conditions)
     # an error that is out of sight must not cover a later outage
-    impact = row.impact if is_present else deadline.NO_IMPACT
+    impact = row.impact if is_present else NO_IMPACT
     return replace(row, outlasted=now.time, impact=impact)

@@ -7,12 +7,12 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match
+from pathfleet.core.doctor.findings import Examined, Match
 from pathfleet.core.doctor.io_errors.incidents import Incident
 from pathfleet.core.doctor.io_errors.reasons import LOST_PATHS
 from pathfleet.core.doctor.io_errors.together import as_one
-from pathfleet.core.doctor.io_errors.unchecked_users import IO_FAILED, may_alert
-from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.io_errors.unchecked_users import may_alert
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, Problem
 from pathfleet.core.doctor.rules.failed_io import (
     failures,
     io_failed,
@@ -24,6 +24,7 @@ from pathfleet.core.doctor.rules.failed_io import (
 from pathfleet.core.logs.kinds import kind_of
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.text.words import listed
+from pathfleet.core.wire.wire import SEVERITIES
 
 _LOST_PATHS: Final = "all paths were gone for longer than I/O was queued"
 

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
 
 #: The words of its end, which is no repair.
 PREFIX: Final = "Not repeated: "

@@ -10,9 +10,10 @@ from pathfleet.core.alerts import proxmox_notifications
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.doctor.findings import SEVERITIES, TOGETHER
+from pathfleet.core.doctor.findings import TOGETHER
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.text.typed_names import natural
+from pathfleet.core.wire.wire import SEVERITIES
 
 #: Problems of these kinds often begin on many nodes at the same time. They share a message.
 _TOGETHER: Final = ("report", "daemon", *(rule.code for rule in RULES if TOGETHER in rule.groups))

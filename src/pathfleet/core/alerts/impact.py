@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harmed import Harmed, Victims
-from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, off_clock_failures, unaccepted
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, LAST_REPORT_FAILED
+from pathfleet.core.doctor.rules.failed_io import off_clock_failures, unaccepted
 from pathfleet.core.logs.kinds import is_answer
 from pathfleet.core.matrix.causes import add_luns
 from pathfleet.core.matrix.column import Column

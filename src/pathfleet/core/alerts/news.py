@@ -8,14 +8,14 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import deadline, failed_io_timing, grouping
+from pathfleet.core.alerts import deadline, failed_io_timing, grouping, record
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message
 from pathfleet.core.alerts.rows import Rows, heirs, titled, visible
 from pathfleet.core.alerts.situation import LOCAL, Now, item_of
 from pathfleet.core.alerts.state import State, in_state, state_of
 from pathfleet.core.alerts.text import outcome, wording
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.fabric.model.ids import CauseId, Mode
 from pathfleet.core.report.examination import split
 
@@ -95,7 +95,7 @@ def announced(rows: Rows, before_ends: Rows, now: Now) -> tuple[Rows, list[Messa
         messages.append(wording.beginning(batch.rows, batch.to, now, included))
     message_ids = {item.id: message.id for message in reversed(messages) for item in message.alerts}
     for name, routes in routes_by_row.items():
-        message_id = message_ids.get(name) or wording.message_id("begin", name)  # no route may take it
+        message_id = message_ids.get(name) or record.message_id("begin", name)  # no route may take it
         after[name] = _after_message(after[name], message_id, routes)
     return after, messages
 

@@ -21,8 +21,7 @@ from pathfleet.core.alerts.text.subjects import subjects
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import headline
 from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems.outputs import Problem
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, Problem
 from pathfleet.core.fabric.model.ids import CauseId, Mode, mode_of
 from pathfleet.core.fabric.model.parts import AT_NODE
 from pathfleet.core.report.examination import split

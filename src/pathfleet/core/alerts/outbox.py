@@ -12,7 +12,7 @@ from pathfleet.core.alerts.conditions import is_of_paths
 from pathfleet.core.alerts.record import FAILING_TRIES, Item, Message, Record, Refusal, RouteState, still_waiting
 from pathfleet.core.alerts.state import CLOSING, State, state_of
 from pathfleet.core.alerts.text.length import shortened_to
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.fabric.model.ids import CauseId
 from pathfleet.core.wire.wire import STALE
 
@@ -143,14 +143,6 @@ def accepted(record: Record, route: str, message: str, now: int) -> Record:
     }
     state = RouteState(accepted=now, error=before.error if refusals else None, lost=before.lost, refused=refusals)
     return replace(record, messages=messages, routes={**record.routes, route: state})
-
-
-def tested(record: Record, route: str, now: int) -> Record:
-    """Return the record after a route accepted a test: its losses are known, and all that waits is tried at once."""
-    before = record.routes.get(route, RouteState())
-    refusals = {name: replace(each, next_try=now) for name, each in before.refused.items()}
-    state = RouteState(accepted=now, error=before.error if refusals else None, refused=refusals)
-    return replace(record, routes={**record.routes, route: state})
 
 
 def refused(

@@ -16,11 +16,6 @@ from pathfleet.core.matrix.column import Column
 
 #: The kinds of alerts that say no more than the notifications can.
 KINDS: Final = ("lun", "path", *(rule.code for rule in RULES if PROXMOX in rule.groups))
-#: The command that passes pathfleet's mail to root on to a target, and the notifications that replace some of it.
-MATCHER: Final = (
-    "pvesh create /cluster/notifications/matchers --name pathfleet"
-    " --match-field exact:type=system-mail,multipath --target TARGET"
-)
 
 _FAILED: Final = ("failed",)
 _HURT: Final = ("degraded", "failed")

@@ -6,6 +6,7 @@ secrets. A message is in the record before it is sent, so a restart or a failove
 
 from __future__ import annotations
 
+import hashlib
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
@@ -275,3 +276,17 @@ def _without_oldest(record: Record, count: int) -> Record:
 
 def _bare(items: Iterable[Item]) -> tuple[Item, ...]:
     return tuple(replace(each, nodes=(), luns=()) for each in items)
+
+
+def tested(record: Record, route: str, now: int) -> Record:
+    """Return the record after a route accepted a test: its losses are known, and all that waits is tried at once."""
+    before = record.routes.get(route, RouteState())
+    refusals = {name: replace(each, next_try=now) for name, each in before.refused.items()}
+    state = RouteState(accepted=now, error=before.error if refusals else None, refused=refusals)
+    return replace(record, routes={**record.routes, route: state})
+
+
+def message_id(event: str, *about: str) -> str:
+    """Return the Message-ID of an event. It is always the same, so that mail clients show a repetition once."""
+    digest = hashlib.sha256("\n".join((event, *about)).encode()).hexdigest()
+    return f"<{digest[:40]}@alerts.pathfleet>"

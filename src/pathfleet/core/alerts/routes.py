@@ -36,6 +36,11 @@ _FOR_PEOPLE: Final = re.compile(
     re.IGNORECASE,
 )
 _SERVER: Final = re.compile(r"localhost|[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)+|\[[0-9a-f:]+\]", re.IGNORECASE)
+#: The command that passes pathfleet's mail to root on to a target, and the notifications that replace some of it.
+MATCHER: Final = (
+    "pvesh create /cluster/notifications/matchers --name pathfleet"
+    " --match-field exact:type=system-mail,multipath --target TARGET"
+)
 
 
 class Route(Struct, frozen=True, rename="kebab", omit_defaults=True):

@@ -17,9 +17,9 @@ from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item
 from pathfleet.core.alerts.situation import OF_COMPARISON, Now, given_up, item_of, unknown_for
 from pathfleet.core.alerts.state import CLOSING, Sighting, State, entered, in_state, moved, state_of
 from pathfleet.core.alerts.text import outcome
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
+from pathfleet.core.doctor.rules.failed_io import POOL_NEARLY_FULL
 from pathfleet.core.fabric.model.ids import CauseId, Mode, mode_of
 
 #: Rows by name, which is the id of their problem.

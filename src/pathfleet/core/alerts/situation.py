@@ -15,9 +15,9 @@ from pathfleet.core.alerts.conditions import NVME_GONE, Condition, makes_luns_un
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Expected, Interruption, Item
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import COMPARED, SILENCE
-from pathfleet.core.doctor.harm import Harm, ProblemImpact
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, Harm, ProblemImpact
 from pathfleet.core.doctor.rules import BY_CODE, RULES
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
+from pathfleet.core.doctor.rules.failed_io import POOL_NEARLY_FULL
 from pathfleet.core.doctor.rules.lun_contents import STALE_DEVICE
 from pathfleet.core.fabric.model.ids import LOGIN, CauseId, Mode, PartId, mode_of
 

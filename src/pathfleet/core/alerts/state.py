@@ -9,9 +9,12 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.record import Alert
+from pathfleet.core.report.examination import mark
 
 #: A problem is over after it was absent for this time, so that one that returns is not reported again.
 OVER_SECONDS: Final = 60
+#: The `impact` of an error that covers no outage. An empty one is unknown, as in a record that had no room for it.
+NO_IMPACT: Final = mark("no impact")
 
 
 class State(Enum):

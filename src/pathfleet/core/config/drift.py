@@ -15,8 +15,8 @@ from pathfleet.core.config import outranking
 from pathfleet.core.config.language import reading
 from pathfleet.core.config.language.effective import LISTED, Settings, merged, of_node, outranked, settings
 from pathfleet.core.config.language.syntax import Tree
-from pathfleet.core.config.outranking import Layers, MappedLun, Outranked
-from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.node_setup import DropIns, Effective
+from pathfleet.core.config.outranking import Layers, Outranked
 from pathfleet.core.config.reservations import HIDDEN
 
 #: Releases before 0.9.9 do not print the effective values of these.
@@ -30,18 +30,6 @@ def needs_restart(keyword: str, running: str | None, wanted: str | None) -> bool
     if keyword == "marginal_pathgroups":
         return (running == "fpin") != (wanted == "fpin")
     return keyword == "uid_attrs" and (running or "").split() != (wanted or "").split()
-
-
-class Effective(Struct, frozen=True, rename="kebab"):
-    """The effective values of a node: the output of `show config local`, and the version if it is known.
-
-    Reservation keys can be hidden, and then they are not compared. `luns` are its maps, null if it does not report
-    them.
-    """
-
-    text: str
-    version: str | None = None
-    luns: tuple[MappedLun, ...] | None = None
 
 
 class Difference(Struct, frozen=True, rename="kebab"):

@@ -20,17 +20,18 @@ from pathfleet.core.config import (
     resolved_values,
 )
 from pathfleet.core.config.failover_times import MapSettings
-from pathfleet.core.config.hiding import Hiding, Paths
+from pathfleet.core.config.hiding import Hiding
 from pathfleet.core.config.language import fatal
-from pathfleet.core.config.language.effective import Model, Resolver, Settings, layered, merged, model_of, of_node
-from pathfleet.core.config.map_names import Kept, Names, Renames, Seen
-from pathfleet.core.config.outranking import Layers, MappedLun, Outranked
-from pathfleet.core.config.path_choice import WWIDS, Candidate
+from pathfleet.core.config.language.effective import Resolver, Settings, layered, merged, of_node
+from pathfleet.core.config.map_names import Names, Renames
+from pathfleet.core.config.node_setup import Candidate, DropIns, MappedLun, Seen, Setup
+from pathfleet.core.config.outranking import Layers, Outranked
+from pathfleet.core.config.path_choice import WWIDS
 from pathfleet.core.config.properties import STRICT
-from pathfleet.core.config.render import DropIns
 from pathfleet.core.config.resolved_values import NewValue
+from pathfleet.core.config.rollout.applied import Kept
 from pathfleet.core.config.rollout.map_changes import UNTIL_RELOAD, some, waiting_io_at_risk, why_not_reload, why_wait
-from pathfleet.core.maps.maps import Map
+from pathfleet.core.maps.maps import Model
 from pathfleet.core.text.pasted_commands import argument
 
 _RETRY = "no_path_retry"
@@ -49,45 +50,6 @@ _UNSET_BY_PROXMOX = (
 _CORRECT_FIRST = "correct this first, because Proxmox VE reconfigures multipathd"
 #: The kernel keeps these values when their keyword is gone.
 _LASTING = ("dev_loss_tmo", "eh_deadline", "max_retries")
-
-
-class Setup(Struct, frozen=True, rename="kebab"):
-    """The state of a node that a change can affect.
-
-    `listed` are the LUNs on its allowlist, `owned` those that pathfleet added. The node has disks of `luns`. `arrays`
-    has vendor and product of each map by WWID, and `revisions` those that are known. `effective` is the reply to `show
-    config local` without reservation keys, None if multipathd does not respond. `version` is that of multipath-tools.
-    `paths` are those of the maps. `stranded` names the maps that queue I/O and have no disk left.
-    `bare` has the disks of each LUN without a map. `timers` has those of each map's paths, null for one that is off.
-    `queued` has the WWIDs of all maps that queue I/O now, or will when their stalled paths fail.
-    `stalled` names the maps whose reload would hang. `command-timeouts`: the seconds that each map's SCSI disks have.
-    """
-
-    names: Seen
-    listed: tuple[str, ...] = ()
-    owned: tuple[str, ...] = ()
-    luns: tuple[str, ...] = ()
-    arrays: dict[str, tuple[str, str]] = {}
-    effective: str | None = None
-    version: str | None = None
-    revisions: dict[str, str] = {}
-    paths: tuple[Paths, ...] = ()
-    stranded: tuple[str, ...] = ()
-    bare: dict[str, list[Candidate]] = {}
-    timers: dict[str, list[dict[str, float | None]]] = {}
-    queued: tuple[str, ...] = ()
-    stalled: tuple[str, ...] = ()
-    command_timeouts: dict[str, list[str]] = {}
-
-    def model(self, wwid: str) -> Model:
-        """Return the model of a LUN that has a map."""
-        vendor, product = self.arrays.get(wwid, ("", ""))
-        return model_of(Map(vend=vendor, prod=product, rev=self.revisions.get(wwid, "")))
-
-    @property
-    def models(self) -> dict[str, Model]:
-        """The model of each map by WWID."""
-        return {wwid: self.model(wwid) for wwid in self.names.maps}
 
 
 class Configured(Struct, frozen=True):

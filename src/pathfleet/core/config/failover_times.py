@@ -7,10 +7,10 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from pathfleet.core.config.language.effective import Model, Resolver, Settings
+from pathfleet.core.config.language.effective import Resolver, Settings
 from pathfleet.core.config.language.keywords import DEFAULTS, KEYWORDS
 from pathfleet.core.maps import timers
-from pathfleet.core.maps.maps import Map
+from pathfleet.core.maps.maps import Map, Model
 from pathfleet.core.maps.timers import Stall, Timers
 
 ISCSI, FC = "scsi:iscsi", "scsi:fcp"

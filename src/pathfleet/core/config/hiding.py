@@ -11,22 +11,15 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.config import path_choice, retired
-from pathfleet.core.config.language.effective import Model
-from pathfleet.core.config.path_choice import BUILT_IN, NO_PROPERTY, Candidate, Choice, Entry, Obstacle
+from pathfleet.core.config.node_setup import Candidate, Paths
+from pathfleet.core.config.path_choice import BUILT_IN, NO_PROPERTY, Choice, Entry, Obstacle
 from pathfleet.core.config.resolved_values import NewValue
+from pathfleet.core.maps.maps import Model
 from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.text.words import listed
 
 #: The `uid_attribute` of multipathd if nothing sets it.
 _UID_ATTRIBUTE: Final = "ID_SERIAL"
-
-
-class Paths(Struct, frozen=True):
-    """Path devices by WWID that have the same protocol and the same names of udev properties. None is unknown."""
-
-    devices: dict[str, tuple[str, ...]]
-    protocol: str | None = None
-    properties: tuple[str, ...] | None = None
 
 
 class Hiding(Struct, frozen=True, rename="kebab"):

@@ -10,8 +10,8 @@ from msgspec import Struct
 from pathfleet.core.config import proxmox
 from pathfleet.core.config.language import effective
 from pathfleet.core.config.language.effective import Resolver, Settings
-from pathfleet.core.config.map_names import Seen
-from pathfleet.core.config.outranking import MappedLun, by_detection
+from pathfleet.core.config.node_setup import MappedLun, Seen
+from pathfleet.core.config.outranking import by_detection
 from pathfleet.core.maps.timers import Stall
 from pathfleet.core.text.typed_names import in_order
 

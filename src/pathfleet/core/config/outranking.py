@@ -9,8 +9,9 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config.language.effective import Model, Resolver, Settings, applies
+from pathfleet.core.config.language.effective import Resolver, Settings, applies
 from pathfleet.core.config.language.keywords import DEFAULTS, places_of
+from pathfleet.core.config.node_setup import MappedLun
 from pathfleet.core.config.properties import BY_NAME
 from pathfleet.core.config.rollout.map_changes import some
 
@@ -22,14 +23,6 @@ _DETECTED: Final = {
     "path_checker": ("detect_checker", "tur"),
     "path_grouping_policy": ("detect_pgpolicy", "group_by_prio"),
 }
-
-
-class MappedLun(Struct, frozen=True):
-    """A LUN with the name of its map on a node."""
-
-    wwid: str
-    name: str
-    model: Model = Model()
 
 
 class Outranked(Struct, frozen=True, rename="kebab"):

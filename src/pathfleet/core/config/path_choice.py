@@ -14,6 +14,7 @@ from msgspec import Struct
 from pathfleet.core.config.blacklist import Patterns
 from pathfleet.core.config.language import reading
 from pathfleet.core.config.language.syntax import Tree
+from pathfleet.core.config.node_setup import Candidate
 
 #: The keywords of a blacklist, in the order of filter_path. An exception counts only for its own keyword.
 _KEYWORDS: Final = ("property", "devnode", "device", "protocol", "wwid")
@@ -53,25 +54,6 @@ class Entry(Struct, frozen=True):
 _USUAL_PROPERTIES: Final = Entry("property", ("(SCSI_IDENT_|ID_WWN)",), is_exception=True)
 #: It hides the disks that match no exception by property. It applies if there is such an exception.
 NO_PROPERTY: Final = Entry("property", ())
-
-
-class Candidate(Struct, frozen=True, gc=False):
-    """A disk as multipath sees it. None is unknown, and an empty `wwid` means that it has none.
-
-    `properties`: the sorted names that udev has. `is_held`: a user keeps the device mapper from opening it.
-    `is_path`: it is in its map already.
-    """
-
-    device: str | None = None
-    wwid: str | None = None
-    vendor: str | None = None
-    product: str | None = None
-    protocol: str | None = None
-    properties: tuple[str, ...] | None = None
-    size: int | None = None
-    is_offline: bool = False
-    is_held: bool = False
-    is_path: bool = False
 
 
 class Obstacle(Struct, frozen=True):

@@ -16,7 +16,7 @@ from pathfleet.core.config import configuration, properties, proxmox_rules
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.config.language import syntax
 from pathfleet.core.config.language.syntax import Assignment, Section, Tree
-from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.node_setup import Seen
 from pathfleet.core.config.properties import BY_NAME
 from pathfleet.core.config.rollout.map_changes import some
 from pathfleet.core.wire import sections

@@ -8,8 +8,9 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config.language.effective import Choice, Model, Resolver, Settings
+from pathfleet.core.config.language.effective import Choice, Resolver, Settings
 from pathfleet.core.config.language.keywords import DEFAULTS, KEYWORDS, WITHOUT_EFFECT
+from pathfleet.core.maps.maps import Model
 
 #: Every release has these, so even a line of a local file that multipathd has not read yet is sure to count.
 _ALWAYS_COMPARED: Final = (

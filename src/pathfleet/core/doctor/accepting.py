@@ -13,11 +13,10 @@ from pathfleet.core.doctor import acknowledged_guests, retired_arrays
 from pathfleet.core.doctor.diagnosis import acceptance, run, stands_for
 from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule
 from pathfleet.core.doctor.harmed import Victims
-from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, grouped
-from pathfleet.core.doctor.problems.outputs import Concerned, Problem
+from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, IO_FAILED, Concerned, Problem
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, covered
+from pathfleet.core.doctor.rules.failed_io import covered
 from pathfleet.core.fabric.answers import edits
 from pathfleet.core.fabric.model.graph import Part
 from pathfleet.core.fabric.san import Fabric

@@ -10,20 +10,19 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import ITEMS, PARTS, SEVERITIES, Examined, Match, Rule, listed
+from pathfleet.core.doctor.findings import ITEMS, PARTS, SEVERITIES, Examined, Match, Rule
 from pathfleet.core.doctor.io_errors import acknowledging
 from pathfleet.core.doctor.io_errors.together import as_one
-from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO, IO_FAILED
 from pathfleet.core.doctor.mutes import Affected, Mute, grouped
 from pathfleet.core.doctor.problems import same_fact
 from pathfleet.core.doctor.problems.assembly import joined, problem_of
-from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
+from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, IO_FAILED, Problem, Unchecked, listed
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.doctor.rules.current.cluster import check_failed
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.examination import mark
 from pathfleet.core.text.typed_names import hint, in_order
+from pathfleet.core.text.words import shortened
 from pathfleet.errors import BadRequest, NotFound
 
 #: Short ids alternate between these, which have no characters that look alike.

@@ -19,15 +19,14 @@ from pathfleet.core.doctor.broken_luns import Broken
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT, Need, NodeMap
 from pathfleet.core.doctor.problems.examined import Examined as Examined  # noqa: PLC0414 - rules import it from here
-from pathfleet.core.doctor.problems.outputs import Concerned, Finding, Kind, Plugin
+from pathfleet.core.doctor.problems.outputs import Concerned, Finding, Kind, Plugin, listed
 from pathfleet.core.fabric.maintenance.window_status import Planned
 from pathfleet.core.matrix.causes import CauseEntry
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import examination
 from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.text.remedy import Names, Steps, asked, is_plain, step, verbatim, worded
 from pathfleet.core.text.typed_names import in_order
-from pathfleet.core.text.words import first_few
+from pathfleet.core.text.words import shortened
 from pathfleet.core.wire.reasons import ErrorIf
 from pathfleet.core.wire.wire import SEVERITIES as SEVERITIES  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.wire.wire import Severity as Severity  # noqa: PLC0414 - rules import it from here
@@ -37,7 +36,6 @@ if TYPE_CHECKING:
 
 
 _SEEN_LIMIT = 600
-_NAMES_SHOWN = 6
 #: Nodes follow a resize or a rename one after the other.
 FOLLOW_SECONDS: Final = 600
 #: How `accept` ends a problem without a date. `baseline`: the node expects fewer paths or maps. `controller`: the same
@@ -407,11 +405,6 @@ def filled(remedy: str, match: Match) -> str:
     """Replace the placeholders of a remedy with plain names. Others stay."""
     names = {placeholder: name for placeholder, name in match.placeholders.items() if is_plain(name)}
     return worded([step(remedy)], names, in_words=names)
-
-
-def listed(names: Iterable[str]) -> str:
-    """Join names with commas. A long list is cut."""
-    return first_few((shortened(name, 100) for name in names), _NAMES_SHOWN)
 
 
 def by_lun(maps: Iterable[NodeMap]) -> dict[str, list[NodeMap]]:

@@ -12,23 +12,15 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
-from pathfleet.core.doctor.harmed import KIND_OF, PROBABLY_HIT, UNUSED, Harmed, Victims, by_planned_work, harms
+from pathfleet.core.doctor.harmed import KIND_OF, Harmed, Victims, by_planned_work, harms
 from pathfleet.core.doctor.io_errors.unchecked_users import without
-from pathfleet.core.doctor.problems.outputs import Problem
-from pathfleet.core.doctor.rules.failed_io import (
-    IO_FAILED,
-    NodeFailure,
-    failures_of,
-    open_failures,
-    period,
-    users_in_short,
-)
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, PROBABLY_HIT, UNUSED, Harm, Problem
+from pathfleet.core.doctor.rules.failed_io import NodeFailure, failures_of, open_failures, period, users_in_short
 from pathfleet.core.matrix.causes import LunsByNode, add_luns
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.cause_users import NodeUser, UsedDisk, guests_among, summary
 from pathfleet.core.report.users import GROUP, GUEST
 from pathfleet.core.text.typed_names import in_order
-from pathfleet.core.text.words import count, listed
+from pathfleet.core.text.words import count, listed, shortened
 
 #: The kinds of harm, the worst first, with the words after one node and after several.
 _KINDS: Final[Mapping[str, tuple[Severity, str, str]]] = {
@@ -57,60 +49,6 @@ _EXCUSES: Final = ("", "muted", "acknowledged", "planned")
 _NODES_NAMED: Final = 2
 _GUESTS_LISTED: Final = 12
 _FAULTS_LISTED: Final = 3
-
-
-class Harm(Struct, frozen=True):
-    """One kind of impact, such as `pve3 has no path to 11 LUNs: VM 103 (wiki)`.
-
-    `kind`: such as `no-path`. `guests`: up to 12 running guests for which it is the worst. `more` counts the rest.
-    With `probably-hit`, they are the last known guests of silent nodes. With `io-failed`, their I/O failed earlier.
-    `problems`: the ids of all harmful problems of its severity, in the last line of that severity.
-    `brief`: the text without its disclaimers, empty if it has none.
-    """
-
-    severity: Severity
-    text: str
-    kind: str = ""
-    guests: tuple[str, ...] = ()
-    more: int = 0
-    problems: tuple[str, ...] = ()
-    brief: str = ""
-
-
-class ProblemImpact(Struct, frozen=True, rename="kebab"):
-    """The `harm` of the `problem` with this id alone.
-
-    `together-with`: the ids of the other problems that take paths from its LUNs without a path.
-    `took-last-path`: it began after one of these, and so ended the last path. `harm-once`: the `harm` for a list of
-    all problems, without the outages that one of these states. It is null if that is all of `harm`.
-    Of those LUNs, `io-fails` if one queues no I/O, and `queued-until` is the earliest end of a queue (epoch seconds).
-    `deadline-unknown`: the end of some queues is unknown, so I/O can fail before `queued-until`.
-    `queued`: all of them queue I/O now, even if no end is known.
-    """
-
-    problem: str
-    harm: tuple[Harm, ...]
-    together_with: tuple[str, ...] = ()
-    io_fails: bool = False
-    queued_until: int | None = None
-    queued_indefinitely: bool = False
-    deadline_unknown: bool = False
-    queued: bool = False
-    took_last_path: bool = False
-    harm_once: tuple[Harm, ...] | None = None
-
-    def queue_text(self, now: int) -> str:
-        """Return what happens to the I/O of its LUNs without a path, empty if that is unknown."""
-        if self.queued_indefinitely:
-            return "I/O is queued until a path returns"
-        if self.queued_until is None and self.queued:
-            return "I/O is queued, but can fail after a timeout"
-        if self.queued_until is None:
-            return "I/O fails now" if self.io_fails else ""
-        seconds = self.queued_until - now
-        moment = f"in about {seconds} s" if seconds > 0 else "at any moment"
-        scope = "the deadline of some LUNs is unknown; on others, " if self.deadline_unknown and seconds > 0 else ""
-        return f"{'some I/O fails now; ' if self.io_fails else ''}{scope}queued I/O can fail {moment}"
 
 
 class Headline(Struct, frozen=True):

@@ -21,11 +21,17 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.io_errors.unchecked_users import IO_FAILED
 from pathfleet.core.doctor.problems.examined import SHARED_KINDS, Examined
-from pathfleet.core.doctor.problems.outputs import Concerned, Problem
+from pathfleet.core.doctor.problems.outputs import (
+    IO_FAILED,
+    LAST_REPORT_FAILED,
+    PROBABLY_HIT,
+    UNUSED,
+    Concerned,
+    Problem,
+)
 from pathfleet.core.doctor.rules import RULES
-from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED, lost_by_last_report
+from pathfleet.core.doctor.rules.current.last_report import lost_by_last_report
 from pathfleet.core.fabric.model.graph import Testimony, set_of
 from pathfleet.core.fabric.model.ids import Mode, mode_of
 from pathfleet.core.matrix.causes import WITHOUT_IO, Effect, LunsByNode, add_luns, luns_by_node
@@ -37,10 +43,6 @@ from pathfleet.core.report.fabric import NO_PATH, STANDBY, USABLE, FabricReport,
 from pathfleet.core.report.users import BEFORE_BOOT, STARTING, User
 from pathfleet.core.use.reports import UNNAMED, has_all_openers, last_reported
 
-#: The kind of harm on a silent node that an outage probably includes.
-PROBABLY_HIT: Final = "probably-hit"
-#: The kind that stands for any of `_OUTAGES` if nothing uses or needs the LUNs.
-UNUSED: Final = "unused"
 _OUTAGES: Final = ("no-path", "no-map", "stalled")
 #: The kind of harm for each effect of a cause, and for each code. The cells tell what `fewer` leaves.
 KIND_OF: Final = {

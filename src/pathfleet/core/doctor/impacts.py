@@ -9,9 +9,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.harm import Harm, ProblemImpact, harm, needs_impact
+from pathfleet.core.doctor.harm import harm, needs_impact
 from pathfleet.core.doctor.harmed import Victims, kind_of, used_luns
-from pathfleet.core.doctor.problems.outputs import Concerned, Problem
+from pathfleet.core.doctor.problems.outputs import Concerned, Harm, Problem, ProblemImpact
 from pathfleet.core.maps.health import Hold
 from pathfleet.core.matrix.causes import LunsByNode, luns_by_node, overlap
 from pathfleet.core.matrix.hold import holds_in_outage

@@ -13,7 +13,6 @@ from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT, lacking
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.traits import traits_of, with_paths_still_empty
 from pathfleet.core.facts.node_facts import NodeFacts
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.examination import (
     EMPTY,
     PHYSICAL_VOLUMES,
@@ -25,6 +24,7 @@ from pathfleet.core.report.examination import (
     trait,
 )
 from pathfleet.core.storage.lun_sources import shared_group
+from pathfleet.core.text.words import shortened
 from pathfleet.core.use import fstab, libvirt
 from pathfleet.core.wire.reasons import Unread
 

@@ -7,7 +7,8 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, Rule, listed
+from pathfleet.core.doctor.findings import Examined, Match, Rule
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.boot.facts import Session
 from pathfleet.core.logs import reasons
 from pathfleet.core.logs.kinds import MOST_EVENTS, as_evidence, rank

@@ -7,8 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import listed
-from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.problems.outputs import Problem, listed
 from pathfleet.core.text.typed_names import natural
 from pathfleet.core.text.words import first_few
 from pathfleet.core.wire.wire import REFRESH

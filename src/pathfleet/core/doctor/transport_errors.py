@@ -12,7 +12,8 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, listed
+from pathfleet.core.doctor.findings import Examined, Match
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.fabric.model.ids import LUN_KINDS, CauseId, Mode
 from pathfleet.core.fabric.model.naming import device_of
 from pathfleet.core.logs import reasons

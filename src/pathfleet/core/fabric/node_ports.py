@@ -4,62 +4,14 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
-from typing import Literal
 
-from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.fabric.answers.messages import NodePort, PortState
 from pathfleet.core.fabric.model.graph import union
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.report.fabric import DOWN, GONE, UP, FabricReport, Initiator, PhysicalPort
 from pathfleet.core.text.typed_names import natural
-
-PortState = Literal["up", "down", "no-login", "unknown"]
-
-
-class PortHardware(Struct, frozen=True, rename="kebab"):
-    """The facts from a driver, each null if unknown. `speed-mbit` is that of the slowest of the `lanes`.
-
-    `errors`: the counters of a NIC since its driver started. `recent-errors`: the growth of the counters of a Fibre
-    Channel port in 10 minutes. `above`: the bonds, VLANs and bridges on a NIC. `bond-state`: `active` or `backup`.
-    """
-
-    model: str | None = None
-    firmware: str | None = None
-    driver: str | None = None
-    speed_mbit: int | None = None
-    lanes: int = 1
-    errors: Mapping[str, int] | None = None
-    recent_errors: Mapping[str, int] | None = None
-    above: tuple[str, ...] = ()
-    bond_state: str | None = None
-
-
-class NodePort(Struct, frozen=True, rename="kebab"):
-    """An HBA port or a NIC. `device`: such as `host2` or `ens1f0`, null if unknown. `adapter`: its PCI slot.
-
-    `unused`: it has no known connection to an array. `name`: what an admin called it.
-    `components`: the ids of its interface, addresses and adapter, as far as the SAN has them.
-    """
-
-    kind: Literal["hba", "nic"]
-    device: str | None
-    transport: str
-    addresses: tuple[str, ...]
-    state: PortState
-    adapter: str | None = None
-    unused: bool = False
-    hardware: PortHardware = PortHardware()
-    name: str | None = None
-    fabrics: tuple[str, ...] = ()
-    components: tuple[str, ...] = ()
-
-
-class NodePorts(Struct, frozen=True):
-    """The ports of a node. `reason`: why their hardware is unknown."""
-
-    ports: tuple[NodePort, ...] = ()
-    reason: str | None = None
 
 
 def link_state(link: str | None) -> PortState:

@@ -12,10 +12,11 @@ from msgspec.structs import replace
 
 from pathfleet.core.config import path_choice
 from pathfleet.core.config.language import effective
-from pathfleet.core.config.path_choice import BUILT_IN, NO_PROPERTY, PLACEHOLDERS, Candidate, Choice, Entry, Obstacle
+from pathfleet.core.config.node_setup import Candidate
+from pathfleet.core.config.path_choice import BUILT_IN, NO_PROPERTY, PLACEHOLDERS, Choice, Entry, Obstacle
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
 from pathfleet.core.maps.local import FABRICS, is_local
-from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.maps.maps import Daemon, Model
 from pathfleet.core.text.words import listed
 
 #: multipath's words for transports. It finds no other for SCSI, not even SRP (sysfs_get_tgt_nodename).
@@ -135,7 +136,7 @@ class Disks:
             return wwid
         if disk.device.startswith("sd"):
             sources = [word[3:] for word in (self._default("uid_attrs") or "").split() if word.startswith("sd:")]
-            chosen = self._resolver.choose("", effective.Model(disk.vendor, disk.product), "uid_attribute")
+            chosen = self._resolver.choose("", Model(disk.vendor, disk.product), "uid_attribute")
             if next(iter(sources), chosen.value) not in (None, "ID_SERIAL"):
                 return None
         if wwid == disk.device:

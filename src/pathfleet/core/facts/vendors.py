@@ -9,8 +9,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.config.language.effective import Model, Resolver, applies, of_node
+from pathfleet.core.config.language.effective import Resolver, applies, of_node
 from pathfleet.core.facts.node_facts import NodeFacts
+from pathfleet.core.maps.maps import Model
 
 
 class Requirement(Struct, frozen=True, kw_only=True):

@@ -10,21 +10,11 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from pathfleet.core.doctor.harmed import PROBABLY_HIT
-from pathfleet.core.doctor.io_errors.unchecked_users import IO_FAILED
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, PROBABLY_HIT
+from pathfleet.core.history.document import Availability, Uptime
 from pathfleet.core.history.episodes import STORE
-from pathfleet.core.history.hits import Reach, Share
-from pathfleet.core.history.spans import (
-    Span,
-    Timeline,
-    closed,
-    joined,
-    length,
-    seconds_by_name,
-    uncovered,
-    within,
-    without,
-)
+from pathfleet.core.history.hits import Reach, Share, seconds_by_name
+from pathfleet.core.history.spans import Span, Timeline, closed, joined, length, uncovered, within, without
 from pathfleet.core.text.typed_names import in_order
 
 #: The kinds of harm that stop I/O. Failed I/O counts with them, from its first error to its last.
@@ -49,45 +39,6 @@ class Selection(Struct, frozen=True):
     luns: frozenset[str] | None = None
     nodes: frozenset[str] | None = None
     running: Mapping[str, frozenset[str]] = {}
-
-
-class Uptime(Struct, frozen=True, rename="kebab"):
-    """The figures of a guest, or of a LUN by its WWID. `nodes`: where it was harmed, or its state was unknown.
-
-    A guest is without I/O while any of its LUNs is, and a LUN while it is on any node. `planned-seconds` are a part of
-    that time. `available` is the share (0 to 1) of `available-seconds` in the `counted-seconds`, which are the
-    recorded ones and all without I/O. `is-upper-bound`: of an impact, only the first start and last end are known.
-    """
-
-    name: str
-    nodes: tuple[str, ...]
-    without_io_seconds: int
-    planned_seconds: int
-    failed_io_count: int
-    last_path_seconds: int
-    unknown_seconds: int
-    available_seconds: int
-    counted_seconds: int
-    available: float | None
-    is_upper_bound: bool
-
-
-class Availability(Struct, frozen=True, rename="kebab"):
-    """The `guests` and `luns` that had harm or an unknown state in a range, the worst first. Times are epoch seconds.
-
-    All others were available for the `recorded-seconds`, whose share (0 to 1) is `recorded`. In the `unrecorded`
-    spans, no agent recorded, the cluster store was away, or a clock skipped the time.
-    `incomplete-nodes` had an outage without reporting all their guests.
-    """
-
-    since: int
-    until: int
-    recorded_seconds: int
-    recorded: float
-    unrecorded: tuple[Span, ...]
-    guests: tuple[Uptime, ...] = ()
-    luns: tuple[Uptime, ...] = ()
-    incomplete_nodes: tuple[str, ...] = ()
 
 
 class Intervals(NamedTuple):

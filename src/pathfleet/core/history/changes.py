@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
-from typing import Final, Literal, TypeVar
+from typing import Final, TypeVar
 
 import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.ids import CauseId
+from pathfleet.core.history.document import Change
 from pathfleet.core.history.episodes import Episode
 from pathfleet.core.history.last_labels import LastLabels
 from pathfleet.core.history.spans import Span
@@ -28,79 +29,11 @@ HELD_SECONDS: Final = 60
 CLOCK: Final = "clock"
 REBOOT: Final = "reboot"
 REBOOTS: Final = "(reboot)"
-#: The tag of a recorded action that changes no configuration, such as a new token or a freed volume.
-ACTION: Final = "action"
 #: The tag of the past with which a demo starts.
 SIMULATED: Final = "simulated"
 
 #: Names with their times, by the number of the group and by what they have in common.
 _Groups = dict[tuple[int, K], dict[str, int]]
-
-Kind = Literal["lun", "node", "cause", "configuration", "gap", "maintenance"]
-
-
-class Change(Struct, frozen=True):
-    """A change without its time, LUNs and nodes.
-
-    `before` and `after` are state words, None if the object was or is missing. `text` adds details: the paths of a
-    LUN, the changed property of a node, the title of a cause, or who changed the configuration. `cause` is the id of a
-    cause. `unresolved`: it ended without a known repair, and is `no-longer-expected` or only `closed`.
-    `tag`: `flags` of a LUN changed, the `presence` of a node or its multipathd did, or a cause is `planned`.
-    It is `reboot` after a node's boot, `clock` for a jump of the clock, and `simulated` in the past of a demo.
-    An entry of the configuration is an `action` if it changed no setting.
-    `missed`: the seconds before a gap's entry that were not recorded, null if that is unknown.
-    """
-
-    kind: Kind
-    text: str = ""
-    before: str | None = None
-    after: str | None = None
-    cause: str | None = None
-    unresolved: str | None = None
-    tag: str = ""
-    missed: int | None = None
-
-
-class Entry(Change, frozen=True, kw_only=True, rename="kebab"):
-    """A change with its `time` (epoch seconds).
-
-    The same change of the same LUNs and nodes is one entry: it happened `times` times since `first`. `luns` has up to
-    50 of the `lun_count` LUNs. `seconds`: how long an incident lasted, null if it has not ended or is none.
-    """
-
-    time: int
-    first: int
-    times: int = 1
-    nodes: tuple[str, ...] = ()
-    luns: tuple[str, ...] = ()
-    lun_count: int = 0
-    seconds: int | None = None
-
-    @property
-    def has_flags(self) -> bool:
-        """Whether a flag of a LUN changed."""
-        return self.tag == "flags"
-
-
-class History(Struct, frozen=True, kw_only=True, rename="kebab"):
-    """The latest changes, the newest first. The list is complete from `since` on (epoch seconds).
-
-    `trouble`: why changes are missing, or are not recorded now. `names`: aliases of the LUNs by WWID.
-    `unknown`: a sentence for each parameter whose name neither the cluster nor its history has.
-    `unseen`: which changes may be missing although the recording works. `given-names`: those that admins gave.
-    `labels`: what texts call the LUNs. `losses`: for a query by cause, the times that count against each flapping
-    component, by its id. A brief loss can lack an entry.
-    """
-
-    entries: tuple[Entry, ...] = ()
-    since: int
-    trouble: str | None = None
-    names: dict[str, str] = {}
-    unknown: dict[str, str] = {}
-    unseen: tuple[str, ...] = ()
-    given_names: dict[str, str] = {}
-    labels: dict[str, str] = {}
-    losses: dict[str, tuple[int, ...]] = {}
 
 
 class CopiedEntry(Struct, frozen=True):

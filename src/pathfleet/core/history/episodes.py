@@ -8,10 +8,8 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import SEVERITIES, Severity, listed
-from pathfleet.core.doctor.harmed import PROBABLY_HIT, UNUSED
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, listed
 from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric.model.ids import Mode, mode_of
 from pathfleet.core.history.hits import Hit, ended_hits, retimed
 from pathfleet.core.history.no_alert import Alerting
@@ -21,28 +19,8 @@ from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.report.log_events import Event, LogEvent
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count
-from pathfleet.core.wire.wire import Time
+from pathfleet.core.wire.wire import SEVERITIES, Severity, Time
 
-#: The kinds of harm with their words, the worst first.
-HARMS: Final[Mapping[str, tuple[Severity, str]]] = {
-    IO_FAILED: ("error", "failed I/O"),
-    "no-path": ("error", "no path"),
-    "no-map": ("error", "no map"),
-    "no-disk": ("error", "lost disk without a map"),
-    "stalled": ("error", "stalled I/O"),
-    "other-lun": ("error", "paths to another LUN"),
-    "one-path": ("error", "used without multipath"),
-    PROBABLY_HIT: ("error", "probably no I/O (last known guests)"),
-    "suspended": ("warning", "suspended I/O"),
-    "standby": ("warning", "only standby paths"),
-    "last": ("warning", "last path"),
-    "fewer": ("warning", "fewer paths"),
-    "one-part": ("warning", "single point of failure"),
-    "unreliable": ("warning", "flapping or slow paths"),
-    "not-mapped": ("warning", "storage not mapped"),
-    UNUSED: ("warning", "unusable, no known user"),
-    "unknown": ("warning", "unknown state"),
-}
 #: The id of the episode, the cause and the alert of any failure of the store.
 STORE: Final = "store"
 #: The tag of a cause that a maintenance window explains.

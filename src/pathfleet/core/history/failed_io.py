@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import listed
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.logs.kinds import STOPPED, as_evidence
 from pathfleet.core.report.failed_io import FailedIo
 from pathfleet.core.report.log_events import Event, LogEvent

@@ -5,23 +5,21 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final, Literal
+from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.deliveries import Deliveries, Delivery
 from pathfleet.core.alerts.node_impact import failed_io_id
-from pathfleet.core.doctor.findings import Severity
 from pathfleet.core.doctor.harm import AS_THEIR_PROBLEM
 from pathfleet.core.fabric.answers.messages import LastOutage
-from pathfleet.core.history.changes import SIMULATED, Entry
-from pathfleet.core.history.episodes import HARMS, PLANNED, STORE, Episode
-from pathfleet.core.history.hits import Hit, Reach, reach_of
-from pathfleet.core.history.incidents.document import Incident
+from pathfleet.core.history.changes import SIMULATED
+from pathfleet.core.history.document import HARMS, HarmIntervals, Outage, Outages, PastHarm, Told
+from pathfleet.core.history.episodes import PLANNED, STORE, Episode
+from pathfleet.core.history.hits import Hit, Reach, reach_of, seconds_by_name
 from pathfleet.core.history.no_alert import NoAlertReason, is_before_alert
-from pathfleet.core.history.spans import OpenSpan, Span, closed, seconds_by_name, within
-from pathfleet.core.load.slow_times import SlowTime
+from pathfleet.core.history.spans import Span, closed, within
 from pathfleet.core.logs.kinds import is_answer
 from pathfleet.core.report.failed_io import SHOWN_SECONDS
 from pathfleet.core.report.log_events import Event, LogEvent
@@ -37,114 +35,7 @@ _DIAGNOSIS_SECONDS: Final = 30
 #: The clock of a node can be wrong by a time zone.
 _CLOCK_AHEAD_SECONDS: Final = 14 * 3600
 
-_Told = Literal["sent", "partly", "unconfirmed", "waiting", "given-up", "none", "not-recorded"]
-_BEST_FIRST: Final[tuple[_Told, ...]] = ("sent", "partly", "unconfirmed", "waiting", "given-up")
-
-
-class HarmIntervals(Struct, frozen=True, rename="kebab"):
-    """The `spans` in which these nodes and guests had an impact. The end of one that lasts is null.
-
-    `guests` has no more than the impact lists. `is-upper-bound`: only its first start and last end were recorded.
-    """
-
-    spans: tuple[OpenSpan, ...]
-    nodes: tuple[str, ...]
-    guests: tuple[str, ...]
-    is_planned: bool = False
-    is_upper_bound: bool = False
-
-
-class PastHarm(Struct, frozen=True, rename="kebab"):
-    """One `kind` of impact, from when it was first seen until it was last over. `text` is the kind in words.
-
-    `luns` and `guests` are the first of those counted. A guest has the node of that time, and only its worst impact.
-    `intervals` say who had it when.
-    """
-
-    kind: str
-    text: str
-    severity: Severity
-    start: int
-    end: int | None
-    nodes: tuple[str, ...]
-    luns: tuple[str, ...]
-    lun_count: int
-    guests: tuple[tuple[str, str], ...]
-    guest_count: int
-    intervals: tuple[HarmIntervals, ...] = ()
-
-
-class Outage(Struct, frozen=True, rename="kebab"):
-    """A fault: a cause or another problem from `start` to `end`, which is null while it lasts, in epoch seconds.
-
-    `severity` is its worst, `info` if it was planned. `harm` has the worst first. Both are null if not recorded.
-    `guests-unknown`: nodes that did not report all guests. `unresolved`: as in the history, or `unseen` if it ended
-    while nothing was recorded. `alert`: the id of its alerts, or their code. `deliveries`: places in that list.
-    `told`: the best outcome of those that announced it. `shown-until`: when it left `status`, or when failed I/O
-    was found. `first-over`: when failed I/O ended on the first of its nodes.
-
-    `no-alert-reason`: why `told` is `none`, null without evidence. `alert-delay`: the seconds that it had to last for
-    an alert. `part-of`: the id of the cause that it became a part of. `events`: the messages with its reason.
-    `simulated`: it is part of the past with which a demo starts. `skipped`: the seconds between its start and its end
-    that never passed, because the clock jumped ahead. `elsewhere`: it is no fault of the array that was asked for, and
-    `harm` has only the LUNs of that array.
-    """
-
-    id: str
-    kind: Literal["cause", "problem"]
-    title: str
-    start: int
-    end: int | None
-    nodes: tuple[str, ...]
-    alert: str
-    shown_until: int | None
-    severity: Severity | None = None
-    harm: tuple[PastHarm, ...] | None = None
-    guests_unknown: tuple[str, ...] = ()
-    muted: bool = False
-    unresolved: str | None = None
-    told: _Told = "not-recorded"
-    deliveries: tuple[int, ...] = ()
-    first_over: int | None = None
-    no_alert_reason: NoAlertReason | None = None
-    alert_delay: int | None = None
-    part_of: str | None = None
-    events: tuple[LogEvent, ...] = ()
-    simulated: bool = False
-    skipped: int = 0
-    elsewhere: bool = False
-
-    @property
-    def is_logged_failure(self) -> bool:
-        """Whether it is failed I/O from a log. Its end is then the last known error, which need not be a repair."""
-        return bool(self.first_over and self.events)
-
-
-class Outages(Struct, frozen=True, rename="kebab"):
-    """The faults (`outages`) that reach into a range, and the `incidents` that they form. Both have the newest first.
-
-    `events`: windows, reboots and configuration changes.
-    Nothing was recorded in the `gaps`. In `only-causes`, no impact and no other problems were recorded.
-    Deliveries may be missing in `delivery-gaps`. `cut`: faults that had ended by this time are left out because of
-    the limit. `names`: labels of LUNs by WWID. `trouble`, `unknown` and `unseen` are as in the history.
-    `slow-times`: those of the guest or LUN that was asked for, the oldest first.
-    """
-
-    since: int
-    until: int
-    outages: tuple[Outage, ...] = ()
-    events: tuple[Entry, ...] = ()
-    deliveries: tuple[Delivery, ...] = ()
-    gaps: tuple[Span, ...] = ()
-    only_causes: tuple[Span, ...] = ()
-    delivery_gaps: tuple[Span, ...] = ()
-    cut: int | None = None
-    names: dict[str, str] = {}
-    trouble: str | None = None
-    unknown: dict[str, str] = {}
-    unseen: tuple[str, ...] = ()
-    incidents: tuple[Incident, ...] = ()
-    slow_times: tuple[SlowTime, ...] = ()
+_BEST_FIRST: Final[tuple[Told, ...]] = ("sent", "partly", "unconfirmed", "waiting", "given-up")
 
 
 class Wanted(Struct, frozen=True):
@@ -396,7 +287,7 @@ class _Announcement(Struct, frozen=True):
 
     outage: Outage
     messages: Sequence[Delivery]
-    told: _Told
+    told: Told
 
 
 def _with_messages(outages: Iterable[Outage], record: Deliveries, now: int) -> list[_Announcement]:

@@ -16,7 +16,8 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.causes.settling import SETTLE_SECONDS
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
-from pathfleet.core.history.changes import CLOCK, Entry
+from pathfleet.core.history.changes import CLOCK
+from pathfleet.core.history.document import Entry
 from pathfleet.core.history.episodes import PLANNED
 from pathfleet.core.history.spans import Span, length, within
 

@@ -10,23 +10,21 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import delay_of
 from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.harmed import PROBABLY_HIT, UNUSED, Harmed, Victims
+from pathfleet.core.doctor.harmed import Harmed, Victims
 from pathfleet.core.doctor.io_errors.incidents import Incident
-from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.doctor.problems import routine
-from pathfleet.core.doctor.problems.outputs import Problem
-from pathfleet.core.doctor.rules import OF_STORE
-from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, array_in_title, at_one_time
-from pathfleet.core.history.episodes import (
-    HARMS,
-    PASSING_SECONDS,
-    STORE,
-    CauseState,
-    Episode,
-    one_of_each_kind_first,
-    titled,
+from pathfleet.core.doctor.problems.outputs import (
+    ALL_FAILED_IO,
+    IO_FAILED,
+    LAST_REPORT_FAILED,
+    PROBABLY_HIT,
+    UNUSED,
+    Problem,
 )
+from pathfleet.core.doctor.rules import OF_STORE
+from pathfleet.core.doctor.rules.failed_io import array_in_title, at_one_time
+from pathfleet.core.history.document import HARMS
+from pathfleet.core.history.episodes import PASSING_SECONDS, STORE, CauseState, Episode, one_of_each_kind_first, titled
 from pathfleet.core.history.failed_io import evidence_of, going_on, one_per_node, own_events
 from pathfleet.core.history.hits import Hit, Part, Share, reach_of
 from pathfleet.core.history.no_alert import Alerting, Routing

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from functools import cache
 from typing import Annotated, TypeVar
@@ -11,7 +11,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.graph import members, union
-from pathfleet.core.history.spans import OpenSpan, closed, joined_open
+from pathfleet.core.history.spans import OpenSpan, Span, Timeline, closed, joined, joined_open
 from pathfleet.core.wire.wire import Time
 
 _Who = TypeVar("_Who")
@@ -249,3 +249,28 @@ def ended_hits(hits: Mapping[str, Hit], time: int) -> dict[str, Hit]:
     """Return hits by kind, none of which lasts beyond a time."""
     lasting = {kind: hit for kind, hit in hits.items() if hit.end is None}
     return {**hits, **retimed(lasting, lambda start, end: closed([(start, end)], time))}
+
+
+def seconds_by_name(timelines: Iterable[Timeline]) -> Counter[str]:
+    """Return for how long at least one of its spans covers each name.
+
+    A port that flaps has many spans for the same names. So time is first summed for each set of timelines.
+    """
+    by_names = defaultdict[frozenset[str], list[Span]](list)
+    for names, spans in timelines:
+        by_names[names] += spans
+    groups = [*by_names]
+    # each group has a bit, which flips at each of its starts and ends
+    flips = [(time, place) for place, names in enumerate(groups) for span in joined(by_names[names]) for time in span]
+    seconds_by_bits = Counter[int]()
+    bits = last = 0
+    for time, place in sorted(flips):
+        if time > last:
+            seconds_by_bits[bits] += time - last
+            last = time
+        bits ^= 1 << place
+    by_name = Counter[str]()
+    for bits, seconds in seconds_by_bits.items():
+        for name in frozenset[str]().union(*(groups[place] for place in members(bits))):
+            by_name[name] += seconds
+    return by_name

@@ -9,8 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.doctor.findings import Severity
-from pathfleet.core.wire.wire import Count, Time
+from pathfleet.core.wire.wire import Count, Severity, Time
 
 NoAlertReason = Literal[
     "muted", "acknowledged", "planned", "advice", "no-route", "only-errors", "part-of-another", "short", "not-due"

@@ -13,8 +13,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.history.availability import DAMAGED
+from pathfleet.core.history.document import Outage
 from pathfleet.core.history.episodes import Episode
-from pathfleet.core.history.faults import Outage
 from pathfleet.core.history.hits import Hit, Reach, Share
 
 #: What reading damaged contents raises.

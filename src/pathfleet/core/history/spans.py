@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from pathfleet.core.fabric.model.graph import members
 from pathfleet.core.wire.wire import Time
 
 #: A start and an end.
@@ -61,28 +59,3 @@ def joined(spans: Iterable[Span]) -> list[Span]:
 def joined_open(spans: Iterable[OpenSpan]) -> tuple[OpenSpan, ...]:
     """Return the same for spans of which some can last."""
     return tuple((start, None if end == _NEVER else end) for start, end in joined(closed(spans, _NEVER)))
-
-
-def seconds_by_name(timelines: Iterable[Timeline]) -> Counter[str]:
-    """Return for how long at least one of its spans covers each name.
-
-    A port that flaps has many spans for the same names. So time is first summed for each set of timelines.
-    """
-    by_names = defaultdict[frozenset[str], list[Span]](list)
-    for names, spans in timelines:
-        by_names[names] += spans
-    groups = [*by_names]
-    # each group has a bit, which flips at each of its starts and ends
-    flips = [(time, place) for place, names in enumerate(groups) for span in joined(by_names[names]) for time in span]
-    seconds_by_bits = Counter[int]()
-    bits = last = 0
-    for time, place in sorted(flips):
-        if time > last:
-            seconds_by_bits[bits] += time - last
-            last = time
-        bits ^= 1 << place
-    by_name = Counter[str]()
-    for bits, seconds in seconds_by_bits.items():
-        for name in frozenset[str]().union(*(groups[place] for place in members(bits))):
-            by_name[name] += seconds
-    return by_name

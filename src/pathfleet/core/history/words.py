@@ -5,9 +5,8 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from typing import Final
 
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.history.incidents.document import Incident, IncidentHarm
-from pathfleet.core.history.incidents.grouping import SKEW_SECONDS, TOGETHER_SECONDS
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
+from pathfleet.core.history.incidents.document import SKEW_SECONDS, TOGETHER_SECONDS, Incident, IncidentHarm
 from pathfleet.core.text.words import and_more, count, listed
 
 INCOMPLETE: Final = "not all of its impact was recorded"

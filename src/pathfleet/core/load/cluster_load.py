@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.rules.failed_io import failed_cells
 from pathfleet.core.fabric.model.ids import CauseId, Mode
-from pathfleet.core.load import diagnosis
+from pathfleet.core.load import diagnosis, document
 from pathfleet.core.load.diagnosis import Measurements, Way
 from pathfleet.core.load.document import (
     ClusterLoad,
@@ -98,7 +98,7 @@ def diagnoses_of(
         yield _of_guest(guest, measured, names)
     if selection.subject in ("lun", "storage"):
         of_luns = filter(None, (diagnosis.of_lun(wwid, measured) for wwid in sorted(selection.wwids or ())))
-        worst = min(of_luns, key=diagnosis.urgency, default=None)
+        worst = min(of_luns, key=document.urgency, default=None)
         if silent and (worst is None or worst.verdict == "idle"):
             worst = LoadDiagnosis("unknown", measured.unheard[0], doubt="no-samples")
         if worst:

@@ -4,17 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cache, cached_property, partial
-from typing import Final, NamedTuple, get_args
+from typing import Final, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.load.document import SLOW_VERDICTS, LoadDiagnosis, LoadShare, Trouble, Verdict
+from pathfleet.core.load.document import (
+    CONCLUSIVE_SECONDS,
+    SLOW_VERDICTS,
+    LoadDiagnosis,
+    LoadShare,
+    Trouble,
+    Verdict,
+    trouble_of,
+    urgency,
+)
 from pathfleet.core.load.flows import DIRECTIONS, Direction, Flow, flow_sum, tells_latency_of_lun
 from pathfleet.core.load.node_load import DiskLoad, GuestLoad, LunLoad, NodeLoad, Usual
 from pathfleet.core.load.sources import leading, overloading, sources_on
 from pathfleet.core.load.traffic.siblings import SLOWEST_BYTES_PER_MS
-from pathfleet.core.load.usual import CONCLUSIVE_SECONDS, SLOW_MS, SUSPECT_MS, is_slow
+from pathfleet.core.load.usual import SLOW_MS, SUSPECT_MS, is_slow
 
 #: A queue is full if requests wait in it for this time, and for as long as they then take in the SAN.
 _QUEUE_MS: Final = 2.0
@@ -112,12 +121,12 @@ def of_lun_on(node: str, wwid: str, measured: Measurements) -> LoadDiagnosis:
 
 def trouble_of_guest(guest: GuestLoad, load: NodeLoad) -> Trouble | None:
     """Return whether a guest is stalled or slow, but not why. That is quick enough for all guests of a cluster."""
-    return _trouble(_of_guest_alone(guest, load))
+    return trouble_of(_of_guest_alone(guest, load))
 
 
 def trouble_of_lun(lun: LunLoad) -> Trouble | None:
     """Return whether a LUN is stalled or slow on a node, but not why."""
-    return _trouble(_of_lun_alone(lun))
+    return trouble_of(_of_lun_alone(lun))
 
 
 def notable_subjects(load: NodeLoad) -> dict[str, Verdict]:
@@ -145,18 +154,6 @@ def _of_lun_alone(lun: LunLoad) -> LoadDiagnosis:
     return of_lun_on("", lun.wwid, Measurements({"": NodeLoad((lun,))}))
 
 
-def _trouble(diagnosis: LoadDiagnosis) -> Trouble | None:
-    if diagnosis.verdict not in SLOW_VERDICTS:
-        return None
-    return "stalled" if diagnosis.verdict == "stalled" else "slow"
-
-
-def urgency(diagnosis: LoadDiagnosis) -> tuple[int, float]:
-    """Return a sort key: a stall first, then the slow ones, then those that are unknown. The longest latency leads."""
-    verdict: Verdict = diagnosis.verdict
-    return get_args(Verdict).index("path" if _trouble(diagnosis) == "slow" else verdict), -(diagnosis.latency_ms or 0)
-
-
 def _of_disks(guest: GuestLoad, node: str, measured: Measurements) -> LoadDiagnosis:
     own_usual = guest.usual if len(guest.luns) == 1 else None  # the median of a fast and a slow LUN fits neither
     diagnoses = [diagnosis for disk in guest.disks for diagnosis in _of_disk(disk, own_usual, node, measured)]
@@ -167,8 +164,8 @@ def _of_disks(guest: GuestLoad, node: str, measured: Measurements) -> LoadDiagno
         diagnoses = [diagnosis for diagnosis in diagnoses if not _is_as_fast(diagnosis, slowest_usual)]
     worst = min(diagnoses, key=urgency, default=LoadDiagnosis("idle", node))
     others = [diagnosis for diagnosis in diagnoses if diagnosis.wwid != worst.wwid]
-    stalled = {other.wwid for other in others if other.wwid and _trouble(other) == "stalled"}
-    slow = {other.wwid for other in others if other.wwid and _trouble(other) == "slow"}
+    stalled = {other.wwid for other in others if other.wwid and trouble_of(other) == "stalled"}
+    slow = {other.wwid for other in others if other.wwid and trouble_of(other) == "slow"}
     return replace(worst, also_slow=tuple(sorted(slow - stalled)), also_stalled=tuple(sorted(stalled)))
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final, Literal
+from typing import Final, Literal, get_args
 
 from msgspec import Struct
 
@@ -16,6 +16,8 @@ Doubt = Literal[
 #: What the figures of its own node show about a guest or LUN.
 Trouble = Literal["stalled", "slow"]
 SLOW_VERDICTS: Final[tuple[Verdict, ...]] = ("stalled", "path", "node", "lun", "array", "host-queue")
+#: A shorter past may be nothing but the slowdown itself. It can show that something is slow, but not that it is usual.
+CONCLUSIVE_SECONDS: Final = 3600
 
 
 class Figures(Struct, frozen=True, gc=False, rename="kebab"):
@@ -147,3 +149,18 @@ class ClusterLoad(Struct, frozen=True, rename="kebab"):
     luns: tuple[LunLoadRow, ...]
     labels: Mapping[str, str]
     silent: Mapping[str, str]
+
+
+def trouble_of(diagnosis: LoadDiagnosis) -> Trouble | None:
+    """Return whether a guest or LUN is stalled or slow, None if it is neither."""
+    if diagnosis.verdict not in SLOW_VERDICTS:
+        return None
+    return "stalled" if diagnosis.verdict == "stalled" else "slow"
+
+
+def urgency(diagnosis: LoadDiagnosis) -> tuple[int, float]:
+    """Return a sort key: a stall first, then the slow ones, then those that are unknown. The longest latency leads."""
+    verdict: Verdict = diagnosis.verdict
+    return get_args(Verdict).index("path" if trouble_of(diagnosis) == "slow" else verdict), -(
+        diagnosis.latency_ms or 0
+    )

@@ -9,8 +9,7 @@ from typing import Final, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.load.diagnosis import urgency
-from pathfleet.core.load.document import SLOW_VERDICTS, LoadDiagnosis
+from pathfleet.core.load.document import SLOW_VERDICTS, LoadDiagnosis, urgency
 from pathfleet.core.load.texts import Names, text_of
 from pathfleet.core.wire.wire import Time
 
@@ -20,6 +19,8 @@ _MINUTE: Final = 60
 _NEAR_SECONDS: Final = 3 * 3600
 
 _Span = tuple[Time, Time]
+#: A slow time is in all histories this long after its start.
+LAG_SECONDS: Final = 120
 
 
 class SlowTime(Struct, frozen=True, rename="kebab"):

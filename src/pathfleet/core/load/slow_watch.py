@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.load.diagnosis import is_notable
 from pathfleet.core.load.document import LoadDiagnosis
-from pathfleet.core.load.slow_times import SlowTime
+from pathfleet.core.load.slow_times import LAG_SECONDS, SlowTime
 from pathfleet.core.load.usual import is_slow
 from pathfleet.core.load.window import WINDOW_SECONDS
 from pathfleet.core.report.slow_times import KEY, VERSION, SlowValue
@@ -22,8 +22,6 @@ from pathfleet.errors import Malformed
 
 #: A slow time counts after this time, and ends after a pause as long.
 LASTING_SECONDS: Final = 60
-#: A slow time is in all histories this long after its start.
-LAG_SECONDS: Final = 120
 #: A slow time stays in the value for this time after its end.
 KEPT_SECONDS: Final = 600
 #: A longer time between two looks was not measured, or is a step of the clock.

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final, NamedTuple
 
-from pathfleet.core.load.document import LoadDiagnosis, LoadShare
-from pathfleet.core.load.usual import CONCLUSIVE_SECONDS
+from pathfleet.core.load.document import CONCLUSIVE_SECONDS, LoadDiagnosis, LoadShare
 from pathfleet.core.load.window import WINDOW_SECONDS
 from pathfleet.core.text.quantities import duration_text
 from pathfleet.core.text.words import count, listed

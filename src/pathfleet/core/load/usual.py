@@ -7,13 +7,12 @@ from collections.abc import Callable, Mapping, Sequence
 from statistics import median, quantiles
 from typing import Final
 
+from pathfleet.core.load.document import CONCLUSIVE_SECONDS
 from pathfleet.core.load.flows import Direction, tells_latency_of_lun
 from pathfleet.core.load.node_load import Usual
 from pathfleet.core.load.rings import Kind, LoadRings, Point, SeriesKey
 from pathfleet.core.load.traffic.history import SCALES, Span
 
-#: A shorter past may be nothing but the slowdown itself. It can show that something is slow, but not that it is usual.
-CONCLUSIVE_SECONDS: Final = 3600
 _FEWEST_POINTS: Final = 3
 #: A latency is slow at this multiple of another one, if it is also longer by this time.
 _SLOW_TIMES: Final = 2.0

@@ -224,6 +224,14 @@ class Replies:
         return tuple(maps)
 
 
+class Model(Struct, frozen=True):
+    """What `device` entries match in a LUN. None is unknown."""
+
+    vendor: str | None = None
+    product: str | None = None
+    revision: str | None = None
+
+
 def _words_of(maps: tuple[Map, ...]) -> set[str]:
     groups = [group for map_ in maps for group in map_.path_groups]
     kinds = {
@@ -347,3 +355,8 @@ def version_in(help_text: bytes) -> str | None:
 def known(word: str) -> str | None:
     """Return a value of multipathd, None if it means unknown."""
     return None if word in UNKNOWN_WORDS else word
+
+
+def model_of(map_: Map) -> Model:
+    """Return the model of the LUN of a map."""
+    return Model(map_.vendor, map_.product, map_.revision)

@@ -14,21 +14,9 @@ from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.disagreement import LunFacts, lun_facts, meeting
 from pathfleet.core.matrix.expectation import Expectations
+from pathfleet.core.matrix.heads import age, document, head, lun, node_head
 from pathfleet.core.matrix.labels import Clues, basis, clues_of, labels, map_names
-from pathfleet.core.matrix.matrix import (
-    Cell,
-    Document,
-    Lun,
-    LunHead,
-    NodeHead,
-    State,
-    age,
-    document,
-    head,
-    lun,
-    node_head,
-    worst_state,
-)
+from pathfleet.core.matrix.matrix import Cell, Document, Lun, LunHead, NodeHead, State, worst_state
 from pathfleet.core.report.notes import NO_NOTES, Notes
 
 

@@ -13,13 +13,13 @@ from pathfleet.core.maps import arrays
 from pathfleet.core.maps.health import Flag
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.published import Published, read
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import proxmox
 from pathfleet.core.report.boot import AWAY_SECONDS
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.examination import mark, split
 from pathfleet.core.report.fabric import FabricReport, connections_of, digest, profiles_of, protocol_of, targets_of
 from pathfleet.core.report.report import NO_MAP, MapReport, Report
+from pathfleet.core.text.words import shortened
 from pathfleet.core.wire.reasons import DoubtKind, NodeDoubt
 from pathfleet.core.wire.wire import STALE
 

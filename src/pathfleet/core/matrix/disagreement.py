@@ -12,9 +12,8 @@ from msgspec import Struct
 from pathfleet.core.maps.arrays import prefixes
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expected
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.text.typed_names import in_order
-from pathfleet.core.text.words import and_more, first_few
+from pathfleet.core.text.words import and_more, first_few, shortened
 
 V = TypeVar("V", int, str)
 

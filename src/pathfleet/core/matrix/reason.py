@@ -11,15 +11,10 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport
-from pathfleet.core.text.words import plural
+from pathfleet.core.text.words import plural, shortened
 
 _MEANINGS = {flag.value: meaning.says for flag, meaning in FLAGS.items()}
 _SAYS_UNKNOWN = HEALTH[Health.UNKNOWN].says
-
-
-def shortened(text: str, limit: int = 200) -> str:
-    """Return text with at most `limit` characters."""
-    return text if len(text) <= limit else f"{text[: limit - 1]}…"
 
 
 def of_report(map_: MapReport, detail: MapDetail) -> str:

@@ -10,12 +10,12 @@ from urllib.parse import quote
 
 from msgspec import Struct
 
-from pathfleet.core.config.effects import Setup
 from pathfleet.core.config.language import effective
+from pathfleet.core.config.node_setup import Setup
+from pathfleet.core.fabric.answers.messages import NodePorts
 from pathfleet.core.fabric.model.graph import Part, union
-from pathfleet.core.fabric.node_ports import NodePorts
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.history.faults import Outages
+from pathfleet.core.history.document import Outages
 from pathfleet.core.logs.excerpt import REPEAT_MINUTES
 from pathfleet.core.lookup.inventory import inventory
 from pathfleet.core.matrix.column import Column

@@ -5,12 +5,12 @@ from __future__ import annotations
 from msgspec import Struct
 
 from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
+from pathfleet.core.fabric.impact.answer import AfterReboot, Answer, Doubt
 from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
-from pathfleet.core.history.availability import Availability
 from pathfleet.core.history.days.document import Trends
+from pathfleet.core.history.document import Availability
 from pathfleet.core.history.incidents.document import Incident
 from pathfleet.core.load.slow_times import SlowTimes
-from pathfleet.core.review.redundancy import Redundancy
 
 
 class OpenItems(Struct, frozen=True):
@@ -78,3 +78,30 @@ class ReportPage(Struct, frozen=True):
     file: str
     body: PageElement
     style: str
+
+
+class WeakPoint(Struct, frozen=True):
+    """A component for which `impact` has the `answer` `no` or `cannot-tell`.
+
+    `includes`: the ids of further components with that answer, all of whose connections need this one too.
+    """
+
+    id: str
+    title: str
+    answer: Answer
+    reason: str
+    includes: tuple[str, ...]
+
+
+class Redundancy(Struct, frozen=True, rename="kebab"):
+    """The components whose failure would or may harm LUNs now, and the ids of those that `can-fail`, each alone.
+
+    Whole arrays and nodes are in neither list. `unknown`: the nodes that do not report. `after-reboot`: what nodes
+    lack after their next boot. `after-reboot-unknown`: why they may lack more.
+    """
+
+    weak_points: tuple[WeakPoint, ...]
+    can_fail: tuple[str, ...]
+    unknown: tuple[str, ...]
+    after_reboot: tuple[AfterReboot, ...]
+    after_reboot_unknown: tuple[Doubt, ...]

@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Final
 
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.history import words
-from pathfleet.core.history.availability import Availability, Uptime
 from pathfleet.core.history.days.document import ArrayCapacity, Trends
 from pathfleet.core.history.days.rows import DAY_SECONDS
+from pathfleet.core.history.document import Availability, Uptime
 from pathfleet.core.history.incidents.document import Incident, by_severity
 from pathfleet.core.history.spans import Span, length
 from pathfleet.core.history.words import moment

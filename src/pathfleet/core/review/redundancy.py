@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from msgspec import Struct
-
-from pathfleet.core.fabric.impact.answer import AfterReboot, Answer, Doubt, Impact, luns_of, nodes_of
+from pathfleet.core.fabric.impact.answer import Impact, luns_of, nodes_of
 from pathfleet.core.fabric.model.graph import Part
 from pathfleet.core.fabric.model.parts import KINDS
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.report.cause_users import name_or_count, named
+from pathfleet.core.review.document import Redundancy, WeakPoint
 from pathfleet.core.text.typed_names import natural
 from pathfleet.core.text.words import count, listed
 
@@ -19,33 +18,6 @@ from pathfleet.core.text.words import count, listed
 _NEVER_REDUNDANT: Final = ("array", "node")
 #: A reason takes a whole `impact`, which is slow in a large cluster.
 _MOST_EXPLAINED: Final = 20
-
-
-class WeakPoint(Struct, frozen=True):
-    """A component for which `impact` has the `answer` `no` or `cannot-tell`.
-
-    `includes`: the ids of further components with that answer, all of whose connections need this one too.
-    """
-
-    id: str
-    title: str
-    answer: Answer
-    reason: str
-    includes: tuple[str, ...]
-
-
-class Redundancy(Struct, frozen=True, rename="kebab"):
-    """The components whose failure would or may harm LUNs now, and the ids of those that `can-fail`, each alone.
-
-    Whole arrays and nodes are in neither list. `unknown`: the nodes that do not report. `after-reboot`: what nodes
-    lack after their next boot. `after-reboot-unknown`: why they may lack more.
-    """
-
-    weak_points: tuple[WeakPoint, ...]
-    can_fail: tuple[str, ...]
-    unknown: tuple[str, ...]
-    after_reboot: tuple[AfterReboot, ...]
-    after_reboot_unknown: tuple[Doubt, ...]
 
 
 def redundancy(san: Fabric, only: Collection[str] | None = None) -> Redundancy:

@@ -8,9 +8,8 @@ from collections.abc import Iterator, Sequence
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.history.words import moment
 from pathfleet.core.review import past_sections as past
-from pathfleet.core.review.document import OpenItems, SanReport
+from pathfleet.core.review.document import OpenItems, Redundancy, SanReport
 from pathfleet.core.review.outline import Block, Detail, Outline, Section, Table
-from pathfleet.core.review.redundancy import Redundancy
 from pathfleet.core.text.words import count, listed
 
 

@@ -9,8 +9,7 @@ from typing import Annotated, ClassVar, Final, Generic, TypeVar, get_args
 
 from msgspec import Meta, Struct
 
-from pathfleet.core.config.effects import Setup
-from pathfleet.core.config.importing.proposal import NodeFiles
+from pathfleet.core.config.node_setup import NodeFiles, Setup
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.storage.identity import Stray
 from pathfleet.core.storage.volumes import (

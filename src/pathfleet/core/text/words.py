@@ -36,3 +36,8 @@ def listed(words: Iterable[str], most: int = 3) -> str:
     if len(shown) > most:
         shown = [*shown[: most - 1], f"{len(shown) - most + 1} more"]
     return " and ".join([", ".join(shown[:-1]), shown[-1]] if len(shown) > 1 else shown)
+
+
+def shortened(text: str, limit: int = 200) -> str:
+    """Return text with at most `limit` characters."""
+    return text if len(text) <= limit else f"{text[: limit - 1]}…"

@@ -13,7 +13,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from pathfleet.core.report import node
+from pathfleet.core.report import node, proxmox, report
 from pathfleet.core.wire.wire import Time
 from pathfleet.errors import Malformed
 from pathfleet.stored import Form
@@ -60,3 +60,8 @@ def last_report(values: Mapping[str, bytes]) -> int:
 def is_forgotten(name: str, nodes: Forgotten, last: int) -> bool:
     """Return whether a node is forgotten, if its agent reported `last` at this time."""
     return name in nodes and last <= nodes[name]
+
+
+def of_proxmox(values: Mapping[str, bytes]) -> dict[str, bytes]:
+    """Return those values of a node that Proxmox VE wrote."""
+    return {report.KEY: values[report.KEY]} if proxmox.wrote(values.get(report.KEY, b"")) else {}

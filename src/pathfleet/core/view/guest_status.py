@@ -11,8 +11,8 @@ from pathfleet.core.doctor.broken_luns import READ_ONLY_IN_USE
 from pathfleet.core.doctor.harmed import Harmed
 from pathfleet.core.doctor.io_errors.unchecked_users import identity
 from pathfleet.core.doctor.problems.examined import Examined
-from pathfleet.core.doctor.problems.outputs import Problem
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, NodeFailure, failures_of, open_failures, period
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, Problem
+from pathfleet.core.doctor.rules.failed_io import NodeFailure, failures_of, open_failures, period
 from pathfleet.core.fabric.answers import destinations
 from pathfleet.core.matrix.matrix import WORST_FIRST, State
 from pathfleet.core.report.cause_users import Destinations, GuestState

@@ -12,9 +12,9 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.harm import Harm, ProblemImpact, harm
+from pathfleet.core.doctor.harm import harm
 from pathfleet.core.doctor.impacts import impacts
-from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
+from pathfleet.core.doctor.problems.outputs import Harm, Problem, ProblemImpact, Unchecked
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric.answers.lookup import by_label, find_lun
 from pathfleet.core.fabric.answers.lun_paths import LunPath
@@ -22,8 +22,9 @@ from pathfleet.core.facts.vendors import REQUIREMENTS
 from pathfleet.core.maps.health import Flag, Hold, rank
 from pathfleet.core.matrix import reason
 from pathfleet.core.matrix.column import Column
+from pathfleet.core.matrix.heads import age
 from pathfleet.core.matrix.hold import hold_of
-from pathfleet.core.matrix.matrix import AgedCell, Lun, LunHead, State, age
+from pathfleet.core.matrix.matrix import AgedCell, Lun, LunHead, State
 from pathfleet.core.report import cause_users as users
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.users import Users

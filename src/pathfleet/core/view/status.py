@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from pathfleet.core.doctor.harm import Harm, ProblemImpact
-from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
+from pathfleet.core.doctor.problems.outputs import Harm, Problem, ProblemImpact, Unchecked
 from pathfleet.core.matrix.matrix import Document
 
 

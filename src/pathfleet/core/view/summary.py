@@ -8,8 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.doctor.broken_luns import NOT_MAPPED
-from pathfleet.core.doctor.findings import listed
-from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.problems.outputs import Problem, listed
 from pathfleet.core.doctor.silent_nodes import folded
 from pathfleet.core.fabric.answers.messages import TEXT_LIMIT, Mention, Summary
 from pathfleet.core.matrix.matrix import WORST_FIRST, Document, State

@@ -14,11 +14,11 @@ from msgspec.structs import asdict, replace
 
 from pathfleet.core.doctor.diagnosis import in_turn, joined_matches, judged, unchecked
 from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.harm import Harm, ProblemImpact, harm
+from pathfleet.core.doctor.harm import harm
 from pathfleet.core.doctor.impacts import impacts
 from pathfleet.core.doctor.problems.assembly import ForAlerts, for_alerts, id_of, problem_of
 from pathfleet.core.doctor.problems.examined import Captured, Noticed
-from pathfleet.core.doctor.problems.outputs import Problem, Unchecked
+from pathfleet.core.doctor.problems.outputs import Harm, Problem, ProblemImpact, Unchecked
 from pathfleet.core.doctor.rules.failed_io import marked_failures
 from pathfleet.core.fabric import windows
 from pathfleet.core.fabric.san import Fabric
@@ -34,7 +34,7 @@ from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.view.cluster_files import ClusterFiles
 from pathfleet.core.view.forgotten import is_forgotten
-from pathfleet.core.view.status import Status as Status  # noqa: PLC0414 - also a name of this module
+from pathfleet.core.view.status import Status
 from pathfleet.core.wire.reasons import NodeDoubt
 from pathfleet.core.wire.wire import REFRESH, STALE
 

@@ -15,9 +15,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.atomic_files import DiskTrouble
-from pathfleet.core.config.map_names import Kept
-from pathfleet.core.config.render import DropIns, Wanted
+from pathfleet.core.config.node_setup import DropIns
+from pathfleet.core.config.render import Wanted
 from pathfleet.core.config.rollout import map_changes
+from pathfleet.core.config.rollout.applied import Kept
 from pathfleet.core.config.rollout.map_changes import some
 from pathfleet.core.maps.health import Verdict
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning, Refused, StoreError

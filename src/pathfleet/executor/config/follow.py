@@ -18,13 +18,13 @@ from pathfleet.cluster.config.rollout_state import Cluster
 from pathfleet.cluster.platform import proxmox
 from pathfleet.cluster.store import losses
 from pathfleet.cluster.store.retry import patiently
-from pathfleet.cluster.view.node_values import NodeValues, is_removed
+from pathfleet.cluster.view.node_values import NodeValues, is_removed, without_forgotten
 from pathfleet.core.config import configuration, renames
-from pathfleet.core.config.map_names import Kept
 from pathfleet.core.config.record import Files
 from pathfleet.core.config.render import Wanted, wanted
 from pathfleet.core.config.retired import is_allowed
 from pathfleet.core.config.rollout import applied, stages
+from pathfleet.core.config.rollout.applied import Kept
 from pathfleet.core.config.rollout.leftover_texts import remark
 from pathfleet.core.config.rollout.stages import Go, Repair, Stopped, Turn, turn
 from pathfleet.core.wire.losses import REMEDY
@@ -228,11 +228,10 @@ class Follower:
 
     async def _are_all_upgraded(self) -> bool:
         """Return whether each member that runs pathfleet adds the default too. Raises StoreError."""
-        from pathfleet.cluster.view import forgotten  # noqa: PLC0415 - it loads the whole view
-        from pathfleet.migrations.reports import may_lack_recheck_default  # noqa: PLC0415 - likewise
+        from pathfleet.migrations.reports import may_lack_recheck_default  # noqa: PLC0415 - it loads all kinds of reports
 
         stored = (await self._store.members()).nodes, await self._store.all_values()
-        members, values = await forgotten.current(self._store, *stored)
+        members, values = await without_forgotten(self._store, *stored)
         for name, member in members.items():
             if may_lack_recheck_default(values.get(name, {}), is_online=bool(member.online)):
                 return False

@@ -12,13 +12,12 @@ from msgspec.structs import replace
 
 from pathfleet.atomic_files import told
 from pathfleet.core.config import map_names, proxmox
-from pathfleet.core.config.effects import Setup
-from pathfleet.core.config.hiding import Paths
 from pathfleet.core.config.language import fatal
 from pathfleet.core.config.language.effective import merged
-from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.node_setup import DropIns, Paths, Seen, Setup
 from pathfleet.core.config.releases import releases
-from pathfleet.core.config.render import DropIns, Wanted
+from pathfleet.core.config.render import Wanted
+from pathfleet.core.config.rollout.applied import Kept
 from pathfleet.core.config.rollout.map_changes import queued, some
 from pathfleet.core.facts.disks import Disks
 from pathfleet.core.facts.node_facts import NodeFacts, without_keys
@@ -76,16 +75,14 @@ class Naming:
         except CannotTell:  # no rename is possible now
             return True
 
-    def kept(self) -> tuple[map_names.Kept, ...]:
+    def kept(self) -> tuple[Kept, ...]:
         """Return the maps whose names differ from the configuration in the drop-ins."""
         found = self._files.on_disk()
         aliases = map_names.given(found) if found.names else {}
         pins, maps = map_names.pinned(found.names), self._sysfs.multipath_maps() if found.names else None
         # a LUN of other nodes is pinned to its WWID if its alias is taken here, but it has no map to rename
         pins = {wwid: name for wwid, name in pins.items() if name != wwid or maps is None or wwid in maps}
-        return tuple(
-            map_names.Kept(wwid, name, aliases[wwid]) for wwid, name in pins.items() if aliases.get(wwid, name) != name
-        )
+        return tuple(Kept(wwid, name, aliases[wwid]) for wwid, name in pins.items() if aliases.get(wwid, name) != name)
 
 
 def without(wanted: Wanted, gone: Collection[str]) -> Wanted:

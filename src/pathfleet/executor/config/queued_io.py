@@ -14,10 +14,9 @@ from msgspec.structs import replace
 
 from pathfleet.atomic_files import DiskTrouble
 from pathfleet.core.config import effects
-from pathfleet.core.config.effects import Configured, Setup
+from pathfleet.core.config.effects import Configured
 from pathfleet.core.config.language.effective import merged
-from pathfleet.core.config.map_names import Seen
-from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.node_setup import DropIns, Seen, Setup
 from pathfleet.core.config.rollout import map_changes
 from pathfleet.core.maps.maps import Map
 from pathfleet.errors import CannotTell, NotRunning

@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from pathfleet.core.config import drift, properties
 from pathfleet.core.config.drift import Difference
-from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.node_setup import DropIns
 from pathfleet.core.config.rollout import map_changes
 from pathfleet.core.config.rollout.map_changes import some
 from pathfleet.core.maps.health import Verdict

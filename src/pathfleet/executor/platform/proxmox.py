@@ -21,7 +21,7 @@ from pathfleet.atomic_files import DiskTrouble
 from pathfleet.core.config import map_names, proxmox
 from pathfleet.core.config.language.effective import merged
 from pathfleet.core.config.language.lint import lint
-from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.node_setup import DropIns
 from pathfleet.core.config.rollout import map_changes
 from pathfleet.core.maps.health import Verdict
 from pathfleet.core.storage.proxmox_tasks import (

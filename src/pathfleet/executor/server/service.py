@@ -20,7 +20,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.core.config.effects import Setup
+from pathfleet.core.config.node_setup import Setup
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.storage import messages, tasks, volumes
 from pathfleet.core.storage.identity import strays

@@ -13,7 +13,8 @@ from msgspec.structs import replace
 from pathfleet.agent.history import faults, tables
 from pathfleet.agent.history.recorder import history_file
 from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.history.changes import SIMULATED, Change, grouped
+from pathfleet.core.history.changes import SIMULATED, grouped
+from pathfleet.core.history.document import Change
 from pathfleet.core.history.episodes import CauseState, Episode
 from pathfleet.core.history.hits import Hit
 from pathfleet.core.maps.health import health_of

@@ -43,6 +43,9 @@ _AUTHORITIES: Final = (
 TOO_BUSY: Final = "this node was too slow to send the message; check its load, memory and system disk"
 _NO_TARGET: Final = "Proxmox VE notified no target; add a matcher for type=pathfleet and the severity error"
 _PROCESS: Final = "pathfleet.system.alerts.delivery_process"
+#: Delivers a message and returns after the server accepted it. Raises PathfleetError.
+#: Only for Proxmox VE, it has a result: the targets that accepted the message.
+Deliver = Callable[[Route, Message | None], Awaitable[tuple[str, ...] | None]]
 
 
 class Letter(Struct, frozen=True):

@@ -19,7 +19,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.node_ports import NodePort, PortHardware, link_state
+from pathfleet.core.fabric.answers.messages import NodePort, PortHardware
+from pathfleet.core.fabric.node_ports import link_state
 from pathfleet.system.fabric.connections import FC_LINK
 from pathfleet.system.fabric.ports import mbit_of, pci_function
 from pathfleet.system.maps.sysfs import Sysfs, cleaned

@@ -11,11 +11,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from typing import Final
 
-from pathfleet.core.config.language.effective import model_of
 from pathfleet.core.facts.failover import MOST, SANLOCK, SANLOCK_TIMES, SBD, SBD_SLACK, Failover, LongPause
 from pathfleet.core.facts.vendors import REQUIREMENTS
 from pathfleet.core.maps import timers
-from pathfleet.core.maps.maps import Map
+from pathfleet.core.maps.maps import Map, model_of
 from pathfleet.core.maps.nvme import Controller, Namespace
 from pathfleet.system.fabric.ports import ip_address
 from pathfleet.system.facts.failover_files import UNREADABLE, FailoverFiles, sbd_devices, values_in

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from pathfleet import saved
 from pathfleet.core.config import retired
-from pathfleet.core.config.importing.proposal import NodeFiles, Source
+from pathfleet.core.config.node_setup import NodeFiles, Source
 from pathfleet.core.config.render import OUR_FILES
 from pathfleet.core.facts.node_facts import without_keys
 from pathfleet.errors import NotFound

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from pathfleet.core.config.language import effective
 from pathfleet.core.facts.node_facts import MapFacts, NodeFacts
 from pathfleet.core.maps.health import USABLE_CHECKS, Flag, usable
-from pathfleet.core.maps.maps import Map, Path
+from pathfleet.core.maps.maps import Map, Path, model_of
 from pathfleet.system.maps.sysfs import Sysfs
 
 
@@ -75,7 +75,7 @@ def _idle_paths(facts: NodeFacts, maps: Iterable[Map]) -> Iterator[tuple[str, tu
     written = effective.merged(texts)
     resolver = effective.Resolver(effective.of_node(facts.effective, texts) if facts.effective else written)
     for map_, paths in split:
-        model = effective.model_of(map_)
+        model = model_of(map_)
         policy = resolver.choose(map_.uuid, model, "path_grouping_policy")
         # an array without an entry gets `failover`, which nobody has chosen
         is_built_in = policy.key == ("defaults", "path_grouping_policy") and policy.key not in written

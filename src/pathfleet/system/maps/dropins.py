@@ -22,7 +22,8 @@ from msgspec.structs import replace
 
 from pathfleet.atomic_files import Directory, Disk, DiskTrouble, read_json, told
 from pathfleet.core.config import proxmox, retired
-from pathfleet.core.config.render import BASELINE_FILE, OUR_FILES, DropIns
+from pathfleet.core.config.node_setup import DropIns
+from pathfleet.core.config.render import BASELINE_FILE, OUR_FILES
 from pathfleet.migrations import node_state
 
 log = logging.getLogger(__name__)

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from pathfleet.core.config.failover_times import FC, ISCSI, MapSettings
-from pathfleet.core.config.language.effective import Resolver, Settings, model_of
+from pathfleet.core.config.language.effective import Resolver, Settings
 from pathfleet.core.config.rollout.applied import QUEUEING, SYSFS_CLASSES
 from pathfleet.core.config.rollout.kernel_values import Reading
-from pathfleet.core.maps.maps import Map
+from pathfleet.core.maps.maps import Map, model_of
 from pathfleet.system.maps.sysfs import Sysfs
 
 _PROTOCOLS: dict[str | None, str] = {"fc": FC, "iscsi": ISCSI, "sas": "scsi:sas"}

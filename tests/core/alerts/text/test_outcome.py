@@ -6,7 +6,7 @@ from pathfleet.core.alerts.aftermath import Aftermath, aftermath_of
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.record import LUNS_KEPT, Interruption
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.doctor.harm import ProblemImpact
+from pathfleet.core.doctor.problems.outputs import ProblemImpact
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.failed_io import FailedIo, Unchecked, both
 from pathfleet.core.report.log import NodeLog

@@ -8,7 +8,7 @@ from pathfleet.core.alerts.conditions import harm_of
 from pathfleet.core.alerts.record import Alert, Failover, Item
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.alerts.text import wording
-from pathfleet.core.doctor.harm import Harm, ProblemImpact
+from pathfleet.core.doctor.problems.outputs import Harm, ProblemImpact
 from pathfleet.core.matrix.causes import Cells
 from pathfleet.core.report.users import GUEST, User
 from tests.core.alerts.harmed import alerts, cause, cluster, node

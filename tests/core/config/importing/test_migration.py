@@ -1,8 +1,7 @@
 from __future__ import annotations
 
-from pathfleet.core.config.effects import Setup
 from pathfleet.core.config.importing.migration import migration
-from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.node_setup import Seen, Setup
 
 FRIENDLY = "defaults {\n\tuser_friendly_names yes\n}\n"
 

@@ -7,8 +7,9 @@ from hypothesis import strategies as st
 from pathfleet.core.config import configuration
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.config.importing import merge
-from pathfleet.core.config.importing.proposal import NodeFiles, Proposal, Source, propose
+from pathfleet.core.config.importing.proposal import Proposal, propose
 from pathfleet.core.config.language.lint import lint
+from pathfleet.core.config.node_setup import NodeFiles, Source
 
 LUN = "3600a098038314c6c6e3f4b6f4c6c5a30"
 OTHER = "3600a098038314c6c6e3f4b6f4c6c5a31"

@@ -5,8 +5,9 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 
-from pathfleet.core.config.language.effective import LISTED, Model, Resolver, merged, of_node, of_text, settings
+from pathfleet.core.config.language.effective import LISTED, Resolver, merged, of_node, of_text, settings
 from pathfleet.core.config.language.syntax import parse
+from pathfleet.core.maps.maps import Model
 from tests.core.config.texts import hostile
 
 DATA = Path(__file__).parents[3] / "data" / "conf"

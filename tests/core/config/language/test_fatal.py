@@ -7,8 +7,7 @@ import ctypes
 import pytest
 
 from pathfleet.core.config.language import ere, fatal
-from pathfleet.core.config.map_names import Seen
-from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.node_setup import DropIns, Seen
 
 MAIN, DROP_IN = "/etc/multipath.conf", "/etc/multipath/conf.d/site.conf"
 ZERO, FIVE = (f"defaults {{\n polling_interval {value}\n}}\n" for value in (0, 5))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.core.config.map_names import Kept
+from pathfleet.core.config.rollout.applied import Kept
 from pathfleet.core.doctor.diagnosis import run
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.rules import BY_CODE

@@ -7,7 +7,7 @@ import pytest
 from pathfleet.core.history.days.rows import DAY_SECONDS, DayRow, LunSize, Requests, requests_between
 from pathfleet.core.history.days.trends import Labels, trends_of
 from pathfleet.core.history.days.worse import compare
-from pathfleet.core.history.faults import Outage, Outages
+from pathfleet.core.history.document import Outage, Outages
 from pathfleet.core.load.traffic.rates import Stat
 
 END = 20_000

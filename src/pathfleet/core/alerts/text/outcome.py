@@ -12,7 +12,7 @@ from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Interruption
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.alerts.state import CLOSING, State, entered, state_of
-from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
+from pathfleet.core.doctor.problems.outputs import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import to_check
 from pathfleet.core.fabric.model.ids import Mode, mode_of
 from pathfleet.core.text.quantities import duration_text

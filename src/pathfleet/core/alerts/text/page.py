@@ -13,8 +13,7 @@ from typing import Final
 
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.situation import Now
-from pathfleet.core.doctor.harm import Harm
-from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.problems.outputs import Harm, Problem
 
 _PROVISIONAL: Final = "The cause is not certain yet, because reports still arrive. `pathfleet status` has the latest."
 _INCIDENTS_NAMED: Final = 3

@@ -6,11 +6,12 @@ import math
 from collections.abc import Mapping, Sequence
 
 from pathfleet.core.alerts.conditions import Condition, problems_of
-from pathfleet.core.doctor.findings import SEVERITIES, Examined
+from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import Headline, headline
-from pathfleet.core.doctor.harmed import PROBABLY_HIT, UNUSED
+from pathfleet.core.doctor.problems.outputs import PROBABLY_HIT, UNUSED
 from pathfleet.core.fabric.model.graph import Part
 from pathfleet.core.matrix.causes import CauseEntry
+from pathfleet.core.wire.wire import SEVERITIES
 
 
 def subjects(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import accumulate
 from typing import Final
@@ -12,7 +11,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts import failed_io_timing
 from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.record import Alert, Event, Failover, Item, Message
+from pathfleet.core.alerts.record import Alert, Event, Failover, Item, Message, message_id
 from pathfleet.core.alerts.situation import Ending, Now, ending_of, item_of, remainders
 from pathfleet.core.alerts.state import NO_ERROR, entered, state_of
 from pathfleet.core.alerts.text import outcome, page
@@ -182,12 +181,6 @@ def _common_ending(alerts: Sequence[Alert], now: Now) -> Ending:
     if endings == {Ending.GIVEN_UP, Ending.REMOVED}:
         return Ending.GIVEN_UP
     return endings.pop() if len(endings) == 1 else Ending.UNSURE
-
-
-def message_id(event: str, *about: str) -> str:
-    """Return the Message-ID of an event. It is always the same, so that mail clients show a repetition once."""
-    digest = hashlib.sha256("\n".join((event, *about)).encode()).hexdigest()
-    return f"<{digest[:40]}@alerts.pathfleet>"
 
 
 #: The `message` of an error that only an update has named.

@@ -8,9 +8,8 @@ from collections.abc import Callable, Iterator, Mapping
 from msgspec import Struct
 
 from pathfleet.core.config import configuration, map_names, proxmox, proxmox_rules
-from pathfleet.core.config.effects import Setup
-from pathfleet.core.config.map_names import Kept
-from pathfleet.core.config.render import DropIns
+from pathfleet.core.config.node_setup import DropIns, Setup
+from pathfleet.core.config.rollout.applied import Kept
 from pathfleet.core.config.rollout.map_changes import some
 
 

@@ -29,6 +29,7 @@ from pathfleet.core.config.language.keywords import (
 from pathfleet.core.config.language.lint import FINDINGS_LIMIT
 from pathfleet.core.config.language.syntax import Assignment, Section, Tree
 from pathfleet.core.config.language.values import NO_PATH_RETRY
+from pathfleet.core.config.node_setup import NodeFiles, Source
 from pathfleet.core.config.releases import Release, release
 from pathfleet.core.config.wwids import entries
 from pathfleet.errors import BadValue
@@ -42,23 +43,6 @@ _ALWAYS_SET = (_FRIENDLY, "find_multipaths")
 STAYS = "it stays effective in the local file of this node"
 #: Arguments of `prio weightedpath` that select paths by SCSI address, disk name or host adapter.
 _OWN_PATHS = ("hbtl ", "devname ", "wwn ")
-
-
-class Source(Struct, frozen=True):
-    """A file of the node with its path there."""
-
-    name: str
-    text: str
-
-
-class NodeFiles(Struct, frozen=True):
-    """The multipath files of a node, in the order in which multipathd reads them."""
-
-    sources: tuple[Source, ...] = ()
-    wwids: Source | None = None
-    bindings: Source | None = None
-    warnings: tuple[str, ...] = ()
-    retired: frozenset[str] = frozenset()
 
 
 class Left(Struct, frozen=True, rename="kebab"):

@@ -15,7 +15,7 @@ from pathfleet.core.config.language.keywords import ALIASES, IDENTITY, REPEATABL
 from pathfleet.core.config.language.pattern_search import Searcher
 from pathfleet.core.config.language.syntax import Section, Tree
 from pathfleet.core.maps.health import usable
-from pathfleet.core.maps.maps import Map
+from pathfleet.core.maps.maps import Map, Model, model_of
 
 #: The value of an entry in a list, such as the blacklist.
 LISTED = "listed"
@@ -28,14 +28,6 @@ KEYWORDS: Final = (
     *("no_path_retry", "failback", "path_grouping_policy", "path_selector", "path_checker", "prio"),
     *("polling_interval", "fast_io_fail_tmo", "dev_loss_tmo"),
 )
-
-
-class Model(Struct, frozen=True):
-    """What `device` entries match in a LUN. None is unknown."""
-
-    vendor: str | None = None
-    product: str | None = None
-    revision: str | None = None
 
 
 class Choice(Struct, frozen=True):
@@ -53,11 +45,6 @@ class Choice(Struct, frozen=True):
     def is_sure(self) -> bool:
         """Whether the LUN certainly has the value."""
         return self.rival is None
-
-
-def model_of(map_: Map) -> Model:
-    """Return the model of the LUN of a map."""
-    return Model(map_.vendor, map_.product, map_.revision)
 
 
 def settings(tree: Tree) -> dict[tuple[str, ...], str]:

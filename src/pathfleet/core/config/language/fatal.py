@@ -8,9 +8,8 @@ from collections.abc import Iterator
 from pathfleet.core.config.language import ere, reading
 from pathfleet.core.config.language.keywords import KEYWORDS
 from pathfleet.core.config.language.syntax import Assignment, Section, Tree
-from pathfleet.core.config.map_names import Seen
+from pathfleet.core.config.node_setup import DropIns, Seen
 from pathfleet.core.config.releases import releases
-from pathfleet.core.config.render import DropIns
 
 #: Since this release, multipathd calculates with the polling interval when it loads its files (libmultipath/config.c).
 _DIVIDES = (0, 10, 0)

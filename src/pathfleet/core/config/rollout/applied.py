@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 from msgspec import Struct
 
-from pathfleet.core.config.map_names import Kept
+from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.wire import wire
 from pathfleet.core.wire.wire import Content, Time
 
@@ -55,6 +55,19 @@ class Applied(Struct, frozen=True, rename="kebab"):
     kept: tuple[Kept, ...] = ()
     leftovers: tuple[Leftover, ...] = ()
     waits: bool = False
+
+
+class Kept(Struct, frozen=True, rename="kebab"):
+    """A map that does not have its configured name `wanted`. `taken` is the WWID or device that has it already."""
+
+    wwid: str
+    name: str
+    wanted: str
+    taken: str | None = None
+
+    def __str__(self) -> str:
+        command = f"pathfleet config alias {argument(self.wwid, 'WWID')} {argument(self.wanted, 'NAME')}"
+        return f"LUN {self.wwid} keeps the name {self.name}: `{command}` renames it"
 
 
 def content(

@@ -6,10 +6,9 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO, IO_FAILED
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.problems.examined import Examined
-from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, IO_FAILED, Problem
 from pathfleet.errors import NotFound
 
 

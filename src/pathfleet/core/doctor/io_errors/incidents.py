@@ -15,12 +15,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.doctor.io_errors.reasons import reasons_of
-from pathfleet.core.doctor.io_errors.unchecked_users import (
-    IO_FAILED,
-    RunningGuests,
-    node_mark,
-    track_mark,
-)
+from pathfleet.core.doctor.io_errors.unchecked_users import RunningGuests, node_mark, track_mark
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo
 from pathfleet.core.text.typed_names import in_order

@@ -7,8 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
-from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, Problem
 from pathfleet.core.logs.kinds import MOST_EVENTS
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import and_more

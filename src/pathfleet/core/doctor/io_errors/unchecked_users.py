@@ -8,20 +8,16 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
-from typing import Final
 
 from msgspec.structs import replace
 
 from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.failed_io import FAILURES_KEPT, FailedIo, both, steady_name
 from pathfleet.core.report.users import GROUP, GUEST, RESUMED, User, number_of
 from pathfleet.core.use.reports import current_users
-
-IO_FAILED: Final = "io-failed"
-#: The id of the only incident of failed I/O, of all incidents together, and of their alert.
-ALL_FAILED_IO: Final = f"{IO_FAILED}:cluster"
 
 
 def identity(user: User) -> str:

@@ -23,24 +23,23 @@ from pathfleet.core.doctor.findings import (
     Match,
     Rule,
     Severity,
-    listed,
 )
 from pathfleet.core.doctor.harmed import Victims
 from pathfleet.core.doctor.leaving_steps import if_on_demand
 from pathfleet.core.doctor.problems import routine
 from pathfleet.core.doctor.problems.examined import subject_of
-from pathfleet.core.doctor.problems.outputs import Concerned, Plugin, Problem, concerned
+from pathfleet.core.doctor.problems.outputs import Concerned, Plugin, Problem, concerned, listed
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.doctor.rules.current.broken_luns import together
 from pathfleet.core.doctor.rules.current.unknown_nodes import node_not_reporting, report_stale
 from pathfleet.core.fabric.causes.actions import action_of
 from pathfleet.core.matrix.causes import luns_by_node
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.cause_users import used_by
 from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.report.notes import Notes, labeled, port_name
 from pathfleet.core.text.remedy import Names, asked, is_plain, step, worded
 from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import shortened
 from pathfleet.core.use.states import last_guests
 
 _PLUGIN: Final[Mapping[Severity, Plugin]] = {"error": "CRITICAL", "warning": "WARNING", "info": "OK"}

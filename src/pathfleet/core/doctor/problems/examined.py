@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.doctor import traits
 from pathfleet.core.doctor.broken_luns import READ_ONLY_IN_USE, SUSPENDED, Broken, broken, effects
-from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
 from pathfleet.core.doctor.mutes import OF_CAUSES, Affected, Mute
+from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO
 from pathfleet.core.fabric.maintenance.window_status import Planned
 from pathfleet.core.fabric.model.graph import Weakness
 from pathfleet.core.fabric.model.ids import LOGIN, Mode, mode_of
@@ -29,7 +29,6 @@ from pathfleet.core.matrix.column import Column, reported_luns
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.matrix.leaving import Demand, plugin_luns
 from pathfleet.core.matrix.matrix import Cell
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import examination, proxmox
 from pathfleet.core.report.cause_users import Blocking
 from pathfleet.core.report.examination import Examination, LocalMatch
@@ -40,6 +39,7 @@ from pathfleet.core.report.users import GROUP, User, Users
 from pathfleet.core.storage.storagecfg import Storages
 from pathfleet.core.storage.unfinished_work import Run
 from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import shortened
 from pathfleet.core.use.reports import active_users
 from pathfleet.core.wire.reasons import ErrorIf, Unread
 

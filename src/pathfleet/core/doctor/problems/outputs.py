@@ -1,4 +1,4 @@
-"""A problem as all outputs show it, and the findings of the doctor."""
+"""A problem and its harm as all outputs show them, and the findings of the doctor. It loads no rule."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from msgspec import Struct
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.report.log_events import LogEvent
 from pathfleet.core.report.notes import OnDemandOffer
+from pathfleet.core.text.words import first_few, shortened
 from pathfleet.core.wire.wire import Severity
 
 Kind = Literal["cluster", "node", "lun", "storage", "cause"]
@@ -25,6 +26,15 @@ _OWN_REMEDIES: Final = (
     "array-setting-harmful",
     "work-unfinished",
 )
+IO_FAILED: Final = "io-failed"
+#: The id of the only incident of failed I/O, of all incidents together, and of their alert.
+ALL_FAILED_IO: Final = f"{IO_FAILED}:cluster"
+LAST_REPORT_FAILED = "last-report-failed"
+#: The kind of harm on a silent node that an outage probably includes.
+PROBABLY_HIT: Final = "probably-hit"
+#: The kind that stands for any of `_OUTAGES` if nothing uses or needs the LUNs.
+UNUSED: Final = "unused"
+_NAMES_SHOWN = 6
 
 
 class _Advised(Struct, frozen=True, kw_only=True):
@@ -144,5 +154,64 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
         return "" if self.silent and len(self.nodes) == 1 else None
 
 
+class Harm(Struct, frozen=True):
+    """One kind of impact, such as `pve3 has no path to 11 LUNs: VM 103 (wiki)`.
+
+    `kind`: such as `no-path`. `guests`: up to 12 running guests for which it is the worst. `more` counts the rest.
+    With `probably-hit`, they are the last known guests of silent nodes. With `io-failed`, their I/O failed earlier.
+    `problems`: the ids of all harmful problems of its severity, in the last line of that severity.
+    `brief`: the text without its disclaimers, empty if it has none.
+    """
+
+    severity: Severity
+    text: str
+    kind: str = ""
+    guests: tuple[str, ...] = ()
+    more: int = 0
+    problems: tuple[str, ...] = ()
+    brief: str = ""
+
+
+class ProblemImpact(Struct, frozen=True, rename="kebab"):
+    """The `harm` of the `problem` with this id alone.
+
+    `together-with`: the ids of the other problems that take paths from its LUNs without a path.
+    `took-last-path`: it began after one of these, and so ended the last path. `harm-once`: the `harm` for a list of
+    all problems, without the outages that one of these states. It is null if that is all of `harm`.
+    Of those LUNs, `io-fails` if one queues no I/O, and `queued-until` is the earliest end of a queue (epoch seconds).
+    `deadline-unknown`: the end of some queues is unknown, so I/O can fail before `queued-until`.
+    `queued`: all of them queue I/O now, even if no end is known.
+    """
+
+    problem: str
+    harm: tuple[Harm, ...]
+    together_with: tuple[str, ...] = ()
+    io_fails: bool = False
+    queued_until: int | None = None
+    queued_indefinitely: bool = False
+    deadline_unknown: bool = False
+    queued: bool = False
+    took_last_path: bool = False
+    harm_once: tuple[Harm, ...] | None = None
+
+    def queue_text(self, now: int) -> str:
+        """Return what happens to the I/O of its LUNs without a path, empty if that is unknown."""
+        if self.queued_indefinitely:
+            return "I/O is queued until a path returns"
+        if self.queued_until is None and self.queued:
+            return "I/O is queued, but can fail after a timeout"
+        if self.queued_until is None:
+            return "I/O fails now" if self.io_fails else ""
+        seconds = self.queued_until - now
+        moment = f"in about {seconds} s" if seconds > 0 else "at any moment"
+        scope = "the deadline of some LUNs is unknown; on others, " if self.deadline_unknown and seconds > 0 else ""
+        return f"{'some I/O fails now; ' if self.io_fails else ''}{scope}queued I/O can fail {moment}"
+
+
 #: The API has another schema of this name: an invalid line of a file.
 Problem = ClusterProblem
+
+
+def listed(names: Iterable[str]) -> str:
+    """Join names with commas. A long list is cut."""
+    return first_few((shortened(name, 100) for name in names), _NAMES_SHOWN)

@@ -19,9 +19,8 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import PATHS, REBOOT, REDUNDANCY, Examined
 from pathfleet.core.doctor.harmed import Harmed
-from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.doctor.problems.outputs import LAST_REPORT_FAILED, Problem
 from pathfleet.core.doctor.rules import rule_of
-from pathfleet.core.doctor.rules.current.last_report import LAST_REPORT_FAILED
 from pathfleet.core.matrix.causes import luns_by_node
 from pathfleet.core.report.boot import AWAY_SECONDS, BOOT_SECONDS
 from pathfleet.core.report.examination import split

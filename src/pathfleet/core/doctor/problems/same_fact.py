@@ -12,7 +12,8 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match, Rule, listed
+from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match, Rule
+from pathfleet.core.doctor.problems.outputs import listed
 
 _Found = tuple[Rule, Match]
 

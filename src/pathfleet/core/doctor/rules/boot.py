@@ -6,13 +6,14 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from pathfleet.core.doctor.findings import Examined, Match, listed, rule
+from pathfleet.core.doctor.findings import Examined, Match, rule
 from pathfleet.core.doctor.problems.distribution import rebuild_initramfs, remove_nompath
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.boot import outlook
 from pathfleet.core.facts.boot.outlook import Fault, NextBoot, Outcome
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.examination import split
 from pathfleet.core.text.remedy import step, verbatim
+from pathfleet.core.text.words import shortened
 
 _FAULTS_SHOWN: Final = 3
 _OF_FSTAB: Final = (outlook.NO_NETDEV, outlook.UNSTABLE)

@@ -9,9 +9,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import rescan
-from pathfleet.core.doctor.findings import RESCAN, USERS, Examined, Match, Rule, filled, listed, rule
+from pathfleet.core.doctor.findings import RESCAN, USERS, Examined, Match, Rule, filled, rule
 from pathfleet.core.doctor.problems.examined import Captured, LostPort, OftenFailed
-from pathfleet.core.doctor.problems.outputs import Concerned
+from pathfleet.core.doctor.problems.outputs import Concerned, listed
 from pathfleet.core.doctor.rules import disks, logins
 from pathfleet.core.doctor.rules.current import broken_luns
 from pathfleet.core.logs.kinds import MOST_EVENTS, UNREAD_ERROR, as_evidence, kind_of

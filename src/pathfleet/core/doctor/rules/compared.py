@@ -8,17 +8,17 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import ITEMS, REDUNDANCY, RESCAN, USERS, Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.findings import ITEMS, REDUNDANCY, RESCAN, USERS, Examined, Match, on_node, rule
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.rules.logins import if_login_refused, if_not_logged_in
 from pathfleet.core.fabric.model.graph import Weakness
 from pathfleet.core.facts.failover import Links
 from pathfleet.core.maps.health import Flag
 from pathfleet.core.matrix.causes import OF_UNKNOWN
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import examination
 from pathfleet.core.report.fabric import Initiator, portal_of
 from pathfleet.core.text.typed_names import in_order
-from pathfleet.core.text.words import count
+from pathfleet.core.text.words import count, shortened
 
 #: Admins add paths to one node after the other.
 _SET_UP_SECONDS = 600

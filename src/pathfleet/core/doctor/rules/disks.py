@@ -12,16 +12,16 @@ from pathfleet.core.config.path_choice import NOMPATH
 from pathfleet.core.config.proxmox import DROP_INS
 from pathfleet.core.config.render import BASELINE_FILE
 from pathfleet.core.doctor import rescan
-from pathfleet.core.doctor.findings import PARTS, RETIRING, Examined, Match, listed, rule
+from pathfleet.core.doctor.findings import PARTS, RETIRING, Examined, Match, rule
 from pathfleet.core.doctor.problems.distribution import may_have_mpathconf, remove_nompath
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.disks import Account, Disks
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.logs.kinds import NO_HANDLER, as_evidence, kind_of
 from pathfleet.core.maps.health import Flag
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.text.remedy import step, verbatim, worded
-from pathfleet.core.text.words import count
+from pathfleet.core.text.words import count, shortened
 
 _RECONFIGURE: Final = "`multipathd reconfigure`"
 _UNLESS: Final = "If a guest or a program opens the disks themselves, change nothing."

@@ -9,9 +9,8 @@ from typing import TYPE_CHECKING, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, listed, rule
+from pathfleet.core.doctor.findings import Examined, Match, rule
 from pathfleet.core.doctor.io_errors.unchecked_users import (
-    ALL_FAILED_IO,
     acknowledged_marks,
     identity,
     is_covered,
@@ -19,9 +18,9 @@ from pathfleet.core.doctor.io_errors.unchecked_users import (
     track_mark,
     without,
 )
-from pathfleet.core.doctor.io_errors.unchecked_users import IO_FAILED as IO_FAILED  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems.outputs import Concerned, concerned
+from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, Concerned, concerned, listed
+from pathfleet.core.doctor.problems.outputs import IO_FAILED as IO_FAILED  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.logs.kinds import ABOVE_LUN, MOST_EVENTS, as_evidence, is_answer
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.cause_users import NodeUser, by_name, summary

@@ -7,14 +7,15 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.findings import Examined, Match, on_node, rule
 from pathfleet.core.doctor.problems.distribution import add_kernel_argument
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.failover import SANLOCK, SANLOCK_TIMES, SBD, LongPause
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.facts.vendors import REQUIREMENTS
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.text.remedy import step
 from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import shortened
 
 _OTHER_TIMERS = (
     "For iSCSI, also set `node.conn[0].timeo.noop_out_interval` and `noop_out_timeout` to 5 in the node records and "

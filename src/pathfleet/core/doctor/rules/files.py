@@ -12,18 +12,20 @@ from pathfleet.core.config import path_choice, proxmox, reservations, retired
 from pathfleet.core.config.configuration import FILE as CONFIGURATION_FILE
 from pathfleet.core.config.language.effective import LISTED, Settings, merged, of_file, outranked
 from pathfleet.core.config.language.lint import lint
+from pathfleet.core.config.node_setup import DropIns, Seen
 from pathfleet.core.config.path_choice import Choice
-from pathfleet.core.config.render import OUR_FILES, OVERRIDES_FILE, DropIns, render
+from pathfleet.core.config.render import OUR_FILES, OVERRIDES_FILE, render
 from pathfleet.core.doctor import traits
-from pathfleet.core.doctor.findings import ITEMS, Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.findings import ITEMS, Examined, Match, on_node, rule
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.rules.disks import REMEDIES
 from pathfleet.core.facts.disks import Disks
 from pathfleet.core.facts.node_facts import ConfFile, MapFacts, NodeFacts
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import examination
 from pathfleet.core.storage.storagecfg import FILE as STORAGES_FILE
 from pathfleet.core.storage.storagecfg import volume
 from pathfleet.core.text.remedy import step
+from pathfleet.core.text.words import shortened
 
 _PROBLEMS_SHOWN = 3
 _LONE_STAR = re.compile(r'\b(\w{1,40})[ \t]+("\*"|\*(?!\S))')
@@ -107,11 +109,10 @@ def config_lint(examined: Examined) -> Iterator[Match]:
 
 
 def _fatal_lines(facts: NodeFacts) -> list[str]:
-    from pathfleet.core.config import map_names  # noqa: PLC0415 - `status` loads the rules only to print
     from pathfleet.core.config.language import fatal  # noqa: PLC0415 - `status` loads the rules only to print
 
     texts, paths = tuple(file.text for file in facts.files), tuple(file.name for file in facts.files)
-    return fatal.lines(map_names.Seen({}, earlier=texts, paths=paths), DropIns(), facts.version)
+    return fatal.lines(Seen({}, earlier=texts, paths=paths), DropIns(), facts.version)
 
 
 def _as_read(text: str, effective: str) -> str:

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 
-from pathfleet.core.doctor.findings import Examined, Match, listed, rule
-from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.doctor.findings import Examined, Match, rule
+from pathfleet.core.doctor.problems.outputs import listed
+from pathfleet.core.text.words import shortened
 
 _STOP = (
     "On NODE, stop the guests and unmount the file systems on this LUN now. Then map the LUN to its old number on the "

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from pathfleet.core.doctor.findings import Examined, Match, listed, rule
+from pathfleet.core.doctor.findings import Examined, Match, rule
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.node_facts import Disk
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.examination import PHYSICAL_VOLUMES, mark, values_in
+from pathfleet.core.text.words import shortened
 from pathfleet.core.use.reports import current_users
 
 

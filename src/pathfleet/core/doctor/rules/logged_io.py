@@ -10,8 +10,8 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import rescan
-from pathfleet.core.doctor.findings import Examined, Match, listed
-from pathfleet.core.doctor.io_errors.unchecked_users import ALL_FAILED_IO
+from pathfleet.core.doctor.findings import Examined, Match
+from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, listed
 from pathfleet.core.doctor.rules.current.broken_luns import MAKE_WRITABLE
 from pathfleet.core.logs.kinds import (
     ABOVE_LUN,

@@ -10,8 +10,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import rescan
-from pathfleet.core.doctor.findings import PARTS, REBOOT, TOGETHER, Examined, Match, listed, on_node, rule
-from pathfleet.core.doctor.problems.outputs import Concerned
+from pathfleet.core.doctor.findings import PARTS, REBOOT, TOGETHER, Examined, Match, on_node, rule
+from pathfleet.core.doctor.problems.outputs import Concerned, listed
 from pathfleet.core.facts.boot.facts import ISCSI, Session
 from pathfleet.core.facts.logins import MOST, Pathless, record_commands
 from pathfleet.core.maps.health import Flag

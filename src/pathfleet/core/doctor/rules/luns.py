@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pathfleet.core.config.proxmox import is_strict
-from pathfleet.core.doctor.findings import Examined, Match, listed, per_lun, rule
+from pathfleet.core.doctor.findings import Examined, Match, per_lun, rule
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.rules import files
 from pathfleet.core.doctor.rules.disks import if_retiring
 from pathfleet.core.fabric.state.boot_forecast import Maps
 from pathfleet.core.maps.health import Flag
-from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.text.words import shortened
 
 _ADD_WWID = "To keep the map, run `multipath -a WWID` on NODE."
 

@@ -9,16 +9,17 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.config import path_choice, retired
-from pathfleet.core.config.path_choice import Candidate, Choice
-from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
+from pathfleet.core.config.node_setup import Candidate
+from pathfleet.core.config.path_choice import Choice
+from pathfleet.core.doctor.findings import Examined, Match, on_node, rule
 from pathfleet.core.doctor.problems.distribution import rebuild_initramfs
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.node_facts import ZFS, Disk, LvmDevice, NodeFacts
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.remedy import step
-from pathfleet.core.text.words import count
+from pathfleet.core.text.words import count, shortened
 
 #: A node names no more groups of guests, so that its other results keep their room.
 _GUEST_GROUPS_LIMIT: Final = 20

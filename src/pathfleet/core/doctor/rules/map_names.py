@@ -7,11 +7,12 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from pathfleet.core.config.proxmox import on_node
-from pathfleet.core.doctor.findings import FOLLOW_SECONDS, Examined, Match, by_lun, listed, of_lun, rule
+from pathfleet.core.doctor.findings import FOLLOW_SECONDS, Examined, Match, by_lun, of_lun, rule
 from pathfleet.core.doctor.problems.examined import NodeMap
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.matrix.disagreement import FRIENDLY, meeting
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.users import GROUP, GUEST, MOUNT, POOL, Users
+from pathfleet.core.text.words import shortened
 from pathfleet.core.use.reports import last_reported
 
 _NAME_IT = (

@@ -7,12 +7,13 @@ from collections.abc import Iterable, Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import REBOOT, TOGETHER, Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.findings import REBOOT, TOGETHER, Examined, Match, on_node, rule
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.failover import ARP_SETTINGS, StorageNetwork
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.fabric import DOWN, UP
 from pathfleet.core.text.remedy import is_plain, step, verbatim
 from pathfleet.core.text.typed_names import in_order
+from pathfleet.core.text.words import shortened
 
 
 @rule(

@@ -8,15 +8,15 @@ from msgspec.structs import replace
 
 from pathfleet.core.config import render
 from pathfleet.core.config.releases import release, releases
-from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, listed, on_node, rule
-from pathfleet.core.doctor.problems.outputs import OUTDATED
+from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, on_node, rule
+from pathfleet.core.doctor.problems.outputs import OUTDATED, listed
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.matrix import proxmox_warnings
+from pathfleet.core.matrix.heads import proxmox_warnings
 from pathfleet.core.matrix.published import CUT
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.remedy import step, verbatim
+from pathfleet.core.text.words import shortened
 from pathfleet.core.wire.cluster_size import MOST_VOTERS
 from pathfleet.core.wire.etcd.expiry import RENEW, expiry
 from pathfleet.core.wire.wire import STALE

@@ -7,19 +7,19 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, filled, listed, on_node, rule
+from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, filled, on_node, rule
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.boot.facts import Session
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.maps.nvme import ENDED_ON_FC, Controller
 from pathfleet.core.matrix.causes import CauseEntry
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.examination import DEAD_GROUPS, values_in
 from pathfleet.core.report.nvme import NvmeInfo
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.text.remedy import Steps, verbatim
 from pathfleet.core.text.typed_names import in_order
-from pathfleet.core.text.words import and_more
+from pathfleet.core.text.words import and_more, shortened
 
 #: Two NQNs have up to 446 characters.
 _COMMAND_LIMIT = 1000

@@ -6,11 +6,12 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, listed, rule
+from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, rule
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.matrix.causes import RESCAN_EMPTY
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.fabric import portal_of
 from pathfleet.core.report.notes import port_name
+from pathfleet.core.text.words import shortened
 
 #: A node publishes each match that has names on its own, so it has room for only a few.
 _MOST_LIMITS = 3

@@ -6,13 +6,15 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.config.language.effective import Model, Resolver, merged, of_node, of_text
+from pathfleet.core.config.language.effective import Resolver, merged, of_node, of_text
 from pathfleet.core.config.proxmox import DROP_INS
 from pathfleet.core.config.render import OUR_FILES
-from pathfleet.core.doctor.findings import ITEMS, Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.findings import ITEMS, Examined, Match, on_node, rule
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.facts.node_facts import NodeFacts
-from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.maps.maps import Model
 from pathfleet.core.text.remedy import step
+from pathfleet.core.text.words import shortened
 
 _IF_MOVABLE = "If programs can move to another node, set a number of retries"
 _OF_ONE_LUN = f"{_IF_MOVABLE}: run `pathfleet config lun set WWID no-path-retry=30`."

@@ -8,13 +8,14 @@ from itertools import combinations
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import FOLLOW_SECONDS, Examined, Match, by_lun, listed, of_lun, per_lun, rule
+from pathfleet.core.doctor.findings import FOLLOW_SECONDS, Examined, Match, by_lun, of_lun, per_lun, rule
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.traits import has_serial_by_controller
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
 from pathfleet.core.maps.health import Flag
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import examination
 from pathfleet.core.text import typed_names
+from pathfleet.core.text.words import shortened
 
 
 @rule(

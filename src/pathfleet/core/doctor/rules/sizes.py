@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pathfleet.core.doctor import rescan
-from pathfleet.core.doctor.findings import FOLLOW_SECONDS, Examined, Match, by_lun, listed, of_lun, rule
+from pathfleet.core.doctor.findings import FOLLOW_SECONDS, Examined, Match, by_lun, of_lun, rule
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.rules.shared_wwids import of_different_maps
 from pathfleet.core.matrix.disagreement import taken
 

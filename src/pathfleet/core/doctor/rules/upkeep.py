@@ -11,12 +11,12 @@ from datetime import UTC, datetime
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import REBOOT, Examined, Match, listed, on_node, rule
-from pathfleet.core.doctor.problems.outputs import NO_TARGET
-from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.doctor.findings import REBOOT, Examined, Match, on_node, rule
+from pathfleet.core.doctor.problems.outputs import NO_TARGET, listed
 from pathfleet.core.report import etcd
 from pathfleet.core.storage.unfinished_work import abandoned
 from pathfleet.core.text.remedy import is_plain, step
+from pathfleet.core.text.words import shortened
 from pathfleet.core.wire.etcd.upkeep import MAKE_ROOM, STATES, spare
 from pathfleet.core.wire.wire import STALE
 

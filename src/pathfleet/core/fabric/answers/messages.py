@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Final, Literal
 
 from msgspec import Struct
 
 #: A text in the line for monitoring has at most this number of characters.
 TEXT_LIMIT: Final = 250
+PortState = Literal["up", "down", "no-login", "unknown"]
 
 
 class Mention(Struct, frozen=True):
@@ -64,3 +66,48 @@ class Advised(_Short, frozen=True, rename="kebab"):
     reason: str
     is_safe: bool
     sentences: tuple[Sentence, ...]
+
+
+class PortHardware(Struct, frozen=True, rename="kebab"):
+    """The facts from a driver, each null if unknown. `speed-mbit` is that of the slowest of the `lanes`.
+
+    `errors`: the counters of a NIC since its driver started. `recent-errors`: the growth of the counters of a Fibre
+    Channel port in 10 minutes. `above`: the bonds, VLANs and bridges on a NIC. `bond-state`: `active` or `backup`.
+    """
+
+    model: str | None = None
+    firmware: str | None = None
+    driver: str | None = None
+    speed_mbit: int | None = None
+    lanes: int = 1
+    errors: Mapping[str, int] | None = None
+    recent_errors: Mapping[str, int] | None = None
+    above: tuple[str, ...] = ()
+    bond_state: str | None = None
+
+
+class NodePort(Struct, frozen=True, rename="kebab"):
+    """An HBA port or a NIC. `device`: such as `host2` or `ens1f0`, null if unknown. `adapter`: its PCI slot.
+
+    `unused`: it has no known connection to an array. `name`: what an admin called it.
+    `components`: the ids of its interface, addresses and adapter, as far as the SAN has them.
+    """
+
+    kind: Literal["hba", "nic"]
+    device: str | None
+    transport: str
+    addresses: tuple[str, ...]
+    state: PortState
+    adapter: str | None = None
+    unused: bool = False
+    hardware: PortHardware = PortHardware()
+    name: str | None = None
+    fabrics: tuple[str, ...] = ()
+    components: tuple[str, ...] = ()
+
+
+class NodePorts(Struct, frozen=True):
+    """The ports of a node. `reason`: why their hardware is unknown."""
+
+    ports: tuple[NodePort, ...] = ()
+    reason: str | None = None

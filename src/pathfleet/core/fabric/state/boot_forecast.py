@@ -13,7 +13,8 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config.path_choice import WWIDS, Candidate, Choice, Obstacle
+from pathfleet.core.config.node_setup import Candidate
+from pathfleet.core.config.path_choice import WWIDS, Choice, Obstacle
 from pathfleet.core.facts.boot import units
 from pathfleet.core.facts.boot.facts import (
     ENTRIES,
@@ -46,9 +47,9 @@ from pathfleet.core.facts.boot.outlook import (
 from pathfleet.core.facts.disks import Disks
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.matrix.leaving import Demand
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.examination import TEXT_LIMIT, marks
 from pathfleet.core.storage.storagecfg import Storages
+from pathfleet.core.text.words import shortened
 from pathfleet.core.wire.reasons import Unread
 
 #: The kernel numbers these in the order in which it finds them.

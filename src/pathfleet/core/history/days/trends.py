@@ -11,7 +11,7 @@ from pathfleet.core.history.days.capacity import MONTH_DAYS, capacities
 from pathfleet.core.history.days.document import Measure, Trends, Worsening
 from pathfleet.core.history.days.rows import DAY_SECONDS, DayRow, day_of
 from pathfleet.core.history.days.worse import compare
-from pathfleet.core.history.faults import Outages
+from pathfleet.core.history.document import Outages
 from pathfleet.core.history.last_labels import LastLabels, with_former
 from pathfleet.core.history.spans import length, within
 from pathfleet.core.report.notes import port_name

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Literal
+from typing import Final, Literal
 
 from msgspec import Struct
 
 from pathfleet.core.history.actions import AdminAction
 from pathfleet.core.text.words import count
+
+#: Faults that begin or recur within this time can be one incident.
+TOGETHER_SECONDS: Final = 120
+#: The records of one moment differ by up to this time.
+SKEW_SECONDS: Final = 10
 
 
 class IncidentHarm(Struct, frozen=True, rename="kebab"):

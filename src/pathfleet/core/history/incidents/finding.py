@@ -9,18 +9,12 @@ from typing import Final
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.node_impact import failed_io_id, paths_id
 from pathfleet.core.doctor.diagnosis import stands_for
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.history.document import Outage
 from pathfleet.core.history.episodes import STORE
-from pathfleet.core.history.faults import Outage
-from pathfleet.core.history.incidents.grouping import (
-    TOGETHER_SECONDS,
-    end_of,
-    interruptions,
-    is_failed_io,
-    may_have_lun,
-    nodes_of,
-)
+from pathfleet.core.history.incidents.document import TOGETHER_SECONDS
+from pathfleet.core.history.incidents.grouping import end_of, interruptions, is_failed_io, may_have_lun, nodes_of
 
 #: The time in the link of an alert is at most this far from its fault.
 LINK_SECONDS: Final = 900

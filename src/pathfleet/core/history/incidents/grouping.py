@@ -12,12 +12,10 @@ from msgspec import Struct
 
 from pathfleet.core.fabric.model.ids import LUN_KINDS, CauseId, Mode, mode_of
 from pathfleet.core.fabric.model.parts import AT_ARRAY
-from pathfleet.core.history.faults import Outage, PastHarm, is_refusal
+from pathfleet.core.history.document import Outage, PastHarm
+from pathfleet.core.history.faults import is_refusal
+from pathfleet.core.history.incidents.document import SKEW_SECONDS, TOGETHER_SECONDS
 
-#: Faults that begin or recur within this time can be one incident.
-TOGETHER_SECONDS: Final = 120
-#: The records of one moment differ by up to this time.
-SKEW_SECONDS: Final = 10
 #: A cause can be found this long after the I/O that it made fail.
 _DIAGNOSIS_SECONDS: Final = 30
 

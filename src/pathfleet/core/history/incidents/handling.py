@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.problems.outputs import IO_FAILED
 from pathfleet.core.history.actions import AdminAction
-from pathfleet.core.history.faults import Outage
-from pathfleet.core.history.incidents.grouping import SKEW_SECONDS, end_of, is_failed_io, may_have_lun
+from pathfleet.core.history.document import Outage
+from pathfleet.core.history.incidents.document import SKEW_SECONDS
+from pathfleet.core.history.incidents.grouping import end_of, is_failed_io, may_have_lun
 
 
 def actions_about(faults: Iterable[Outage], actions: Sequence[AdminAction]) -> tuple[AdminAction, ...]:

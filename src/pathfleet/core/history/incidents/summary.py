@@ -9,19 +9,10 @@ from typing import Final
 from pathfleet.core.doctor.diagnosis import short_id_of
 from pathfleet.core.doctor.impacts import last_path_first
 from pathfleet.core.history.actions import AdminAction
-from pathfleet.core.history.episodes import HARMS
-from pathfleet.core.history.faults import Outage, PastHarm, seconds_by_guest, seconds_by_node
-from pathfleet.core.history.incidents.document import Incident, IncidentHarm
-from pathfleet.core.history.incidents.grouping import (
-    SKEW_SECONDS,
-    Group,
-    Key,
-    end_of,
-    grouped,
-    interruptions,
-    is_failed_io,
-    key_of,
-)
+from pathfleet.core.history.document import HARMS, Outage, PastHarm
+from pathfleet.core.history.faults import seconds_by_guest, seconds_by_node
+from pathfleet.core.history.incidents.document import SKEW_SECONDS, Incident, IncidentHarm
+from pathfleet.core.history.incidents.grouping import Group, Key, end_of, grouped, interruptions, is_failed_io, key_of
 from pathfleet.core.history.incidents.handling import actions_about
 from pathfleet.core.text.typed_names import in_order
 

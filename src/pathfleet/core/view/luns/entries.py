@@ -10,8 +10,8 @@ from collections import defaultdict
 from collections.abc import Mapping
 from typing import Final
 
-from pathfleet.core.config.effects import Setup
 from pathfleet.core.config.importing.migration import Fit
+from pathfleet.core.config.node_setup import Setup
 from pathfleet.core.doctor.problems.examined import Examined
 from pathfleet.core.matrix.disagreement import FRIENDLY
 from pathfleet.core.report.users import GUEST

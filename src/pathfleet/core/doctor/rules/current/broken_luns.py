@@ -24,10 +24,10 @@ from pathfleet.core.doctor.findings import (
     Rule,
     RuleOptions,
     Severity,
-    listed,
 )
 from pathfleet.core.doctor.leaving_steps import RETIRE, if_gone
 from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.rules import disks, files, lvm
 from pathfleet.core.doctor.rules.current.unknown_nodes import CAPTURE_AGAIN
 from pathfleet.core.doctor.rules.disks import if_outside, if_retiring, if_turned_off
@@ -36,14 +36,13 @@ from pathfleet.core.fabric.model import untried
 from pathfleet.core.fabric.model.untried import changes, with_luns
 from pathfleet.core.matrix.causes import CHECK_POOL, PASSES_CHECK, REMOVE_DELETED
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.cause_users import summary
 from pathfleet.core.report.fabric import RETURNING, UP, profiles_of
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.text.remedy import Steps, step, verbatim
 from pathfleet.core.text.typed_names import in_order
-from pathfleet.core.text.words import plural
+from pathfleet.core.text.words import plural, shortened
 
 _REASONS_SHOWN = 3
 _COMMANDS_SHOWN = 6

@@ -7,9 +7,10 @@ from collections.abc import Collection, Iterable, Iterator
 from msgspec.structs import replace
 
 from pathfleet.core.doctor.acknowledged_guests import luns_of_further_guests
-from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.findings import Examined, Match, on_node, rule
 from pathfleet.core.doctor.mutes import OF_CAUSES, is_of_luns
 from pathfleet.core.doctor.problems.examined import suspension_blocks_user
+from pathfleet.core.doctor.problems.outputs import LAST_REPORT_FAILED, listed
 from pathfleet.core.fabric.model.graph import Testimony, set_of
 from pathfleet.core.fabric.model.host import SILENCE
 from pathfleet.core.maps.health import Flag, Health
@@ -25,7 +26,6 @@ from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.report.users import Users
 from pathfleet.core.text.remedy import step
 
-LAST_REPORT_FAILED = "last-report-failed"
 #: With the default of `fast_io_fail_tmo`, I/O waits this long for a lost connection before its path fails.
 _HELD_SECONDS = 5
 #: A shutdown can log out this long before it stops the agent, whose list of users is then out of date.

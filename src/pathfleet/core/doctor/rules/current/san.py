@@ -28,8 +28,8 @@ from pathfleet.core.doctor.rules.nvme import if_active_standby
 from pathfleet.core.fabric.causes.actions import is_planned_work
 from pathfleet.core.fabric.maintenance.window_status import STOP_ACTION, STOP_REMEDY
 from pathfleet.core.matrix.causes import CauseEntry, without_io
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.text.remedy import Steps, verbatim
+from pathfleet.core.text.words import shortened
 
 
 def _cause_rule(

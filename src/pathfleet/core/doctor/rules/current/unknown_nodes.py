@@ -7,14 +7,15 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import AGENT, REBOOT, SILENCE, Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.findings import AGENT, REBOOT, SILENCE, Examined, Match, on_node, rule
 from pathfleet.core.doctor.problems.distribution import may_have_mpathconf
+from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.rules.disks import if_turned_off
 from pathfleet.core.facts.boot.outlook import UNIT_OFF
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.causes import KILL_AND_START, NO_RETURN
-from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.text.remedy import step
+from pathfleet.core.text.words import shortened
 from pathfleet.core.wire.reasons import NodeDoubt
 from pathfleet.core.wire.wire import STALE
 

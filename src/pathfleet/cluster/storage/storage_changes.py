@@ -1,0 +1,125 @@
+"""Add, change and remove a storage, each after its plan."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Collection, Mapping
+from functools import partial
+
+from msgspec.structs import replace
+
+from pathfleet.cluster.change.consent import Consent
+from pathfleet.cluster.client.node_tasks import Nodes
+from pathfleet.cluster.config.node_lists import resolved
+from pathfleet.cluster.platform import proxmox
+from pathfleet.cluster.platform.platform import platform_of
+from pathfleet.cluster.storage.storages import Current, edited, unchanged, write
+from pathfleet.cluster.storage.stranding import harm_of
+from pathfleet.core.config.record import changed_values
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.storage.storagecfg import Storage
+from pathfleet.core.text import typed_names
+from pathfleet.core.text.plan import ChangePlan
+from pathfleet.errors import Refused
+from pathfleet.store import Store
+
+
+def _in_words(storage: Storage) -> dict[str, str]:
+    """Return the properties of a storage for a plan, with the meaning of those that are unset."""
+    values = {"nodes": "all", **storage.properties}
+    for name in ("disable", "nozero", "saferemove"):
+        values[name] = "yes" if values.get(name) == "1" else "no"
+    return values
+
+
+async def add_multipath(
+    store: Store, nodes: Nodes, name: str, values: Mapping[str, str], consent: Consent, *, digest: str | None = None
+) -> Current:
+    """Add a multipath storage, and return the file. Raises BadRequest, Conflict, StoreError, Refused on Proxmox VE."""
+    if platform_of(store).owns_storages:
+        raise Refused(
+            "Proxmox VE does not support multipath storages and would delete this one; use the LUN directly:"
+            " `pathfleet storage add lvm ID --base WWID --vgname GROUP`"
+        )
+    warnings: list[str] = []
+    values = {"content": "images"} | await resolved(store, values, warnings.append)
+    current = await unchanged(store, digest)
+    if current.has("multipath", name, values):
+        consent.allows(ChangePlan(no_change=f"storage {name} exists with these properties"))
+        return current
+    edit = partial(storagecfg.add, kind="multipath", name=name, properties=values)
+    edited(store, current, edit)
+    if not consent.allows(ChangePlan(changes=(f"add multipath storage {name}",), warnings=tuple(warnings))):
+        return current
+    return await write(store, nodes, edit, digest=digest)
+
+
+async def change(
+    store: Store,
+    nodes: Nodes,
+    name: str,
+    values: Mapping[str, str],
+    consent: Consent,
+    *,
+    delete: Collection[str] = (),
+    digest: str | None = None,
+) -> Current:
+    """Set and unset properties of a storage, and return the file. Raises BadRequest, NotFound, Refused, Conflict."""
+    warnings: list[str] = []
+    values = await resolved(store, values, warnings.append)
+    edit = partial(storagecfg.change, name=name, values=values, delete=delete)
+
+    async def plan(current: Current) -> ChangePlan:
+        after = storagecfg.parse(edited(store, current, edit)).storages[name]
+        before = current.storages.storages[name]
+        if before.content == after.content and current.has(after.kind, name, after.properties):
+            return ChangePlan(no_change=f"storage {name} has these properties")
+        harm = await harm_of(store, nodes, before, after)
+        return replace(
+            harm,
+            changes=(f"change storage {name}: {', '.join(changed_values(_in_words(before), _in_words(after)))}",),
+            warnings=(*warnings, *harm.warnings),
+            question=f"Change storage {name}?" if harm.objections or harm.affected else None,
+        )
+
+    return await _write_planned(store, nodes, plan, edit, consent, digest=digest)
+
+
+async def remove(store: Store, nodes: Nodes, name: str, consent: Consent, *, digest: str | None = None) -> Current:
+    """Remove a storage, and return the file. Its data stays. Raises Unfit, Refused, Conflict, StoreError."""
+    edit = partial(storagecfg.remove, name=name)
+
+    async def plan(current: Current) -> ChangePlan:
+        known = current.storages.storages
+        if name not in known:
+            return ChangePlan(no_change=f"storage {name[:63]!r} does not exist{typed_names.hint(name, known)}")
+        edit(current.text)
+        what = f"remove storage {name}{' and its permissions' if await proxmox.configures(store) else ''}"
+        return replace(
+            await harm_of(store, nodes, known[name], None),
+            changes=(f"{what}; its data stays, but guests with a disk in it can no longer start or migrate",),
+            question=f"Remove storage {name}?",
+        )
+
+    return await _write_planned(store, nodes, plan, edit, consent, digest=digest)
+
+
+async def _write_planned(
+    store: Store,
+    nodes: Nodes,
+    plan: Callable[[Current], Awaitable[ChangePlan]],
+    edit: Callable[[str], str],
+    consent: Consent,
+    *,
+    digest: str | None,
+) -> Current:
+    current = await unchanged(store, digest)
+    first = await plan(current)
+    if not consent.allows(first):
+        return current
+    if first.question:  # without the lock, which a node that hangs would outlast
+        current = await unchanged(store, digest)
+        second = await plan(current)
+        if second.no_change:
+            return current
+        consent.check(second)
+    return await write(store, nodes, edit, digest=digest)
