@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Callable, Collection, Mapping
+from functools import cache
 from pathlib import Path
 
 from msgspec import Struct
@@ -162,7 +163,6 @@ async def read_setup(
 ) -> Setup:
     """Return the node's maps, disks, allowed LUNs and files. `root`: sysfs. Raises DiskTrouble, CannotTell."""
     listed, owned = await asyncio.to_thread(lambda: (wwids.listed(), wwids.owned()))
-    disks, _ = await asyncio.to_thread(examine_disks.disks, root, {}, {})
     maps: tuple[Map, ...] = ()
     effective = version = None
     protocols: dict[str, str] = {}
@@ -173,13 +173,14 @@ async def read_setup(
     except (NotRunning, CannotTell):
         pass  # the files show what it will use
     current = await asyncio.to_thread(seen, files, sysfs, version)
-    read_timers = read_timers or Counters(sysfs).timers
-    bare = Disks(NodeFacts("", 0, disks=tuple(disk for disk in disks or () if disk.wwid not in current.maps)))
+    luns, disks = await asyncio.to_thread(examine_disks.without_maps, root, current.maps)
+    bare = Disks(NodeFacts("", 0, disks=disks))
+    read_timers = _once_per_session(read_timers or Counters(sysfs).timers, sysfs)
     return Setup(
         _without_keys(current),
         tuple(sorted(listed)),
         tuple(sorted(owned)),
-        tuple(sorted({disk.wwid for disk in disks or () if disk.wwid})),
+        luns,
         {map_.uuid: (map_.vend.strip(), map_.prod.strip()) for map_ in maps},
         effective,
         version,
@@ -197,6 +198,18 @@ async def read_setup(
 def _command_timeouts(map_: Map, sysfs: Sysfs) -> list[str]:
     texts = {sysfs.text(f"block/{path.dev}/device/timeout") for group in map_.path_groups for path in group.paths}
     return sorted(filter(None, texts))
+
+
+def _once_per_session(read_timers: _ReadTimers, sysfs: Sysfs) -> _ReadTimers:
+    """Return a reader that takes the timers of an iSCSI session or a remote port from its first disk."""
+    first: dict[str, str] = {}
+    cached = cache(read_timers)
+
+    def read(device: str) -> Timers:
+        transport, parent = sysfs.parent_of(device) or (None, "")
+        return cached(first.setdefault(parent, device) if transport in ("fc", "iscsi") else device)
+
+    return read
 
 
 def _timers(map_: Map, read_timers: _ReadTimers) -> list[dict[str, float | None]]:

@@ -6,8 +6,8 @@ Synchronous, call it through `to_thread`. Omits devices that disappear meanwhile
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import count
+from collections.abc import Container, Iterable, Mapping, Sequence
+from itertools import count, filterfalse
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -23,7 +23,7 @@ from pathfleet.system.storage.zfs import Pools
 #: SCSI's unit serial number page starts with a header of four bytes (SPC-4, 7.8.15).
 _PAGE_HEADER_BYTES = 4
 #: Cheap disks and enclosures on these buses can all have the same WWID, although they are no paths of one LUN.
-_LOCAL = re.compile(r"/(usb|ata)[0-9]+/")
+_LOCAL = ("usb", "ata")
 _DISK = re.compile(r"(sd|vd|xvd|dasd)[a-z]+|nvme[0-9]+n[0-9]+")
 #: multipath's default `uid_attribute`, by the start of a disk's name.
 _WWID_PROPERTIES = {"sd": "ID_SERIAL", "nvme": "ID_WWN", "dasd": "ID_UID"}
@@ -31,31 +31,42 @@ _WWID_PROPERTIES = {"sd": "ID_SERIAL", "nvme": "ID_WWN", "dasd": "ID_UID"}
 _MOST_WITH_PROPERTIES = 256
 
 
-def disks(
-    sysfs: Path, maps: Mapping[str, MapDevice], targets: Mapping[str, str]
-) -> tuple[tuple[Disk, ...] | None, tuple[str, ...]]:
-    """Return each disk that has a WWID or is a path of one of `maps`, and the reasons for missing facts."""
-    found, trouble = in_sysfs(Sysfs(sysfs), maps, targets, mounts_below(sysfs.parent))
-    return found, (f"cannot read {sysfs}/block",) if found is None else trouble
-
-
 def in_sysfs(
     sysfs: Sysfs, maps: Mapping[str, MapDevice], targets: Mapping[str, str], mounts: tuple[Mounts, str | None]
 ) -> tuple[tuple[Disk, ...] | None, tuple[str, ...]]:
-    """Return the same as `disks`, for any sysfs."""
-    luns = sysfs.luns()
+    """Return each disk that has a WWID or is a path of one of `maps`, and the reasons for missing facts."""
+    map_of = {device: wwid for wwid, map_ in maps.items() for device in map_.slaves or ()}
+    luns = disks_by_lun(sysfs, map_of)
     if luns is None:
         return None, ("cannot read /sys/block",)
     wwids = {device: wwid for wwid, devices in luns.items() for device in devices}
-    map_of = {device: wwid for wwid, map_ in maps.items() for device in map_.slaves or ()}
     reader = DiskReader(sysfs, mounts[0], sysfs.names("block") or ())
-    twins = (device for devices in luns.values() if devices[1:] for device in devices if device not in map_of)
-    names = sorted(
-        {*wwids, *map_of} - {name for name in twins if _LOCAL.search(sysfs.real_path(f"block/{name}") or "")}
-    )
+    names = sorted({*wwids, *map_of})
     found = tuple(reader.disk(name, wwids.get(name), map_of.get(name), targets.get(name)) for name in names)
     unreadable = (f"cannot read /sys/{each}" for each in reader.stacks.unreadable[:1])
     return found, (*filter(None, mounts[1:]), *unreadable)
+
+
+def disks_by_lun(sysfs: Sysfs, paths: Container[str] = ()) -> dict[str, tuple[str, ...]] | None:
+    """Return `Sysfs.luns` without local disks that share a WWID. `paths` are known to be those of maps."""
+
+    def is_local(name: str) -> bool:
+        return name not in paths and (sysfs.parent_of(name) or (None,))[0] in _LOCAL
+
+    luns = sysfs.luns()
+    if luns is None:
+        return None
+    kept = {wwid: tuple(filterfalse(is_local, names)) if names[1:] else names for wwid, names in luns.items()}
+    return {wwid: names for wwid, names in kept.items() if names}
+
+
+def without_maps(root: Path, mapped: Container[str]) -> tuple[tuple[str, ...], tuple[Disk, ...]]:
+    """Return the WWIDs of all LUNs with a disk, and the disks of those that are not `mapped`. Reads only these."""
+    sysfs = Sysfs(root)
+    luns = disks_by_lun(sysfs) or {}
+    reader = DiskReader(sysfs, mounts_below(root.parent)[0], sysfs.names("block") or ())
+    bare = sorted((name, wwid) for wwid, names in luns.items() if wwid not in mapped for name in names)
+    return tuple(luns), tuple(reader.disk(name, wwid) for name, wwid in bare)
 
 
 def for_multipath(
@@ -84,7 +95,7 @@ def for_multipath(
 
 def of_luns(sysfs: Path) -> tuple[Disk, ...]:
     """Return all disks that have a WWID. Raises CannotTell."""
-    found, trouble = disks(sysfs, {}, {})
+    found, trouble = in_sysfs(Sysfs(sysfs), {}, {}, mounts_below(sysfs.parent))
     # with unknown mounts, a disk in use would look unused
     if found is None or trouble:
         raise CannotTell(f"cannot read the disks of this node: {'; '.join(trouble)}")

@@ -13,7 +13,6 @@ from pathfleet.core.load.traffic import link_errors
 from pathfleet.core.maps.timers import Timers, on_kernel
 from pathfleet.core.report.fabric import Initiator
 from pathfleet.system.fabric.nvme import dev_loss_tmo
-from pathfleet.system.fabric.ports import by_parent
 from pathfleet.system.maps.sysfs import Sysfs
 
 _BYTES_PER_MBIT = 125_000
@@ -51,7 +50,7 @@ class Counters:
             elif port.transport == "nvme-fc":  # the other timer alone does not tell when the controller ends
                 timers.pop("ctrl_loss_tmo", None)
             return on_kernel(timers, self._release)
-        transport, parent = by_parent((self._sysfs.real_path(f"block/{device}") or "").split("/"))
+        transport, parent = self._sysfs.parent_of(device) or (None, "")
         if transport == "iscsi":
             connection = f"class/iscsi_connection/connection{parent.removeprefix('session')}:0"
             pings = self._times(connection, "recv_tmo", "ping_tmo")
