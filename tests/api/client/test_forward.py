@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import asyncio
+import gzip
 import socket
 import ssl
 import time
@@ -13,7 +14,8 @@ from typing import Any
 
 import pytest
 
-from pathfleet.api.client import forward
+from pathfleet.api.client import exchange, forward
+from pathfleet.api.client.client import Client
 from pathfleet.cluster.doctor import diagnosis
 from pathfleet.cluster.store.tokens import secret_for
 from pathfleet.cluster.view.live import Live
@@ -21,7 +23,8 @@ from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.maps.listing import Answer
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.node import NodeInfo
-from pathfleet.errors import Unreachable
+from pathfleet.core.storage import messages, tasks
+from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.store import File
 from pathfleet.system.process import certificates
 from tests.api.site import LUN1, LUN2, SECRET, Site, Speech, answer, info, site
@@ -131,9 +134,15 @@ class Peer:
         self.heard = b""
         self.connections = 0
         self._behaviour = behaviour
+        self._writers: list[StreamWriter] = []
+
+    def hang_up(self) -> None:
+        for writer in self._writers:
+            writer.close()
 
     async def serve(self, reader: StreamReader, writer: StreamWriter) -> None:
         self.connections += 1
+        self._writers.append(writer)
         try:
             self.heard += await reader.readuntil(b"\r\n\r\n")
             await self._behaviour(reader, writer)
@@ -235,7 +244,10 @@ GARBAGE = {
     "another shape": says("200 OK", b'{"data":{"maps":[]}}'),
     "no data": says("200 OK", b"{}"),
     "not UTF-8": says("200 OK", b'{"data":"\xff"}'),
-    "an encoding that was not asked for": says("200 OK", b"\x1f\x8b", "Content-Encoding: gzip"),
+    "an encoding that was not asked for": says("200 OK", b'{"data":[]}', "Content-Encoding: br"),
+    "no gzip": says("200 OK", b'{"data":[]}', "Content-Encoding: gzip"),
+    "data after gzip": says("200 OK", gzip.compress(b'{"data":[]}') + b" ", "Content-Encoding: gzip"),
+    "too much in gzip": says("200 OK", gzip.compress(b'{"data":[]}' + b" " * 2**21), "Content-Encoding: gzip"),
     "a redirect": says("302 Found", b"{}", "Location: https://192.0.2.1/"),
     "an error without a shape": says("500 Oops", b"oops"),
     "an error of its own": says("500 Oops", b'{"message":"oops"}'),
@@ -263,6 +275,70 @@ async def test_a_late_response_is_a_gateway_timeout(behaviour: Behaviour, identi
         assert late.status_code == 504
         assert "within 0.5 s" in late.json()["message"]
         assert "firewall" not in late.json()["message"]
+
+
+SILENCE = "did not respond within 1.9 s"
+
+
+@pytest.mark.parametrize(
+    "route",
+    [
+        "/cluster/multipath/doctor",
+        "/cluster/multipath/io",
+        "/cluster/multipath/load",
+        "/cluster/multipath/lookup?name=sdq",
+        "/cluster/multipath/luns",
+        "/cluster/multipath/report",
+        "/nodes/b/doctor",
+    ],
+)
+async def test_a_query_gives_up_a_silent_node_and_names_it(route: str, identities: list[Identity]) -> None:
+    async with peer(hangs, identities[0], None, scheme="http") as (here, there):
+        said = (await here.get(route)).text
+        assert "node b at http://127.0.0.1" in said
+        assert SILENCE in said
+        assert there.heard.count(b"/version ") == 1
+
+
+async def test_the_next_query_of_a_command_does_not_wait_again() -> None:
+    with dropping() as port:
+        async with site({"b": Speech(info=info(api=f"http://127.0.0.1:{port}"))}) as here:
+            first = await here.get("/nodes/b/disks/multipath")
+            assert "accepted no connection within 1.9 s; if the node is up, a firewall" in first.text
+            with pytest.raises(Unreachable, match=r"1\.9 s"):  # the request itself would get 0.1 s
+                await here.service.peers.ask("b", ("version",), object, deadline_seconds=0.1, skips_silent=True)
+
+
+async def test_only_a_change_waits_for_a_silent_node(identities: list[Identity]) -> None:
+    async with peer(hangs, identities[0], None, scheme="http") as (here, there):
+
+        def send(task: tasks.Task[Any]) -> None:
+            client = Client(here.settings.api_socket_file)
+            client.post(("nodes", "b", "work"), object, messages.request(task))
+
+        change = asyncio.create_task(asyncio.to_thread(send, tasks.Rescan(LUN1)))
+        await until(lambda: there.connections)
+        with pytest.raises(PathfleetError, match=SILENCE):
+            await asyncio.to_thread(send, tasks.Openers(LUN1))
+        assert not change.done()
+        there.hang_up()
+        with pytest.raises(PathfleetError, match="cannot reach node b"):
+            await change
+
+
+async def test_a_slow_node_is_not_silent(identities: list[Identity]) -> None:
+    async with asked_of_a_for_b(identities[0], examine_seconds=exchange.SILENT_SECONDS + 0.5) as here:
+        examining = asyncio.create_task(here.data("/cluster/multipath/doctor"))
+        await asyncio.sleep(0.1)
+        time.sleep(exchange.SILENT_SECONDS)  # noqa: ASYNC251 - the asking node is busy, too
+        said: Any = await examining
+    assert said["examined"] == ["a", "b"]
+
+
+async def test_a_node_that_rejects_filters_is_asked_without_them(identities: list[Identity]) -> None:
+    async with asked_of_a_for_b(identities[0]) as here:
+        maps = await here.service.peers.ask("b", ("nodes", "b", "disks", "multipath"), list[Any], filters={"new": 1})
+    assert [row["wwid"] for row in maps] == [LUN2]
 
 
 async def test_a_node_that_has_not_read_the_new_secret_is_unreachable(identities: list[Identity]) -> None:

@@ -6,6 +6,7 @@ fingerprint before any data is sent.
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 import ssl
 from collections.abc import Iterable, Mapping
@@ -15,13 +16,13 @@ from typing import Final, TypeVar
 
 from msgspec.structs import replace
 
-from pathfleet.api.client.client import Failure
-from pathfleet.api.client.exchange import Agent
+from pathfleet.api.client.client import Failure, QueryValue
+from pathfleet.api.client.exchange import SILENT_SECONDS, Agent, SilentAgent
 from pathfleet.cluster.store.tokens import Role, digest, secret_for
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.text import typed_names
-from pathfleet.errors import Malformed, NotFound, PathfleetError, Unreachable
+from pathfleet.errors import BadRequest, Malformed, NotFound, PathfleetError, Unreachable
 from pathfleet.settings import Endpoint
 
 T = TypeVar("T")
@@ -85,6 +86,8 @@ class Peers:
         self._name = name
         self._secret = secret
         self._deadline_seconds = deadline_seconds
+        #: The errors of the nodes that were just found silent, so that the next request of a command need not wait.
+        self._silent: dict[str, str] = {}
 
     def identity(self, node: str) -> str:
         """Return the `Authorization` header for requests to a node."""
@@ -104,20 +107,33 @@ class Peers:
         content: bytes | None = None,
         role: Role = Role.AUDITOR,
         may_be_offline: bool = False,
+        skips_silent: bool = False,
+        filters: Mapping[str, QueryValue] = {},
     ) -> T:
         """Return the data at a path, or POST JSON with the `role` of this node's client.
 
-        With `may_be_offline`, a node gets the request even if it is unknown whether it is online. Raises NotFound for
-        an unknown node or object, Unreachable, and Malformed for invalid data.
+        With `may_be_offline`, a node gets the request even if it is unknown whether it is online. `skips_silent` is as
+        in `Agent.ask`. A node that rejects the `filters` is asked without them, so it can return more. Raises NotFound
+        for an unknown node or object, Unreachable, and Malformed for invalid data.
         """
         base, tls = self._way_to(node, may_be_offline=may_be_offline)
+        if skips_silent and node in self._silent:
+            raise SilentAgent(self._silent[node])
         remedy, firewall = "check that pathfleet-agent runs there", partial(self._firewall, base)
         agent = Agent(f"node {node} at {base}", remedy, ANSWER_LIMIT, base, tls, firewall=firewall)
         if any(each.ended is None and node in each.nodes for each in self._live.fabric.windows):
             agent = replace(agent, remedy="the node is in maintenance, and may be off", firewall=None)
         headers = {"Authorization": self.identity(node), ROLE_HEADER: role.value}
         seconds = deadline_seconds or self._deadline_seconds
-        status, found = await agent.ask(path, kind, deadline_seconds=seconds, content=content, headers=headers)
+        ask = partial(agent.ask, deadline_seconds=seconds, content=content, headers=headers, skips_silent=skips_silent)
+        try:
+            status, found = await ask(path, kind, query=filters)
+            if filters and status == BadRequest.status:
+                status, found = await ask(path, kind)
+        except SilentAgent as error:
+            self._silent[node] = str(error)
+            asyncio.get_running_loop().call_later(SILENT_SECONDS, self._silent.pop, node, None)
+            raise
         if isinstance(found, Failure):
             raise _error(node, status, found)
         return found

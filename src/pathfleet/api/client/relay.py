@@ -7,7 +7,7 @@ import logging
 import math
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
-from contextlib import AsyncExitStack, suppress
+from contextlib import AsyncExitStack, nullcontext, suppress
 from typing import TYPE_CHECKING, Final
 from urllib.parse import quote
 
@@ -15,8 +15,8 @@ from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
 from starlette.types import Receive, Scope, Send
 
-from pathfleet.api.client.exchange import transport_errors
-from pathfleet.api.client.forward import CLIENT_HEADER, ROLE_HEADER, Peers, trusted
+from pathfleet.api.client.exchange import Agent, transport_errors
+from pathfleet.api.client.forward import ANSWER_LIMIT, CLIENT_HEADER, ROLE_HEADER, Peers, trusted
 from pathfleet.api.server.node_proof import Proofs
 from pathfleet.cluster.store.tokens import Principal
 from pathfleet.cluster.view.holders import Holders
@@ -101,9 +101,10 @@ class Relay:
         reads = method in ("GET", "HEAD")
         timeout = httpx2.Timeout(_READ_SECONDS if reads else _WRITE_SECONDS, connect=_CONNECT_SECONDS)
         # one that hangs would delay each request
-        for name in sorted(self.holders.names, key=lambda name: self._failed.get(name, -math.inf)):
-            if name == self.holders.node or time.monotonic() - self._failed.get(name, -math.inf) < AVOID_SECONDS:
-                continue
+        failed_at = {name: self._failed.get(name, -math.inf) for name in self.holders.names}
+        in_turn = (name for name in sorted(failed_at, key=failed_at.__getitem__) if name != self.holders.node)
+        names = [name for name in in_turn if time.monotonic() - failed_at[name] >= AVOID_SECONDS]
+        for name in names:
             info = await (self.holders.info(name, 0) if name in self._failed else self.holders.info(name))
             own = {
                 "authorization": self._peers.identity(name),
@@ -122,7 +123,10 @@ class Relay:
                     url = base + quote(target, safe="/?&=%+")
                     extensions = {"trace": closing_trace()}
                     sent = session.stream(method, url, headers=pairs, content=body, extensions=extensions)
-                    response = await stack.enter_async_context(sent)
+                    holder = Agent(name, "", ANSWER_LIMIT, base, tls)
+                    # a large update can keep all holders busy, so the last one gets its time
+                    async with holder.unless_silent() if reads and name != names[-1] else nullcontext():
+                        response = await stack.enter_async_context(sent)
                     if response.status_code not in _UNTOUCHED:
                         self._failed.pop(name, None)
                         return response

@@ -85,13 +85,13 @@ class PeerDays:
     async def index(self, node: str) -> DayIndex:
         """Return the days that a node has. One without this route has none."""
         try:
-            return await self._peers.ask(node, _PATH, DayIndex)
+            return await self._peers.ask(node, _PATH, DayIndex, skips_silent=True)
         except NotFound:
             return DayIndex(day_of(time.time()))
 
     async def row(self, node: str, scope: Scope, day: int) -> DayRow:
         """Return a row of a node."""
-        return await self._peers.ask(node, (*_PATH, scope, str(day)), DayRow)
+        return await self._peers.ask(node, (*_PATH, scope, str(day)), DayRow, skips_silent=True)
 
 
 OPERATIONS = (day_index, day_row)

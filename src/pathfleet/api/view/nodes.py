@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 from typing import TypeVar
 
 from msgspec.structs import asdict, replace
 
+from pathfleet.api.client.client import QueryValue
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.view.matrix import ready
 from pathfleet.cluster.storage import lun_list
@@ -108,10 +110,13 @@ async def forwarded(
     kind: type[T],
     *,
     content: bytes | None = None,
+    only_reads: bool = False,
     deadline_seconds: float | None = None,
+    filters: Mapping[str, QueryValue] = {},
 ) -> T:
     """Return the response of another node to the path below it: to GET, or to POST with `content` in JSON.
 
+    GET, and a POST that `only_reads`, do not wait for a silent node. The node may ignore the `filters`.
     Raises NotFound, Unreachable and its kinds, Malformed. A request from a node is never forwarded again.
     """
     if call.principal.is_node:
@@ -121,7 +126,14 @@ async def forwarded(
     path = ("nodes", node, *path)
     role = Role.AUDITOR if content is None else call.principal.role
     return await call.service.peers.ask(
-        node, path, kind, content=content, role=role, deadline_seconds=deadline_seconds
+        node,
+        path,
+        kind,
+        content=content,
+        role=role,
+        deadline_seconds=deadline_seconds,
+        skips_silent=content is None or only_reads,
+        filters=filters,
     )
 
 
