@@ -1,5 +1,7 @@
 """The modules of pathfleet can be read from the bottom up."""
 
+import subprocess
+import sys
 from graphlib import CycleError, TopologicalSorter
 
 import grimp
@@ -14,3 +16,38 @@ def test_no_modules_import_each_other_even_late_or_only_for_types():
     except CycleError as error:
         cycle = reversed(error.args[1])
         pytest.fail(f"import cycle: {' -> '.join(cycle)}", pytrace=False)
+
+
+_DOCUMENTS = (
+    "core.view.status",
+    "core.alerts.document",
+    "core.history.document",
+    "core.history.words",
+    "core.review.page",
+    "core.storage.messages",
+    "cli.doctor.problem_lines",
+)
+_USERS_OF_FILES = (
+    "cli.client.peers",
+    "cluster.alerts.routes",
+    "cluster.config.drift",
+    "cluster.storage.lun_list",
+    "cluster.storage.storages",
+    "cluster.store.store_files",
+    "cluster.store.token_changes",
+)
+
+
+@pytest.mark.parametrize(
+    ("modules", "unused"),
+    [
+        (_DOCUMENTS, ("store", "core.matrix.column", "core.fabric.model.graph", "core.config.effects")),
+        (_USERS_OF_FILES, ("core.fabric.san", "core.doctor.findings", "system.facts.examine")),
+    ],
+    ids=["documents", "files"],
+)
+def test_documents_and_files_are_read_without_the_code_that_judges(modules, unused):
+    code = f"import sys, {', '.join(f'pathfleet.{name}' for name in modules)}; print(*sys.modules)"
+    loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()
+
+    assert [name for name in unused if f"pathfleet.{name}" in loaded] == []

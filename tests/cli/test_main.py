@@ -73,6 +73,17 @@ async def test_a_service_starts_without_large_modules_that_it_may_never_need(ser
     assert loaded & {f"cli.services.{service}", *unused} == {f"cli.services.{service}"}
 
 
+@pytest.mark.parametrize(("command", "is_usual"), [("status", False), ("executor", True)])
+async def test_only_a_service_collects_garbage_as_often_as_usual(command: str, is_usual: bool) -> None:
+    report = "atexit.register(lambda usual=gc.get_threshold(): print(gc.get_threshold() == usual))"
+    code = f"import atexit, gc; {report}; from pathfleet.cli import main; main()"
+    process = await asyncio.create_subprocess_exec(
+        sys.executable, "-c", code, command, "--help", stdout=asyncio.subprocess.PIPE
+    )
+    out, _ = await asyncio.wait_for(process.communicate(), 30)
+    assert out.decode().split()[-1] == str(is_usual)
+
+
 def test_the_help_describes_eight_daily_commands_first_and_names_the_others() -> None:
     _, _, daily, others, _, options = run("--help").out.split("\n\n")
     first = [line.split()[0] for line in daily.splitlines()[1:]]

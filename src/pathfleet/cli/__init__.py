@@ -30,6 +30,9 @@ EXIT_USAGE = 64
 EXIT_UNAVAILABLE = 69
 _EXIT_INTERRUPTED = 130
 _EXIT_CLOSED = 141
+#: A command searches for garbage after this many new objects. At Python's 700, that takes a seventh of its start.
+_GARBAGE_THRESHOLD = 100_000
+_USUAL_THRESHOLDS = gc.get_threshold()
 
 #: All commands by purpose, as the manual lists them.
 COMMANDS = {
@@ -208,6 +211,8 @@ class _Commands(LazyGroup):
 @click.pass_context
 def pathfleet(ctx: click.Context, config_file: Path | None) -> None:
     """Show multipath health and manage its configuration on all nodes of a cluster."""
+    if ctx.invoked_subcommand in (*COMMANDS["Services"], "demo"):
+        gc.set_threshold(*_USUAL_THRESHOLDS)
     # a service manager follows the process that it started
     is_service = ctx.invoked_subcommand in COMMANDS["Services"] or "NOTIFY_SOCKET" in os.environ
     if not is_service and ctx.invoked_subcommand != "audit" and _is_on_pmxcfs(config_file):
@@ -226,6 +231,7 @@ def _is_on_pmxcfs(config_file: Path | None) -> bool:
 def main() -> None:
     """Run the command line. Print an error as one sentence and exit with the code of its kind."""
     called = _Called()
+    gc.set_threshold(_GARBAGE_THRESHOLD)
     atexit.register(gc.freeze)  # the last searches for garbage take a tenth of a quick command's time
     try:
         crash.buffer_output()

@@ -266,7 +266,7 @@ def decode(document: bytes | Raw) -> NodeFacts:
     return replace(NodeFacts(*astuple(pieces)), disks=None if pieces.disks is None else disks)
 
 
-_KEY = re.compile(r'(\breservation_key(?:[ \t\x80-\U0010ffff]+|(?=")))("[^"\n]*"?|[^\s"]+)')
+_KEY = re.compile(r'(\breservation_key(?:(?:[ \t]|[^\x00-\x7f])+|(?=")))("[^"\n]*"?|[^\s"]+)')
 
 
 def without_keys(text: str) -> str:

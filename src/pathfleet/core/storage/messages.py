@@ -51,9 +51,6 @@ Accepted = AnyTask | AnyProxmoxTask
 _Remote = Accepted | ReadMessages
 Local = _Remote | AnyStoreTask | ReadLog
 
-_tasks = msgspec.json.Decoder(_Remote)
-_local_tasks = msgspec.json.Decoder(Local)
-
 
 def _bad_request(message: str) -> BadRequest:
     return BadRequest({}, message)
@@ -82,19 +79,19 @@ def request(task: Task[Any]) -> bytes:
 
 def read(document: bytes) -> _Remote:
     """Return the task in a document from another node. Raises Malformed."""
-    task: _Remote = _read(_tasks, document)
+    task: _Remote = _read(_Remote, document)
     return task
 
 
 def read_local(document: bytes) -> Local:
     """Return the task in a document from a process of this node. Raises Malformed."""
-    task: Local = _read(_local_tasks, document)
+    task: Local = _read(Local, document)
     return task
 
 
-def _read(decoder: msgspec.json.Decoder[Any], document: bytes) -> Any:  # noqa: ANN401 - a task of the decoder's types
+def _read(kinds: object, document: bytes) -> Any:  # noqa: ANN401 - a task of these kinds
     try:
-        return decoder.decode(document)
+        return msgspec.json.decode(document, type=kinds)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise Malformed(f"invalid task: {error}") from error
 

@@ -11,7 +11,6 @@ import re
 import unicodedata
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from difflib import get_close_matches
 from functools import lru_cache
 from heapq import nlargest
 from typing import Final
@@ -149,6 +148,8 @@ def hint(text: str, known: Iterable[str | None], key: Callable[[str], str] = par
     names = {key(each): each for each in in_order({each for each in known if each and each != text})}
     pieces = {wanted[start : start + 3] for start in range(len(wanted))}
     likely = nlargest(_COMPARED, names, key=lambda each: sum(piece in each for piece in pieces))
+    from difflib import get_close_matches  # noqa: PLC0415 - only a mistake needs it
+
     found = get_close_matches(wanted, likely, n=1)
     return f" (did you mean {names[found[0]]}?)" if found else ""
 

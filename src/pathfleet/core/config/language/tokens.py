@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import deque
 from collections.abc import Callable
+from functools import cache
 from typing import Literal
 
 from msgspec import Struct
@@ -18,8 +19,6 @@ Complain = Callable[[int, str, str], None]
 _PATTERN = r"""(?P<open>\{) | (?P<close>\}) | (?P<comment>[#!].*)
     | "(?P<quoted>[^"]*(?:""[^"]*)*)(?P<end>"?)
     | (?P<word>[^\x00\ \t\v\f\r"\#!{}%s]+)"""
-_TOKEN = re.compile(_PATTERN % "", re.VERBOSE | re.DOTALL)
-_ASCII_TOKEN = re.compile(_PATTERN % r"\x80-\U0010ffff", re.VERBOSE | re.DOTALL)
 #: Characters that can end a line or a word early, and invalid ones.
 _CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f\ud800-\udfff]")
 _NOT_ASCII = re.compile(r"[^\x00-\x7f]")
@@ -33,6 +32,11 @@ class Token(Struct, frozen=True):
     column: int
 
 
+@cache  # the range of all characters takes milliseconds to compile
+def _token(*, is_ascii: bool) -> re.Pattern[str]:
+    return re.compile(_PATTERN % (r"\x80-\U0010ffff" if is_ascii else ""), re.VERBOSE | re.DOTALL)
+
+
 def tokens(line: str, complain: Complain, *, as_read: bool = False) -> deque[Token]:
     """Return the tokens of a line as its author means them, without the comment.
 
@@ -43,7 +47,7 @@ def tokens(line: str, complain: Complain, *, as_read: bool = False) -> deque[Tok
         _check_characters(line, complain)
     found: deque[Token] = deque()
     word_end = -1
-    for match in (_ASCII_TOKEN if as_read else _TOKEN).finditer(line):
+    for match in _token(is_ascii=as_read).finditer(line):
         column = match.start() + 1
         if match["comment"] is not None:
             if match.start() == word_end:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
-from difflib import get_close_matches
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -71,6 +70,8 @@ class Kind(Struct, frozen=True):
 
 def near(value: str, allowed: tuple[str, ...]) -> str | None:
     """Return a question for the most similar word, None if no word is similar."""
+    from difflib import get_close_matches  # noqa: PLC0415 - only a mistake needs it
+
     found = get_close_matches(value[:80].lower(), allowed, n=1)
     return f"did you mean {found[0]}?" if found else None
 

@@ -32,7 +32,7 @@ ALL_FAILED_IO: Final = f"{IO_FAILED}:cluster"
 LAST_REPORT_FAILED = "last-report-failed"
 #: The kind of harm on a silent node that an outage probably includes.
 PROBABLY_HIT: Final = "probably-hit"
-#: The kind that stands for any of `_OUTAGES` if nothing uses or needs the LUNs.
+#: The kind that stands for any outage if nothing uses or needs the LUNs.
 UNUSED: Final = "unused"
 _NAMES_SHOWN = 6
 
