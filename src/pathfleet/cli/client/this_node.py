@@ -29,6 +29,12 @@ def settings(ctx: click.Context) -> Settings:
     return load(ctx.find_root().params["config_file"])
 
 
+def local_root(ctx: click.Context) -> Path:
+    """Return the root directory of this node. As for the doctor, its files are next to its sysfs."""
+    root = Path(settings(ctx).sysfs).parent
+    return root if (root / "etc").is_dir() else Path("/")
+
+
 def patient_store(current: Settings, *, writing: bool = True) -> Store:
     """Return the store for a change that a person waits for: it has time, and the person is told what it waits for."""
     from pathfleet.store import open_store

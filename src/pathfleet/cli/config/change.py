@@ -1,4 +1,4 @@
-"""Commands that change multipath.cfg: `pathfleet config set`, `unset`, `lun`, `alias` and `clear`."""
+"""Commands that change multipath.cfg: `pathfleet config set`, `unset`, `lun`, `alias`, `clear` and `revert`."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ from pathfleet.cli.terminal.arguments import Comment
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.client.node_tasks import Step
 from pathfleet.cluster.config import config_files, drift, write
+from pathfleet.cluster.config import revert as config_revert
 from pathfleet.cluster.config.allowlist import plan_addition
 from pathfleet.cluster.config.author import written_by
 from pathfleet.cluster.config.effects import Changed, Choose
@@ -146,7 +147,7 @@ def written_with_consent(
 
 def print_preview(diff: Iterable[str], plan: ChangePlan, consent: Asking) -> None:
     """Print the difference in the files. Also print the effects, unless the consent shows them."""
-    print_text(diff)
+    render.print_text(diff)
     is_refused = bool(plan.objections) and not consent.force
     if not consent.dry_run and (consent.yes or is_refused or not plan.question):
         render.say(*plan.changes)
@@ -155,12 +156,6 @@ def print_preview(diff: Iterable[str], plan: ChangePlan, consent: Asking) -> Non
 def print_step(step: Step) -> None:
     """Print a completed step on standard error."""
     render.tell(str(step))
-
-
-def print_text(lines: Iterable[str]) -> None:
-    """Print lines of a file with their tabs, but without terminal control characters."""
-    for line in lines:
-        click.echo("\t".join(map(render.clean, line.split("\t"))))
 
 
 def _print_outcome(outcome: Changed, how: How, *, is_followed: bool) -> None:
@@ -302,15 +297,7 @@ def _set(
         _edited(ctx, lambda text: configuration.set_wwid(text, wwid, values, delete), how)
 
 
-@click.group()
-def lun() -> None:
-    """Manage the allowlist, the LUNs that get maps.
-
-    `pathfleet storage add lun` adds a LUN to it.
-    """
-
-
-@lun.command("add", hidden=True)
+@click.command("add", hidden=True)
 @click.argument("wwids", metavar="WWID...", nargs=-1, required=True)
 @click.option("--alias", "name", help="Name the map on all nodes.")
 @change_options
@@ -333,7 +320,7 @@ def add(ctx: click.Context, wwids: tuple[str, ...], name: str | None, how: How) 
     carry_out(ctx, prepare, how)
 
 
-@lun.command("set")
+@click.command("set")
 @_configured
 @_assignments
 @change_options
@@ -344,7 +331,7 @@ def lun_set(ctx: click.Context, wwid: str, assignments: tuple[str, ...], how: Ho
     _edited(ctx, lambda text: configuration.set_wwid(text, wwid, values), how)
 
 
-@lun.command("remove")
+@click.command("remove")
 @_configured
 @change_options
 @click.pass_context
@@ -388,3 +375,16 @@ def clear(ctx: click.Context, how: How) -> None:
         return replace(plan, warnings=(warning,))
 
     carry_out(ctx, prepare, how)
+
+
+@click.command()
+@click.argument("number", metavar="ID", type=int)
+@change_options
+@click.pass_context
+def revert(ctx: click.Context, number: int, how: How) -> None:
+    """Undo a change of the configuration. Later changes stay.
+
+    If a later change concerns the same settings, nothing is changed: revert that one first. One node applies
+    the result first, as with every change. `--digest` is the one that `pathfleet config status` shows.
+    """
+    carry_out(ctx, lambda store: config_revert.plan(store, number, digest=how.digest), how)

@@ -71,8 +71,8 @@ def import_(ctx: click.Context, node_files: Path | None, without: tuple[str, ...
     """
     current = this_node.settings(ctx)
     nodes = Peers(current)
-    is_copy = node_files not in (None, local_root(ctx))
-    files = read_node_files(node_files or local_root(ctx), is_copy=is_copy)
+    is_copy = node_files not in (None, this_node.local_root(ctx))
+    files = read_node_files(node_files or this_node.local_root(ctx), is_copy=is_copy)
 
     async def planned(store: Store) -> importing.Import:
         read = files
@@ -115,12 +115,6 @@ def _imported(made: importing.Import, outcome: Changed) -> Imported:
     ]
     warnings = *outcome.warnings, *_of_one_node(made.plan, seen)
     return Imported(outcome.written, outcome.diff, warnings, made.left, seen, nodes, seen.renames, outcome.plan)
-
-
-def local_root(ctx: click.Context) -> Path:
-    """Return the root directory of this node. As for the doctor, its files are next to its sysfs."""
-    root = Path(this_node.settings(ctx).sysfs).parent
-    return root if (root / "etc").is_dir() else Path("/")
 
 
 def _command_without(ctx: click.Context, wwids: Iterable[str]) -> str:

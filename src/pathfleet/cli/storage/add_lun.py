@@ -1,4 +1,4 @@
-"""The steps of `pathfleet storage add lun`: scan, choose, name, rollout and storage."""
+"""`pathfleet storage add lun` with its steps: scan, choose, name, rollout and storage. `add lvm` is the last."""
 
 from __future__ import annotations
 
@@ -15,8 +15,10 @@ from msgspec import Struct
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
 from pathfleet.cli.config import rollout as _rollout
-from pathfleet.cli.config.change import How, carry_out_step
-from pathfleet.cli.terminal import render
+from pathfleet.cli.config.change import How, carry_out_step, comment_option
+from pathfleet.cli.storage.changing import content_option, digest_option, nodes_option, without_option
+from pathfleet.cli.terminal import confirm, render
+from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.client.node_tasks import Step, Stopped, planned_steps, sentences
 from pathfleet.cluster.config import config_files, namespaces
 from pathfleet.cluster.config.allowlist import Unseen, plan_addition
@@ -47,6 +49,58 @@ class Addition(Struct):
     rollout: ClusterDrift | None = None
     storage: MadeGroup | None = None
     error: str | None = None
+
+
+@click.command("lun")
+@click.argument("wwid", required=False)
+@click.option("--alias", help="Name the map on all nodes.")
+@click.option("--storage", "name", metavar="ID", help="Create a shared lvm storage with this name on the LUN.")
+@without_option
+@confirm.changes(force="Add the LUN despite a known danger, or a check that did not finish.")
+@comment_option
+@render.output_option()
+@click.pass_context
+def lun(
+    ctx: click.Context, wwid: str | None, *, alias: str | None, name: str | None, without: tuple[str, ...],
+    consent: Asking, output: str,
+) -> None:  # fmt: skip
+    """Add a new LUN on all nodes, and optionally a storage on it.
+
+    Scans all nodes, shows the effects, adds the LUN to the allowlist, and waits for the rollout. It asks for
+    confirmation, and on a terminal for what you leave out. To continue after a problem, run it again with the WWID.
+
+    A dry run needs the WWID. It does not scan, so it shows the effects only for a LUN that a node already sees.
+    """
+    if wwid is None and not consent.can_ask:
+        raise click.UsageError("give the WWID of the LUN; `pathfleet storage rescan` lists the new ones")
+    add(ctx, wwid, How(consent=consent, output=output), alias=alias, name=name, without=without)
+
+
+@click.command("lvm")
+@click.argument("name", metavar="ID")
+@click.option("--base", required=True, help="WWID or name of the LUN; with several multipath storages, STORAGE:WWID.")
+@click.option("--vgname", help="Name of its volume group. The default is ID.")
+@nodes_option
+@content_option
+@click.option("--saferemove", is_flag=True, help="Overwrite volumes with zeros before freeing them.")
+@without_option
+@digest_option
+@confirm.changes(force="Use the LUN despite a known danger, such as a line in fstab, or a check that did not finish.")
+@render.output_option()
+@click.pass_context
+def lvm(
+    ctx: click.Context, name: str, *, base: str, vgname: str | None, nodes: str | None, content: str | None,
+    saferemove: bool, without: tuple[str, ...], digest: str | None, consent: Asking, output: str,
+) -> None:  # fmt: skip
+    """Create a shared volume group on a LUN, and add it as a storage.
+
+    Refuses a LUN that has data, is in use on any node, is not on the allowlist, or has a single path. Uses an existing
+    group of this name on the LUN. It asks for confirmation.
+    """
+    node = this_node.settings(ctx).node
+    new = NewLvm(name, base, name if vgname is None else vgname, node, nodes, content or "images,rootdir", saferemove)
+    made = give_storage(ctx, new, How(consent=consent, output=output, digest=digest), without)
+    render.show(made or planned_steps(consent.plan), output)
 
 
 def add(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from shlex import quote
 from typing import TypeVar
@@ -13,9 +12,10 @@ from msgspec import Struct
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
 from pathfleet.cli.maps.maps import complete_wwid
+from pathfleet.cli.storage.changing import Follower, without_option
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
-from pathfleet.cluster.client.node_tasks import Step, Tell, together
+from pathfleet.cluster.client.node_tasks import Step, Tell
 from pathfleet.cluster.storage import discover, lun_list
 from pathfleet.cluster.storage import grow as growing
 from pathfleet.cluster.storage import retire as retiring
@@ -28,9 +28,6 @@ from pathfleet.store import Store
 
 _EXIT_NOT_DONE = 69
 
-#: For commands that need a response of every node.
-without_option = click.option("--without", multiple=True, metavar="NODE", help="Leave out a node that is off.")
-
 
 class Course(Struct, frozen=True):
     """The completed steps, and the result or the error. After a dry run, the planned steps.
@@ -42,30 +39,6 @@ class Course(Struct, frozen=True):
     result: Scanned | Grown | Retired | None
     error: str | None
     warnings: tuple[str, ...] = ()
-
-
-class Follower:
-    """Collects steps, and prints them if the output is a table. Nodes that do the same together share a line."""
-
-    def __init__(self, output: str) -> None:
-        self.steps: list[Step] = []
-        self._prints = output == "table"
-        self._unprinted: list[Step] = []
-
-    def tell(self, step: Step) -> None:
-        """Add a step."""
-        self.steps.append(step)
-        if self._prints:
-            self._unprinted.append(step)
-            try:
-                asyncio.get_running_loop().call_soon(self._print)
-            except RuntimeError:  # no loop runs
-                self._print()
-
-    def _print(self) -> None:
-        steps, self._unprinted = self._unprinted, []
-        for step in together(steps):
-            render.say(str(step))
 
 
 @click.command()

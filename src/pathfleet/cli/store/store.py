@@ -14,7 +14,7 @@ from pathfleet import saved
 from pathfleet.cli import EXIT_UNAVAILABLE
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
-from pathfleet.cli.config.change import no_canary_option, print_step, print_text
+from pathfleet.cli.config.change import no_canary_option, print_step
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.config.effects import Changed
@@ -122,7 +122,7 @@ def restore_(
     def show(planned: Changed) -> None:
         if output == "table":
             render.say(f"backup of {render.moment(found.time)}, made by pathfleet {found.release}")
-            print_text(planned.diff)
+            render.print_text(planned.diff)
 
     async def work(opened: Store) -> Changed:
         nodes = Peers(this_node.settings(ctx))
@@ -172,7 +172,7 @@ def show_(ctx: click.Context, name: str) -> None:
     if file is None:
         raise NotFound(f"the cluster store has no file {name}")
     if sys.stdout.isatty():
-        print_text(file.content.decode(errors="replace").splitlines())
+        render.print_text(file.content.decode(errors="replace").splitlines())
     else:
         click.echo(file.content, nl=False)
 

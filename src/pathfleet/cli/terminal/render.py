@@ -314,6 +314,12 @@ def print_line(text: str) -> None:
     put(clean(text))
 
 
+def print_text(lines: Iterable[str]) -> None:
+    """Print lines of a file with their tabs, but without terminal control characters."""
+    for line in lines:
+        click.echo("\t".join(map(clean, line.split("\t"))))
+
+
 def print_lines(lines: Iterable[Line]) -> None:
     """Print lines, with their styles on a terminal."""
     if not sys.stdout.isatty():
