@@ -146,6 +146,10 @@ class San:
                 if self.disk is None or task.vgname != "vms":
                     raise NotFound(f"there is no group {task.vgname}")
                 return self._group(host.map or 0)
+            case tasks.GroupStatuses():
+                groups = {"vms": self._group(host.map or 0)} if self.disk is not None else {}
+                errors = {name: f"there is no group {name}" for name in task.vgnames if name not in groups}
+                return tasks.GroupList(groups, errors)
             case tasks.FindReferences():
                 return host.references
             case tasks.ActivateMap():

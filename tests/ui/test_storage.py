@@ -393,7 +393,7 @@ async def test_a_lun_grows_after_a_preview(page: Page, here: Site, san: San) -> 
     await expect(dialog.get_by_role("row").filter(has_text="volume vms/vm-100-disk-0")).to_contain_text("2/2")
     await expect(dialog.get_by_text("Storages on it: vms, safe.")).to_be_visible()
     await expect(dialog.get_by_role("listitem").nth(1)).to_contain_text("pve1: resize the map")
-    assert {task for _, task in san.told} <= {"Holders", "Volumes", "GroupStatus"}
+    assert {task for _, task in san.told} <= {"Holders", "Volumes", "GroupStatus", "GroupStatuses"}
     await picture(page, "storage-lun-grow")
     await accessible(page)
     await dialog.get_by_role("button", name="Grow on all nodes").click()

@@ -2,10 +2,14 @@ import asyncio
 from contextlib import suppress
 
 import httpx2
+import pytest
 
+from pathfleet.api.client.forward import Peers
 from pathfleet.core.storage.tasks import ZeroTemporary
+from pathfleet.errors import CannotTell, Malformed, NotFound
+from pathfleet.store import File
 from tests.api.executors import served
-from tests.cluster.hosts import GIB, San
+from tests.cluster.hosts import GIB, STORAGES, San
 from tests.patience import until
 
 CONTENT = "/nodes/a/storage/vms/content"
@@ -43,3 +47,42 @@ async def test_the_plan_of_a_size_without_a_unit_has_a_warning_and_a_question(tm
     assert (answer["data"], san.volumes) == ("vms:vm-100-disk-0", {})
     assert "write 32G" in answer["plan"]["warnings"][0]
     assert answer["plan"]["question"] == "Create a volume of only 4 MiB?"
+
+
+#: Only `vms` has its group. The last three are not for the nodes, or not for pathfleet.
+MANY = (
+    STORAGES
+    + "".join(f"lvm: lost{number}\n\tvgname lost{number}\n\n" for number in range(5))
+    + "lvm: off\n\tvgname off\n\tdisable\n\nlvm: far\n\tvgname far\n\tnodes z\n\ndir: local\n\tpath /srv\n\n"
+)
+
+
+@pytest.mark.parametrize("old", [None, "executor", "agent"])
+@pytest.mark.parametrize("node", ["a", "b"])
+async def test_all_storages_take_one_task_and_have_the_status_of_each(tmp_path, monkeypatch, node, old):
+    ask = Peers.ask
+
+    async def without_the_route(self, node, path, *arguments, **options):
+        if path[-1] == "storage":
+            raise NotFound("no such path")
+        return await ask(self, node, path, *arguments, **options)
+
+    san = San(fails={(node, "GroupStatuses"): Malformed("invalid task")} if old == "executor" else {})
+    if old == "agent":
+        monkeypatch.setattr(Peers, "ask", without_the_route)
+    async with served(tmp_path, san) as here:
+        here.memory.files["storage.cfg"] = File(MANY.encode(), "2")
+        found = {each.pop("storage"): each for each in await here.data(f"/nodes/{node}/storage")}
+        assert old or san.told == [(node, "GroupStatuses")]
+        assert [*found] == ["san", "vms", *(f"lost{number}" for number in range(5))]
+        assert found == {name: await here.data(f"/nodes/{node}/storage/{name}/status") for name in found}
+        assert (await here.get("/nodes/nowhere/storage")).status_code == 404
+
+
+async def test_paths_that_do_not_respond_are_asked_once_for_all_storages(tmp_path):
+    san = San(fails={("a", "GroupStatuses"): CannotTell("I/O would hang")})
+    async with served(tmp_path, san) as here:
+        here.memory.files["storage.cfg"] = File(MANY.encode(), "2")
+        found = await here.data("/nodes/a/storage")
+    assert {(each["active"], each["reason"]) for each in found if each["type"] == "lvm"} == {(0, "I/O would hang")}
+    assert san.told == [("a", "GroupStatuses")]

@@ -724,3 +724,22 @@ async def test_an_invalid_task_is_rejected(host: Host, tmp_path: Path) -> None:
         writer.close()
     assert answer.error is not None
     assert answer.error.code == Malformed.code
+
+
+async def test_many_groups_take_one_check_of_the_paths_and_two_runs_of_lvm(host: Host) -> None:
+    names = tuple(f"group{number}" for number in range(50))
+    host.daemon.replies["show maps json"] = DEAD
+    host.tools.ends["vgs"] = report("vg", *map(lvm_tools.group, names))
+    found = await host.executor.do(tasks.GroupStatuses(names))
+    assert isinstance(found, tasks.GroupList)
+    assert (*found.groups,) == names
+    assert host.daemon.questions == ["show maps json"]
+    assert [told[1] for told in host.tools.told] == ["vgs", "pvs"]
+    assert all(f'"r|^/dev/disk/by-id/dm-uuid-mpath-{WWID}$|"' in config for config in host.tools.configs)
+
+
+async def test_a_change_of_a_volume_does_not_read_the_maps_for_each_lun_of_its_group(host: Host) -> None:
+    host.tools.ends["pvs"] = report("pv", disk(WWID), *(disk(f"3600{number}") for number in range(20)))
+    host.tools.ends["lvs"] = report("lv", lvm_tools.volume("a"))
+    await host.executor.do(tasks.RemoveVolume("vms", "a"))
+    assert host.daemon.questions == ["show maps json"] * 2

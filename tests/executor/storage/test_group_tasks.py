@@ -56,7 +56,7 @@ async def test_a_volume_with_a_user_stays_active_even_if_lvm_calls_it_closed(hos
     host.node.process(12, "dd", "dm-4")
     host.tools.ends["lvs"] = report("lv", {**volume("a", active=True), "lv_path": str(host.node.dev / "dm-4")})
     with pytest.raises(Busy, match=r"vms/a is in use by process dd \(12\)"):
-        await GroupWork(host.maps).free_volume("vms", "a")
+        await GroupWork(host.maps).free_volume(await host.maps.lvm(), "vms", "a")
     assert host.tools.changes == []
 
 
@@ -122,7 +122,9 @@ async def test_new_space_is_unmapped_if_possible_and_freed_space_is_overwritten(
 async def test_no_space_is_reserved_for_a_striped_volume(host):
     host.tools.ends["lvs"] = [report("lv", volume("a")), report("seg", {"segtype": "striped"})]
     with pytest.raises(Refused, match="has stripes"):
-        await GroupWork(host.maps).create_temporary(CreateTemporary("vms", TEMPORARY, MIB, extends="a"))
+        await GroupWork(host.maps).create_temporary(
+            await host.maps.lvm(), CreateTemporary("vms", TEMPORARY, MIB, extends="a")
+        )
     assert host.tools.changes == []
 
 

@@ -320,3 +320,18 @@ async def test_a_volume_without_reported_extents_is_not_appended(tools: Tools) -
     with pytest.raises(CannotTell, match="no extents"):
         await LVM(tools, tools).append_volume("vms", "spare", "a", 36 << 20)
     assert tools.changes == []
+
+
+async def test_a_group_that_is_ambiguous_or_hidden_is_left_to_its_own_report(tools: Tools) -> None:
+    own = (group(), group("twin"), group("twin"), group("other"))
+    tools.ends["vgs"] = [report("vg", *own), report("vg", *own, group("foreign"))]
+    found = await LVM(tools, tools).groups(("vms", "twin", "foreign", "lost"))
+    assert ([*found.groups], [*found.errors]) == (["vms"], ["lost"])
+    assert "lost is not on the maps of this node" in found.errors["lost"]
+    assert tools.told[-1][-2:] == ("--foreign", "--shared")
+
+
+async def test_a_failed_report_of_all_groups_condemns_none(tools: Tools) -> None:
+    tools.ends["vgs"] = Ended(5, "", "Cannot process volume group damaged")
+    found = await LVM(tools, tools).groups(("vms", "damaged"))
+    assert (found.groups, found.errors) == ({}, {})

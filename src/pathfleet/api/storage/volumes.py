@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from shlex import quote
-from typing import Annotated
+from typing import Annotated, Final
 
 from msgspec import UNSET, Meta, Struct, UnsetType
 from msgspec.structs import asdict
@@ -22,7 +22,10 @@ from pathfleet.core.maps.listing import MapRow
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage, Unfit
 from pathfleet.core.storage.volumes import LogicalVolume, SizeText, VolumeName
-from pathfleet.errors import CannotTell, PathfleetError
+from pathfleet.errors import CannotTell, NotFound, PathfleetError
+
+#: A node with a failed LUN needs seconds to leave it out, before LVM reads the others.
+_STATUSES_SECONDS: Final = 20.0
 
 
 class NotYet(PathfleetError):
@@ -36,6 +39,12 @@ class ContentQuery(Struct, frozen=True):
     """`content`: return only volumes for this kind of content."""
 
     content: str | None = None
+
+
+class NamedStatus(StorageStatus, frozen=True, kw_only=True):
+    """The state of a `storage` on a node."""
+
+    storage: str
 
 
 class NewVolume(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab"):
@@ -102,14 +111,42 @@ async def status(call: Call, node: str, storage: str) -> StorageStatus:
     found = await _on(call, node, storage)
     if node != call.service.node:
         return await forwarded(call, node, ("storage", storage, "status"), StorageStatus)
+    return (await _own_statuses(call, [found]))[storage]
 
+
+@operation(
+    "GET",
+    "/nodes/{node}/storage",
+    needs=Role.AUDITOR,
+    summary="Show the state of all storages on a node",
+    tag="storage",
+)
+async def statuses(call: Call, node: str) -> list[NamedStatus]:
+    """Return each multipath and lvm storage that is enabled for the node. The node reads its LUNs only once."""
+    known = (await storages_.read(call.service.store)).storages.storages.values()
+    places = [place for place in known if place.kind in storagecfg.KINDS and place.serves(node)]
+    if node == call.service.node:
+        found = await _own_statuses(call, places)
+    else:
+        try:
+            return await forwarded(call, node, ("storage",), list[NamedStatus], deadline_seconds=_STATUSES_SECONDS)
+        except NotFound:  # during an upgrade, the node may lack this operation
+            if node not in call.service.live.columns:
+                raise
+        found = {
+            each.id: await forwarded(call, node, ("storage", each.id, "status"), StorageStatus) for each in places
+        }
+    return [NamedStatus(**asdict(each), storage=name) for name, each in found.items()]
+
+
+async def _own_statuses(call: Call, places: list[Storage]) -> dict[str, StorageStatus]:
     async def maps() -> list[MapRow]:
         try:
             return own_maps(call)
         except NoMapsKnown as error:
             raise CannotTell(f"{error}: {error.errors['multipathd']}") from error
 
-    return await _volumes(call, node).status(found, maps)
+    return await _volumes(call, call.service.node).statuses(places, maps)
 
 
 async def _on(call: Call, node: str, storage: str) -> Storage:
@@ -180,4 +217,4 @@ def _volumes(call: Call, node: str) -> Volumes:
     return Volumes(call.service.store, Executors(call), node)
 
 
-OPERATIONS = (content, status, allocate, resize, free)
+OPERATIONS = (content, status, statuses, allocate, resize, free)

@@ -71,7 +71,7 @@ async def _harm_to_volumes(
         return ChangePlan()
     members = (await store.members()).nodes
     # a volume can stay active on a node that an earlier change has excluded
-    losing = [node for node in members if after is None or (_serves(before, node) and not _serves(after, node))]
+    losing = [node for node in members if after is None or (before.serves(node) and not after.serves(node))]
     online = [node for node in losing if members[node].online is not False]
     answers, errors = await asked(online, partial(_active_volumes, nodes, before))
     affected, warnings, dangers, unchecked = [], [], [], []
@@ -86,7 +86,7 @@ async def _harm_to_volumes(
             dangers.append(f"{fact}; move or stop its guests and mounts, and deactivate each volume first")
         else:
             warnings.append(fact)
-    silent = [node for node in losing if node not in answers and _serves(before, node)]
+    silent = [node for node in losing if node not in answers and before.serves(node)]
     silent = [node for node in silent if not isinstance(errors.get(node), NotFound)]  # it lacks the group
     columns = (await live.look(store)).columns if silent else {}
     for node in typed_names.in_order(silent):
@@ -108,7 +108,3 @@ async def _active_volumes(nodes: Nodes, storage: Storage, node: str) -> dict[str
         return {volume.name: volume.open is not False for volume in volumes if volume.active}
     users_by_lun = (await nodes.do(node, tasks.AllOpeners())).users
     return {wwid: True for wwid, users in users_by_lun.items() if any(map(is_machine, direct_users(users)))}
-
-
-def _serves(storage: Storage, node: str) -> bool:
-    return not storage.disabled and (storage.nodes is None or node in storage.nodes)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from dataclasses import dataclass
 from typing import Literal, TypeVar
 
 from msgspec import Struct
 
-from pathfleet.cluster.client.node_tasks import Nodes
+from pathfleet.cluster.client.node_tasks import Nodes, if_supported
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.storage import lun_list
 from pathfleet.cluster.storage import storages as storage
@@ -18,7 +18,7 @@ from pathfleet.core.storage import tasks, volumes
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.storage.volumes import Group, LogicalVolume
 from pathfleet.core.text import typed_names
-from pathfleet.errors import PathfleetError, Refused
+from pathfleet.errors import CannotTell, PathfleetError, Refused
 from pathfleet.store import Store
 
 R = TypeVar("R")
@@ -101,12 +101,24 @@ class Volumes:
             if row.wwid
         ]  # fmt: skip
 
+    async def statuses(self, places: Collection[Storage], maps: Maps) -> dict[str, StorageStatus]:
+        """Return by name the size and the state of storages on this node. An error becomes their `reason`."""
+        names = tuple(sorted({place.vgname for place in places if place.kind == "lvm" and place.vgname}))
+        try:
+            known = await if_supported(self.nodes, self.node, tasks.GroupStatuses(names)) if names[1:] else None
+        except PathfleetError as error:
+            known = tasks.GroupList(errors=dict.fromkeys(names, str(error)))
+        return {place.id: await self._status(place, maps, known or tasks.GroupList()) for place in places}
+
     async def status(self, place: Storage, maps: Maps) -> StorageStatus:
-        """Return the size and the state of a storage on this node. An error becomes its `reason`."""
+        """Return the same for one storage."""
+        return (await self.statuses([place], maps))[place.id]
+
+    async def _status(self, place: Storage, maps: Maps, known: tasks.GroupList) -> StorageStatus:
         kinds = ",".join(sorted(place.content)) or "none"
         try:
             if place.kind == "lvm":
-                group = await self.do(tasks.GroupStatus(storage.group_of(place)))
+                group = await self._group(storage.group_of(place), known)
                 used, lack = group.size - group.free, "disks of the group are missing" if group.partial else None
                 return StorageStatus(place.kind, kinds, True, not lack, True, group.size, used, group.free, lack)
             rows = await maps()
@@ -117,6 +129,11 @@ class Volumes:
         is_cut_off = {row.health for row in rows} == {Health.FAILED}
         lack = "none of its LUNs has a usable path" if is_cut_off else None
         return StorageStatus(place.kind, kinds, True, not lack, True, total, total, 0, lack)
+
+    async def _group(self, name: str, known: tasks.GroupList) -> Group:
+        if name in known.errors:
+            raise CannotTell(known.errors[name])
+        return known.groups.get(name) or await self.do(tasks.GroupStatus(name))
 
     async def found(self, volid: str) -> tuple[Storage, str]:
         """Return the storage of a volume id, which must be available on this node, and the name of the volume."""

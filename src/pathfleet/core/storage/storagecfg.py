@@ -118,6 +118,10 @@ class Storage(Struct, frozen=True):
             if key in _COMMON or not (self.is_plugin or _SECRET.search(value if key == "options" else key))
         }
 
+    def serves(self, node: str) -> bool:
+        """Return whether it is enabled for a node."""
+        return not self.disabled and (self.nodes is None or node in self.nodes)
+
 
 class Storages(Struct, frozen=True):
     """The storages of storage.cfg by name, in the order of the file, and the lines that are ignored."""

@@ -161,6 +161,13 @@ class MadeGroup(Struct, frozen=True, rename="kebab"):
     warnings: tuple[str, ...] = ()
 
 
+class GroupList(Struct, frozen=True, rename="kebab"):
+    """Volume groups by name, and the `errors` of others. A group that is in neither needs a `GroupStatus`."""
+
+    groups: dict[str, Group] = {}
+    errors: dict[str, str] = {}
+
+
 class VolumeList(Struct, frozen=True, rename="kebab"):
     """The volumes of a group."""
 
@@ -333,6 +340,12 @@ class NoticeGroup(LunTask[Done], frozen=True, tag="notice-group"):
 
 class GroupStatus(GroupTask[Group], frozen=True, tag="group-status"):
     """Read the size and the disks of a group."""
+
+
+class GroupStatuses(Task[GroupList], frozen=True, tag="group-statuses"):
+    """Read the sizes and the disks of groups, with one check of the paths."""
+
+    vgnames: tuple[GroupName, ...]
 
 
 class Volumes(GroupTask[VolumeList], frozen=True, tag="volumes"):
@@ -529,7 +542,7 @@ AnyVolumeTask = (
     CreateVolume | ResizeVolume | RefreshVolume | RenameVolume | ZeroVolume | RemoveVolume | Activate | Deactivate
 )
 AnyTemporaryTask = CreateTemporary | ZeroTemporary | RenameTemporary | AppendTemporary | RemoveTemporary
-AnyGroupTask = AnyVolumeTask | AnyTemporaryTask | GroupStatus | Volumes
+AnyGroupTask = AnyVolumeTask | AnyTemporaryTask | GroupStatus | GroupStatuses | Volumes
 AnyLunTask = (
     Holders
     | Openers
@@ -566,6 +579,7 @@ READING = (
     Holders,
     Openers,
     GroupStatus,
+    GroupStatuses,
     Volumes,
     ActivateMap,
     Examine,

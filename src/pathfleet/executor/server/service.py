@@ -225,23 +225,25 @@ class Executor:
         match task:
             case tasks.GroupStatus():
                 return await lvm.group(task.vgname)
+            case tasks.GroupStatuses():
+                return await lvm.groups(task.vgnames)
             case tasks.Volumes():
                 return VolumeList(await lvm.volumes(task.vgname))
             case _:
-                for disk in await lvm.disks() if isinstance(task, _WRITING) else ():
-                    if disk.group == task.vgname and disk.wwid:
-                        await self._maps.refuse_strays(disk.wwid)
+                if isinstance(task, _WRITING):
+                    disks = (disk for disk in await lvm.disks() if disk.group == task.vgname)
+                    await self._maps.refuse_strays(*(disk.wwid for disk in disks if disk.wwid))
                 if isinstance(task, tasks.AnyTemporaryTask):
                     return await self._run_on_temporary(task, lvm)
                 return await self._run_on_volume(task, lvm)
 
     async def _run_on_temporary(self, task: tasks.AnyTemporaryTask, lvm: LVM) -> object:
         if isinstance(task, tasks.CreateTemporary):
-            return await self._groups.create_temporary(task)
+            return await self._groups.create_temporary(lvm, task)
         if isinstance(task, tasks.ZeroTemporary):
             return await self._zeroed(task, lvm)
         group = task.vgname
-        await self._groups.free_volume(group, task.name)
+        await self._groups.free_volume(lvm, group, task.name)
         match task:
             case tasks.RenameTemporary():
                 volumes.check_names(group, task.to)
@@ -269,13 +271,13 @@ class Executor:
                 await lvm.refresh(group, name)
             case tasks.RenameVolume():
                 volumes.check_names(group, task.to)
-                await self._groups.free_volume(group, name)
+                await self._groups.free_volume(lvm, group, name)
                 await lvm.rename_volume(group, name, task.to)
             case tasks.RemoveVolume():
-                await self._groups.free_volume(group, name)
+                await self._groups.free_volume(lvm, group, name)
                 await lvm.remove_volume(group, name)
             case tasks.Deactivate():
-                await self._groups.free_volume(group, name)
+                await self._groups.free_volume(lvm, group, name)
         return Done()
 
     async def _zeroed(self, task: tasks.ZeroVolume | tasks.ZeroTemporary, lvm: LVM, rate: int | None = None) -> Zeroed:

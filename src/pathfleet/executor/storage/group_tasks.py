@@ -21,6 +21,7 @@ from pathfleet.system.disks.blank import data_on
 from pathfleet.system.process import program
 from pathfleet.system.process.deadlines import waited
 from pathfleet.system.process.program import Runner
+from pathfleet.system.storage.lvm import LVM
 
 _ZERO_SECONDS: Final = 10.0
 #: Includes the last piece and the flush of the array's cache.
@@ -97,9 +98,8 @@ class GroupWork:
             await (await self._maps.lvm()).notice(wwid)
         return tasks.Done()
 
-    async def free_volume(self, vgname: str, name: str) -> LogicalVolume:
+    async def free_volume(self, lvm: LVM, vgname: str, name: str) -> LogicalVolume:
         """Deactivate an unused volume on this node. Raises Busy, NotFound."""
-        lvm = await self._maps.lvm()
         volume = await lvm.volume(vgname, name)
         if volume.active:
             device = (await asyncio.to_thread(self._maps.node(volume.path).resolve)).name
@@ -109,9 +109,8 @@ class GroupWork:
             await lvm.deactivate(vgname, name)
         return volume
 
-    async def create_temporary(self, task: tasks.CreateTemporary) -> LogicalVolume:
+    async def create_temporary(self, lvm: LVM, task: tasks.CreateTemporary) -> LogicalVolume:
         """Create a temporary volume. Raises Refused if its extents would not suit the volume that it extends."""
-        lvm = await self._maps.lvm()
         volumes.check_names(task.vgname, task.name)
         if task.extends and not await lvm.is_linear(task.vgname, task.extends):
             raise Refused(
@@ -125,7 +124,7 @@ class GroupWork:
         lvm = await self._maps.lvm()
         volume = await lvm.volume(task.vgname, task.name)
         if task.offset == 0 and volume.active:
-            await self.free_volume(task.vgname, task.name)
+            await self.free_volume(lvm, task.vgname, task.name)
             volume = await lvm.volume(task.vgname, task.name)
         return volume if volume.active else await lvm.activate(task.vgname, task.name)
 

@@ -129,11 +129,10 @@ class MapWork:
             return bool(await waited(f"LUN {wwid}", partial(self._lun.rejecting, ready), seconds=_ASK_SECONDS))
         return False
 
-    async def refuse_strays(self, wwid: str) -> None:
-        """Raise Refused if a path of the LUN may lead to another LUN, which a write to the map would destroy."""
-        verdict = await self.verdict(wwid)
-        for path in (path for group in (verdict.map.path_groups if verdict else ()) for path in group.paths):
-            if usable(path):
+    async def refuse_strays(self, *wwids: str) -> None:
+        """Raise Refused if a path of these LUNs may lead to another LUN, which a write to the map would destroy."""
+        for wwid, map_ in ((lun.uuid, judge(lun, Facts()).map) for lun in await self._luns() if lun.uuid in wwids):
+            for path in (path for group in map_.path_groups for path in group.paths if usable(path)):
                 await waited(f"LUN {wwid}", partial(self._refuse_stray, path.dev, wwid), seconds=_ASK_SECONDS)
 
     def _refuse_stray(self, device: str, wwid: str) -> None:
@@ -206,7 +205,7 @@ class MapWork:
 
     def _use_of_paths(self, wwid: str) -> MapUse:
         paths = self._lun.paths_of(wwid)
-        holders = tuple(user for path in paths for user in self._lun.holding(path.device))
+        holders = self._lun.holding(*(path.device for path in paths)) if paths else ()
         return MapUse(None, paths=paths, holders=holders, links=self._lun.links(path.device for path in paths))
 
     def writes_zeros(self, path: Path) -> bool:

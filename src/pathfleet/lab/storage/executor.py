@@ -163,9 +163,9 @@ class LabLun(Lun):
         ]
         return (*(Holder("volume", name, device) for name, _ in active), *guests)
 
-    def holding(self, device: str) -> tuple[Holder, ...]:
-        path = self._kernel.paths.get(device)
-        return (Holder("mount", self._kernel.mounts[path], device),) if path in self._kernel.mounts else ()
+    def holding(self, *devices: str) -> tuple[Holder, ...]:
+        paths, mounts = map(self._kernel.paths.get, devices), self._kernel.mounts
+        return tuple(Holder("mount", mounts[path], path.name) for path in paths if path in mounts)
 
     def rescan(self, name: str) -> None:
         is_native = name not in self._kernel.paths and self._sysfs.names(f"block/{name}")

@@ -156,11 +156,14 @@ class Lun:
 
     def paths_of(self, wwid: str) -> tuple[PathSeen, ...]:
         """Return the disks of a LUN, with or without a map. Raises CannotTell."""
-        return tuple(map(self.path, self._wwids().get(wwid, ())))
+        return tuple(map(self.path, self.disks().get(wwid, ())))
 
     def disks(self) -> dict[str, tuple[str, ...]]:
         """Return the disks of all LUNs by WWID, with or without a map. Raises CannotTell."""
-        return self._wwids()
+        wwids = self._sysfs.luns()
+        if wwids is None:
+            raise CannotTell(f"cannot read {self._block}")
+        return wwids
 
     def is_stale(self, path: PathSeen) -> bool:
         """Return whether the target of a disk denies its LUN. This sends only INQUIRY, so a guest may use the disk."""
@@ -216,12 +219,6 @@ class Lun:
             self._put(self._controllers / adapter / "rescan_controller", b"1", f"scan {adapter}")
             return
         self._put(self._scsi_hosts / adapter / "scan", b"- - -", f"scan {adapter}")
-
-    def _wwids(self) -> dict[str, tuple[str, ...]]:
-        wwids = self._sysfs.luns()
-        if wwids is None:
-            raise CannotTell(f"cannot read {self._block}")
-        return wwids
 
     def users(self, device: str) -> tuple[Holder, ...]:
         """Return the users of a device and the devices on top of it: kernel holders, mounts, swap, processes."""
@@ -281,7 +278,7 @@ class Lun:
         if path.device.startswith("nvme"):
             return f"{path.device} is an NVMe namespace; it disappears when you unmap it on the array"
         hctl = self.path(path.device).hctl
-        current = next((each for each, names in self._wwids().items() if path.device in names), None)
+        current = self._sysfs.wwid(path.device)
         if current not in (wwid, None) or hctl != path.hctl or hctl is None:
             return f"{path.device} is another device now ({current or hctl}), so it was not deleted"
         if current is None and not seen:
@@ -295,11 +292,12 @@ class Lun:
         self._write(path.device, "device/delete", "delete")
         return None
 
-    def holding(self, device: str) -> tuple[Holder, ...]:
-        """Return the users of a path device without a map, or one of its partitions. Raises CannotTell."""
-        if self._sysfs.names(f"block/{device}") is None:
-            raise CannotTell(f"cannot read {self._block / device}")
-        return without_map(self.users(device))
+    def holding(self, *devices: str) -> tuple[Holder, ...]:
+        """Return the users of path devices without a map, or of their partitions. Raises CannotTell."""
+        for device in devices:
+            if self._sysfs.names(f"block/{device}") is None:
+                raise CannotTell(f"cannot read {self._block / device}")
+        return without_map(user for users in self.users_by_device(devices).values() for user in users)
 
     def namespace_users(self, device: str) -> tuple[Holder, ...]:
         """Return the users of a namespace, also those that sysfs and /proc do not list. Raises CannotTell."""

@@ -7,6 +7,7 @@ lvm.conf(5) and lvmreport(7). `--setautoactivation` needs LVM 2.03.12.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from shlex import quote
@@ -15,6 +16,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.storage import volumes
+from pathfleet.core.storage.tasks import GroupList
 from pathfleet.core.storage.volumes import BY_ID, NVME_BY_ID, Disk, Group, LogicalVolume
 from pathfleet.core.text.quantities import size_texts
 from pathfleet.errors import Busy, CannotTell, NotFound, PathfleetError, Refused
@@ -126,7 +128,24 @@ class LVM:
         found = volumes.groups(await self._report("vgs", volumes.GROUP_FIELDS, name))
         if len(found) != 1:
             raise _no_group(name)
-        return replace(found[0], disks=tuple(disk for disk in await self.disks() if disk.group == name))
+        return _with_disks(found[0], await self.disks())
+
+    async def groups(self, names: Collection[str]) -> GroupList:
+        """Return what `group` does for many groups, except those for which only LVM's own error tells the reason.
+
+        A report without names skips foreign and shared groups, and lists both of two groups with one name.
+        """
+        try:
+            found, disks = volumes.groups(await self._report("vgs", volumes.GROUP_FIELDS)), await self.disks()
+            counts = Counter(group.name for group in found)
+            if absent := {*names} - counts.keys():
+                report = await self._report("vgs", "vg_name", options=("--foreign", "--shared"))
+                absent -= {row["vg_name"] for row in volumes.rows(report, "vg", "vg_name")}
+        except CannotTell:  # one damaged group or one LUN that hangs must not hide the others
+            return GroupList()
+        unique = (group for group in found if group.name in names and counts[group.name] == 1)
+        errors = {name: str(_no_group(name)) for name in absent}
+        return GroupList({group.name: _with_disks(group, disks) for group in unique}, errors)
 
     async def volumes(self, group: str) -> tuple[LogicalVolume, ...]:
         """Return the volumes of a group. Raises NotFound."""
@@ -278,6 +297,10 @@ class LVM:
         )
         if done.code != 0:
             raise Refused(f"LVM rejected the change: `{command}` returned exit code {done.code}: {done.said}")
+
+
+def _with_disks(group: Group, disks: Iterable[Disk]) -> Group:
+    return replace(group, disks=tuple(disk for disk in disks if disk.group == group.name))
 
 
 def _range_argument(reported: str) -> str:

@@ -34,7 +34,13 @@ class Known {
   readonly rooms = new Question(
     async (node: string, signal) => {
       const names = (this.storages ?? []).filter((each) => isOn(each, node)).map((each) => each["storage"] ?? "");
-      return new Map(await Promise.all(names.map(async (name) => [name, await room(node, name, signal)] as const)));
+      try {
+        const found = await get("/nodes/{node}/storage", { path: { node }, seconds: SLOW_SECONDS, signal });
+        return new Map<string, Room | string>(found.map((each) => [each.storage, each]));
+      } catch (error) {
+        signal.throwIfAborted();
+        return new Map<string, Room | string>(names.map((name) => [name, messageOf(error)]));
+      }
     },
     { query: () => this.storages && this.node, state: () => [this.storages, this.#reached] },
   );
@@ -58,15 +64,6 @@ class Known {
     await tick();
     await Promise.all([this.rooms.ask(), this.volumes.ask()]);
   };
-}
-
-async function room(node: string, storage: string, signal: AbortSignal): Promise<Room | string> {
-  try {
-    return await get("/nodes/{node}/storage/{storage}/status", { path: { node, storage }, seconds: SLOW_SECONDS, signal });
-  } catch (error) {
-    signal.throwIfAborted();
-    return messageOf(error);
-  }
 }
 
 /** Return why nodes did not respond, if that stopped a change. */
