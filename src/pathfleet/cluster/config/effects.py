@@ -18,7 +18,8 @@ from pathfleet.cluster.config.plan import Plan
 from pathfleet.cluster.config.review import HiddenOn, OutrankedOn, ReplacedOn, Review, ValuesOn, together
 from pathfleet.cluster.config.writers import configured, writer_of
 from pathfleet.cluster.storage import lun_list
-from pathfleet.cluster.storage.bad_time import cautions
+from pathfleet.cluster.storage.bad_time import cautions_in
+from pathfleet.cluster.view import live
 from pathfleet.core.config import effects, renames
 from pathfleet.core.config.drift import Difference
 from pathfleet.core.config.effects import Effects
@@ -112,8 +113,9 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
     unknown |= {node: _NO_DAEMON for node, setup in answers.items() if setup.effective is None and plan.is_import}
     added = plan.after.configuration.wwids.keys() - plan.before.configuration.wwids.keys() if len(answers) > 1 else ()
     hidden = _hidden(answers, found)
-    harm = await map_users.harm(store, nodes, _going(hidden), found, estimated)
-    bad_time = await cautions(store) if plan.changes or new else ()
+    now = await live.look(store)
+    harm = await map_users.harm(store, nodes, _going(hidden), found, estimated, columns=now.columns)
+    bad_time = cautions_in(now.view) if plan.changes or new else ()
     told = found | await asyncio.to_thread(_by_name, plan, answers, found, await lun_list.given_names(store))
     seen = Review(
         effects=together(told),

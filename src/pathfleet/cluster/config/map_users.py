@@ -11,7 +11,6 @@ from msgspec import Struct
 from pathfleet.cluster.client.node_tasks import REPAIR_NODE, Nodes
 from pathfleet.cluster.config.change_plan import Harm
 from pathfleet.cluster.storage import guard
-from pathfleet.cluster.view import live
 from pathfleet.core.config.effects import Effects
 from pathfleet.core.config.renames import Rename
 from pathfleet.core.config.rollout.applied import Kept
@@ -68,6 +67,8 @@ async def harm(
     hidden: Mapping[str, Mapping[str, str]],
     found: Mapping[str, Effects],
     estimated: Mapping[str, Effects],
+    *,
+    columns: Mapping[str, Column],
 ) -> Harm:
     """Return what a change does to the users of maps. Raises StoreError.
 
@@ -78,7 +79,6 @@ async def harm(
     touched = {node: there.steered.union(there.hidden) for node, there in everywhere.items()}
     if not any(touched.values()):
         return Harm()
-    columns = (await live.look(store)).columns
     reported = {node: _Reported.of(columns.get(node)) for node in touched}
     dangers, unchecked = await _hidden_in_use(store, nodes, hidden, reported)
     for node, there in estimated.items():

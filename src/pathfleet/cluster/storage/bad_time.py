@@ -14,7 +14,11 @@ from pathfleet.store import Store
 
 async def cautions(store: Store, wwid: str | None = None) -> tuple[str, ...]:
     """Return one line against a change now, or none. `wwid`: the only LUN that it touches. Raises StoreError."""
-    view = (await live.look(store)).view
+    return cautions_in((await live.look(store)).view, wwid)
+
+
+def cautions_in(view: View, wwid: str | None = None) -> tuple[str, ...]:
+    """Return the same as `cautions` for a view that is read already."""
     found = [*_windows(view), *_luns(view, wwid)]
     return ("; ".join(found),) if found else ()
 

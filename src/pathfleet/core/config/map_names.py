@@ -7,7 +7,7 @@ then everything that refers to /dev/mapper/NAME loses its device.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from msgspec import Struct
 
@@ -46,7 +46,7 @@ def after(seen: Seen, drop_ins: DropIns, *, confirmed: Renames | None = None, go
     `confirmed` are the renames that an administrator allowed on this node. `gone` are LUNs that left the allowlist:
     without a map, their names are free.
     """
-    then = merged((*seen.earlier, drop_ins.baseline, drop_ins.overrides, *seen.later))
+    then = _possible(merged((*seen.earlier, drop_ins.baseline, drop_ins.overrides, *seen.later)), seen.bindings)
     aliases = given(drop_ins)
     before = _before(seen, gone)
     owners = dict.fromkeys((_RESERVED, *seen.others), "another device")
@@ -56,7 +56,7 @@ def after(seen: Seen, drop_ins: DropIns, *, confirmed: Renames | None = None, go
     renamed: dict[str, tuple[str, str]] = {}
     for wwid in dict.fromkeys((*before, *aliases)):
         was, alias = before.get(wwid), aliases.get(wwid)
-        possible = _possible(wwid, then, seen.bindings)
+        possible = then(wwid)
         if possible == {was}:
             continue
         taken = owners.get(alias) if alias is not None else None
@@ -80,12 +80,12 @@ def renamed(seen: Seen, before: DropIns, after: DropIns) -> tuple[Kept, ...]:
 
 def misnamed(seen: Seen, drop_ins: DropIns) -> tuple[Kept, ...]:
     """Return the maps whose names differ from those in the configuration of the node."""
-    then = merged((*seen.earlier, drop_ins.baseline, drop_ins.overrides, *seen.later))
+    then = _possible(merged((*seen.earlier, drop_ins.baseline, drop_ins.overrides, *seen.later)), seen.bindings)
     owners = dict.fromkeys((_RESERVED, *seen.others), "another device")
     owners |= {name: wwid for wwid, name in seen.maps.items()}
     found = []
     for wwid, name in seen.maps.items():
-        possible = _possible(wwid, then, seen.bindings)
+        possible = then(wwid)
         if name not in possible:
             new = min(each or NEW for each in possible)
             found.append(Kept(wwid, name, new, owners.get(new)))
@@ -126,26 +126,30 @@ def _before(seen: Seen, gone: Collection[str]) -> dict[str, str]:
     """Return the names of all maps, and the names that absent LUNs get when they return."""
     ours = (seen.ours.baseline, seen.ours.overrides, seen.ours.names)
     now = merged((*seen.earlier, *ours, *seen.later))
-    aliases = _aliases(now)
+    aliases, possible = _aliases(now), _possible(now, seen.bindings)
     names = dict(seen.maps)
     used = set(names.values())
     for wwid in dict.fromkeys((*aliases, *seen.bindings)):
         friendly = seen.bindings.get(wwid)
-        name = aliases.get(wwid) or (friendly if friendly in _possible(wwid, now, seen.bindings) else None)
+        name = aliases.get(wwid) or (friendly if friendly in possible(wwid) else None)
         if name is not None and wwid not in names and wwid not in gone and name not in used:
             names[wwid] = name
             used.add(name)
     return names
 
 
-def _possible(wwid: str, found: Settings, bindings: Mapping[str, str]) -> set[str | None]:
-    """Return the names that a map can get, None for a new one. With several, the array determines the name."""
-    if alias := found.get(("multipaths", wwid, "alias")):
-        return {alias}
-    sure = found.get(("multipaths", wwid, _FRIENDLY)) or found.get(("overrides", _FRIENDLY))
-    of_arrays = (value for key, value in found.items() if key[0] == "devices" and key[-1] == _FRIENDLY)
-    words = {sure} if sure else {found.get(("defaults", _FRIENDLY), "no"), *of_arrays}
-    return {bindings.get(wwid) if word == "yes" else wwid for word in words}
+def _possible(found: Settings, bindings: Mapping[str, str]) -> Callable[[str], set[str | None]]:
+    """Return what finds the names that a map can get, None for a new one. With several, the array determines it."""
+    of_arrays = {value for key, value in found.items() if key[0] == "devices" and key[-1] == _FRIENDLY}
+
+    def names(wwid: str) -> set[str | None]:
+        if alias := found.get(("multipaths", wwid, "alias")):
+            return {alias}
+        sure = found.get(("multipaths", wwid, _FRIENDLY)) or found.get(("overrides", _FRIENDLY))
+        words = {sure} if sure else {found.get(("defaults", _FRIENDLY), "no"), *of_arrays}
+        return {bindings.get(wwid) if word == "yes" else wwid for word in words}
+
+    return names
 
 
 def _aliases(found: Settings) -> dict[str, str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -125,13 +126,17 @@ class Setup(Struct, frozen=True, rename="kebab"):
 
     def model(self, wwid: str) -> Model:
         """Return the model of a LUN that has a map."""
-        vendor, product = self.arrays.get(wwid, ("", ""))
-        return model_of(Map(vend=vendor, prod=product, rev=self.revisions.get(wwid, "")))
+        return _model(*self.arrays.get(wwid, ("", "")), self.revisions.get(wwid, ""))
 
     @property
     def models(self) -> dict[str, Model]:
         """The model of each map by WWID."""
         return {wwid: self.model(wwid) for wwid in self.names.maps}
+
+
+@lru_cache(maxsize=64)
+def _model(vendor: str, product: str, revision: str) -> Model:
+    return model_of(Map(vend=vendor, prod=product, rev=revision))
 
 
 class Source(Struct, frozen=True):

@@ -9,7 +9,7 @@ from typing import Final
 from pathfleet.system.maps.sysfs import Sysfs
 
 #: A record has a line for each property. The audit's script joins these lines with spaces.
-_PROPERTY: Final = re.compile(r"(?<!\S)E:([^=\s]+)=(.*?)(?= E:|$)", re.MULTILINE)
+_PROPERTY: Final = re.compile(r"E:(?<!\SE:)([^=\s]+)=([^ \n]*(?: (?!E:)[^ \n]*)*)")
 _INITIALIZED: Final = re.compile(rb"^I:(\d{1,20})\n", re.MULTILINE)
 #: Sysfs reads no more of a file.
 _CUT_BYTES: Final = 4096

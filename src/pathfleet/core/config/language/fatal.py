@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import lru_cache
 
 from pathfleet.core.config.language import ere, reading
 from pathfleet.core.config.language.keywords import KEYWORDS
@@ -15,6 +16,8 @@ from pathfleet.core.config.releases import releases
 _DIVIDES = (0, 10, 0)
 _CRASHES_WITHOUT_WWID = (0, 8, 5)
 _LISTS = ("blacklist", "blacklist_exceptions")
+#: All nodes get the same two.
+_drop_in = lru_cache(maxsize=2)(reading.of_file)
 
 
 def lines(seen: Seen, ours: DropIns, version: str | None) -> list[str]:
@@ -34,7 +37,7 @@ def lines(seen: Seen, ours: DropIns, version: str | None) -> list[str]:
             if lun.value("wwid") is None
         ]
     if release is None or release >= _DIVIDES:
-        between = [("", reading.of_file(text or "")) for text in (ours.baseline, ours.overrides)]
+        between = [("", _drop_in(text or "")) for text in (ours.baseline, ours.overrides)]
         found += _interval([*local[: len(seen.earlier)], *between, *local[len(seen.earlier) :]])
     return found
 
