@@ -8,7 +8,7 @@ import pytest
 from pathfleet.agent.fabric.connections import _number
 from pathfleet.cluster.alerts.conditions import Conditions
 from pathfleet.cluster.config import config_files
-from pathfleet.cluster.storage import lun_list
+from pathfleet.cluster.storage import lun_names
 from pathfleet.core.doctor.mute_subjects import meant
 from pathfleet.core.doctor.problems.assembly import with_port_names
 from pathfleet.core.maps.maps import Map, Path, PathGroup
@@ -108,8 +108,8 @@ async def test_a_lun_without_a_published_vendor_has_that_of_the_luns_at_its_port
 async def test_a_change_refuses_a_label_and_names_the_wwid(site):
     lun = site.live.document().luns[0]
     hint = f"does not work for changes; did you mean {lun.wwid}"
-    assert await lun_list.wwid_of(site.store, lun.label) != lun.wwid
-    assert hint in await lun_list.hint(site.store, lun.label)
+    assert await lun_names.wwid_of(site.store, lun.label) != lun.wwid
+    assert hint in await lun_names.hint(site.store, lun.label)
     with pytest.raises(NotFound, match=hint):
         await config_files.plan_removal(site.store, lun.label)
     with pytest.raises(NotFound, match=hint):

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import InUse, Stopped
-from pathfleet.cluster.storage import lun_list, storage_changes
+from pathfleet.cluster.storage import lun_names, storage_changes
 from pathfleet.cluster.storage import storages as storage
 from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
 from pathfleet.cluster.store import locks
@@ -62,7 +62,7 @@ async def test_on_proxmox_ve_an_lvm_storage_uses_a_lun_directly() -> None:
         await add_lvm(store, san, NewLvm("vms", WWID, "vms", "a"), Consent())
         found = (await storage.read(store)).storages.storages["vms"]
         assert found.properties == {"vgname": "vms", "content": "images,rootdir", "shared": "1"}
-        assert await lun_list.lun_named(store, san, "vms", "a") == WWID
+        assert await lun_names.lun_named(store, san, "vms", "a") == WWID
 
 
 async def test_on_proxmox_ve_a_multipath_storage_is_refused() -> None:
@@ -190,15 +190,15 @@ async def test_a_group_without_its_storage_is_reported() -> None:
 async def test_the_lun_of_a_storage_is_its_base_or_the_disk_of_its_group(base: str) -> None:
     san = San()
     async with opened(san, storages=f"{SAN}lvm: vms\n\tvgname vms\n{base}\n") as store:
-        assert await lun_list.lun_named(store, san, "vms", "a") == WWID
-        assert await lun_list.lun_named(store, san, "3600c", "a") == "3600c"
+        assert await lun_names.lun_named(store, san, "vms", "a") == WWID
+        assert await lun_names.lun_named(store, san, "3600c", "a") == "3600c"
 
 
 async def test_a_storage_on_several_luns_needs_the_wwid() -> None:
     san = San(more_disks=(Disk(map_path("3600b"), "3600b", "vms", GIB, GIB),))
     async with opened(san, storages="lvm: vms\n\tvgname vms\n\n") as store:
         with pytest.raises(Refused, match=r"\(3600a, 3600b\); give the WWID"):
-            await lun_list.lun_named(store, san, "vms", "a")
+            await lun_names.lun_named(store, san, "vms", "a")
 
 
 async def test_a_change_with_an_outdated_digest_is_a_conflict() -> None:

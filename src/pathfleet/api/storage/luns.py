@@ -17,7 +17,7 @@ from msgspec import Meta, Struct
 from pathfleet.api.client.tasks import Executors
 from pathfleet.api.server.operation import Call, DryRun, Force, operation
 from pathfleet.cluster.client.node_tasks import Step, Tell
-from pathfleet.cluster.storage import discover, lun_list
+from pathfleet.cluster.storage import discover, lun_names
 from pathfleet.cluster.storage.discover import Scanned
 from pathfleet.cluster.storage.grow import Grown, grow
 from pathfleet.cluster.storage.outlook import Outlook
@@ -116,7 +116,7 @@ async def rescan(call: Call, body: Rescanning) -> RescanCourse:
 )
 async def grow_lun(call: Call, wwid: Wwid, body: Growing) -> GrowCourse:
     """Rescan the paths, resize the maps, then LVM's physical volume. An error has the completed steps in `errors`."""
-    wwid = await lun_list.wwid_of(call.service.store, wwid)
+    wwid = await lun_names.wwid_of(call.service.store, wwid)
     change = partial(
         grow, call.service.store, Executors(call), wwid, call.consent, first=call.asked_node, without=body.without
     )
@@ -135,7 +135,7 @@ async def retire_lun(call: Call, wwid: Wwid, body: Retiring) -> RetireCourse:
 
     An error has the completed steps in `errors`.
     """
-    wwid = await lun_list.spelled(call.service.store, wwid)
+    wwid = await lun_names.spelled(call.service.store, wwid)
     change = partial(
         retire, call.service.store, Executors(call), wwid, call.consent, without=body.without, only=body.nodes
     )

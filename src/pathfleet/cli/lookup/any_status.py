@@ -32,7 +32,7 @@ def show_other(
 
     async def of_store(store: Store) -> LunStatus | FoundGuests | NameMatches:
         from pathfleet.cli.client.peers import Peers
-        from pathfleet.cluster.storage import lun_list
+        from pathfleet.cluster.storage import lun_names
 
         view, why = await asker.view(store), ""
         if not node:
@@ -43,7 +43,7 @@ def show_other(
         answer = of_agent or await lookup.in_view(view)
         if answer.matches:
             return answer
-        without_map = await lun_list.without_map(store, Peers(current).disks, name)
+        without_map = await lun_names.without_map(store, Peers(current).disks, name)
         raise NotFound(without_map or lookup.why_not_found(answer) or why)
 
     try:

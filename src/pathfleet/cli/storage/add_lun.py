@@ -24,7 +24,7 @@ from pathfleet.cluster.config import config_files, namespaces
 from pathfleet.cluster.config.allowlist import Unseen, plan_addition
 from pathfleet.cluster.config.drift import ClusterDrift, Standing
 from pathfleet.cluster.config.effects import Changed
-from pathfleet.cluster.storage import discover, lun_list, storages
+from pathfleet.cluster.storage import discover, lun_names, storages
 from pathfleet.cluster.storage.discover import Found
 from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
 from pathfleet.core.config.configuration import add_wwid
@@ -152,7 +152,7 @@ def _preview(
 ) -> None:
     """Put the plan of each step to a dry run. A step that depends on an earlier one cannot be checked yet."""
     settings = this_node.settings(ctx)
-    addition.wwid = wwid = this_node.in_store(ctx, partial(lun_list.wwid_of, name=lun), writing=False)
+    addition.wwid = wwid = this_node.in_store(ctx, partial(lun_names.wwid_of, name=lun), writing=False)
     scan = partial(
         discover.rescan,
         nodes=Peers(settings),
@@ -208,7 +208,7 @@ def _scan_and_choose(ctx: click.Context, name: str | None, how: How) -> str:
         raise Refused("no LUN was added, because a path may lead to another LUN than its map; run `pathfleet doctor`")
     if name is None:
         return _choose([lun for lun in scanned.luns if not lun.allowed])
-    known = this_node.in_store(ctx, lun_list.known_names, writing=False)
+    known = this_node.in_store(ctx, lun_names.known_names, writing=False)
     wwid = typed_names.lun(name, [*known, *((lun.wwid, None) for lun in scanned.luns)])
     for lun in scanned.luns:
         if lun.wwid == wwid:
@@ -271,7 +271,7 @@ def _check_storage_name(ctx: click.Context, name: str, lun: str | None) -> None:
         known = current.storages.storages
         if lun and name in known and known[name].vgname == name:
             below = await storages.luns_below(Peers(settings), known, known[name], settings.node)
-            if await lun_list.wwid_of(store, lun) in below:
+            if await lun_names.wwid_of(store, lun) in below:
                 return
         storagecfg.add(current.text, "lvm", name, {"vgname": name})
 

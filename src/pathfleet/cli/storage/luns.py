@@ -16,7 +16,7 @@ from pathfleet.cli.storage.changing import Follower, without_option
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.client.node_tasks import Step, Tell
-from pathfleet.cluster.storage import discover, lun_list
+from pathfleet.cluster.storage import discover, lun_names
 from pathfleet.cluster.storage import grow as growing
 from pathfleet.cluster.storage import retire as retiring
 from pathfleet.cluster.storage.discover import Scanned
@@ -124,7 +124,7 @@ def grow(ctx: click.Context, lun: str, without: tuple[str, ...], *, consent: Ask
     outlooks: list[Outlook] = []
 
     async def work(store: Store, tell: Tell) -> Grown | None:
-        wwid = await lun_list.lun_named(store, nodes, lun, here)
+        wwid = await lun_names.lun_named(store, nodes, lun, here)
         return await growing.grow(
             store, nodes, wwid, consent, tell, first=here, without=without, foresee=outlooks.append
         )
@@ -170,7 +170,7 @@ def retire(
     outlooks: list[Outlook] = []
 
     async def work(store: Store, tell: Tell) -> Retired | None:
-        known = await lun_list.spelled(store, wwid)
+        known = await lun_names.spelled(store, wwid)
         return await retiring.retire(
             store, nodes, known, consent, tell, without=without, only=only, foresee=outlooks.append
         )

@@ -13,9 +13,8 @@ from pathfleet.cli.client.peers import Peers
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.config import namespaces
-from pathfleet.cluster.storage import lun_list
 from pathfleet.cluster.storage import storages as cluster_storage
-from pathfleet.cluster.storage.volumes import Volume, Volumes
+from pathfleet.cluster.storage.volumes import Volume, Volumes, volume_named
 from pathfleet.core.maps.listing import MapRow
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
@@ -117,7 +116,7 @@ def path(ctx: click.Context, volume: str) -> None:
     """Print the device path of a volume. VOLUME is STORAGE:WWID or STORAGE:NAME. All nodes have the same path."""
 
     async def find(store: Store) -> str:
-        volid = await lun_list.volume_named(store, volume)
+        volid = await volume_named(store, volume)
         native = await namespaces.is_native(store, volid.partition(":")[2])
         return cluster_storage.path_of((await cluster_storage.read(store)).storages.storages, volid, native=native)
 

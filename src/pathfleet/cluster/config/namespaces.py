@@ -6,8 +6,6 @@ from typing import Final
 
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.maps.nvme import is_namespace
-from pathfleet.core.matrix import column
-from pathfleet.core.matrix.column import Column
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 
@@ -17,15 +15,12 @@ _PROPERTIES: Final = frozenset(("nodes", "paths-expected"))
 
 async def is_native(store: Store, wwid: str) -> bool:
     """Return whether the kernel handles the paths of a LUN on all nodes that have or had it. Raises StoreError."""
-    return is_namespace(wwid) and _is_native(await _columns(store), wwid)
+    if not is_namespace(wwid):
+        return False
+    from pathfleet.core.matrix import column  # noqa: PLC0415 - it loads all kinds of reports
 
-
-async def _columns(store: Store) -> list[Column]:
-    """Return the last reports, however old they are."""
-    return [column.judge(node, None, column.read(values), 0) for node, values in (await store.all_values()).items()]
-
-
-def _is_native(columns: list[Column], wwid: str) -> bool:
+    # the last reports count, however old they are
+    columns = [column.judge(node, None, column.read(values), 0) for node, values in (await store.all_values()).items()]
     is_mapped = any(wwid in each.dm.maps for each in columns)
     return not is_mapped and any(wwid in each.nvme.maps or wwid in each.nvme.had for each in columns)
 

@@ -24,7 +24,7 @@ from pathfleet.cluster.client.node_tasks import (
     stop,
 )
 from pathfleet.cluster.config import record
-from pathfleet.cluster.storage import guard, lun_list, unfinished_work
+from pathfleet.cluster.storage import guard, lun_names, unfinished_work
 from pathfleet.cluster.storage.bad_time import cautions
 from pathfleet.cluster.storage.outlook import Foresee, outlook_of
 from pathfleet.cluster.store import locks
@@ -106,7 +106,7 @@ async def _plan(
     having = {node: use for node, use in usage.uses.items() if use.device is not None}
     refusals: list[PathfleetError] = []
     if not having and not usage.silent:
-        refusals.append(NotFound(f"no node has a map of LUN {wwid}{await lun_list.hint(store, wwid)}"))
+        refusals.append(NotFound(f"no node has a map of LUN {wwid}{await lun_names.hint(store, wwid)}"))
     elif bare := _without_map(usage.uses):
         refusals.append(Stopped(f"nothing was changed: {by_node(bare)}"))
     steps = [*_steps(having, first)] if having else []

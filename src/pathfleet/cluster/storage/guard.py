@@ -19,7 +19,7 @@ from pathfleet.cluster.platform import guest_changes
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view import forgotten, live
 from pathfleet.core.fabric.model.graph import members
-from pathfleet.core.matrix.column import Column, reported_luns
+from pathfleet.core.matrix.column import reported_luns
 from pathfleet.core.report.users import GROUP, User
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.lun_file import Learned
@@ -256,12 +256,6 @@ class _Records(Struct, frozen=True, dict=True):
                 (GROUP, usage.target.keeping)
             }
         return references(here, self.storages, wanted.__getitem__)
-
-
-def has_shut_down(column: Column | None) -> bool:
-    """Return whether the last report of a node announced its shutdown."""
-    info = column.published.info if column else None
-    return info is not None and info.shut_down
 
 
 def _is_hidden_need(need: Need, target: Target) -> bool:

@@ -13,6 +13,7 @@ from pathfleet.cluster.client.node_tasks import Nodes, asked, if_supported, name
 from pathfleet.core.fabric.impact.answer import Impact
 from pathfleet.core.fabric.impact.residents import last_users
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.storage.holders import is_machine
 from pathfleet.core.storage.tasks import AllOpeners, Holder, Openers
 from pathfleet.core.text.words import listed
 from pathfleet.errors import CannotTell, PathfleetError, Refused
@@ -21,18 +22,6 @@ from pathfleet.errors import CannotTell, PathfleetError, Refused
 _LISTING_SECONDS: Final = 5.0
 #: An executor without the task `AllOpeners` needs 0.1 s for each LUN.
 _CHECK_SECONDS: Final = 60.0
-_HYPERVISORS: Final = ("kvm", "qemu")
-
-
-def is_machine(user: Holder) -> bool:
-    """Return whether a user is the process of a virtual machine."""
-    return user.kind == "process" and user.name.startswith(_HYPERVISORS)
-
-
-def direct_users(users: Sequence[Holder]) -> list[Holder]:
-    """Return the users of a LUN, without logical volumes and their users."""
-    on_top = {user.name for user in users if user.kind == "volume"}
-    return [user for user in users if user.kind != "volume" and user.on not in on_top]
 
 
 class NodeUsers(Struct, frozen=True):

@@ -3,40 +3,32 @@
 from __future__ import annotations
 
 import asyncio
-import re
 import time
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from pathlib import Path
-from shlex import quote
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.cluster.client.node_tasks import Nodes, asked
+from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.config import config_files
-from pathfleet.cluster.storage.storages import luns_below, read, split
 from pathfleet.core.config.properties import check_wwid
-from pathfleet.core.fabric.answers.lookup import find_lun, label_hint
 from pathfleet.core.facts.node_facts import Disk
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix import column
 from pathfleet.core.report import detail, notes, report
 from pathfleet.core.text import typed_names
-from pathfleet.core.text.words import listed, shortened
+from pathfleet.core.text.words import shortened
 from pathfleet.core.wire.wire import Bytes
-from pathfleet.errors import BadValue, CannotTell, Malformed, Refused
+from pathfleet.errors import BadValue, CannotTell, Malformed
 from pathfleet.store import Store
 from pathfleet.system.facts import examine_disks
-
-if TYPE_CHECKING:
-    from pathfleet.cluster.view.live import Live
 
 #: Reading thousands of disks takes a tenth of this, but the kernel can block a reader indefinitely.
 _LOOK_SECONDS: Final = 10.0
 #: A LUN's longer list from a node is cut, so that a faulty node cannot flood the others.
 _HOLDS_LIMIT: Final = 16
-_PIECE_OF_WWID: Final = re.compile(r"[0-9a-fA-F]{6}")
 
 
 class LunThere(Struct, frozen=True, rename="kebab"):
@@ -140,29 +132,6 @@ async def seen(store: Store, ask: Ask) -> LunsSeen:
     )
 
 
-async def without_map(store: Store, ask: Ask, name: str) -> str | None:
-    """Return where a LUN without any map has disks, and the next step. None if no node has such disks.
-
-    Only a WWID or an alias is worth a question to every node. Raises BadRequest for several LUNs, StoreError.
-    """
-    if not _PIECE_OF_WWID.search(name) and name not in (await config_files.read(store)).configuration.aliases.values():
-        return None
-    found = await seen(store, ask)
-    having = {lun.wwid: lun for lun in found.luns if any(there.disks for there in lun.nodes.values())}
-    wwid = find_lun(name, [(wwid, lun.alias) for wwid, lun in having.items()], notes.NO_NOTES, by_piece=True)
-    if wwid is None:
-        return None
-    lun = having[wwid]
-    step = f"to give it one, run `pathfleet storage add lun {quote(wwid)}`"
-    if lun.allowed:
-        step = "it is on the allowlist, so see `pathfleet config status`"
-    elif any(there.holds for there in lun.nodes.values()):  # such as a boot disk
-        step = "`pathfleet config lun list` shows what they hold"
-    where = listed((node for node, there in lun.nodes.items() if there.disks), 6)
-    silent = f"; {listed(found.silent)} did not respond" if found.silent else ""
-    return f"LUN {wwid} has disks on {where}, but no node reports a map of it{silent}; {step}"
-
-
 async def given_names(store: Store) -> dict[str, str]:
     """Return the names that admins gave to LUNs, none if their file is damaged, which is a problem of its own."""
     file = await store.read(notes.FILE)
@@ -237,61 +206,6 @@ def _holds(disk: Disk) -> Iterator[str]:
     yield from disk.mounts
 
 
-async def wwid_of(store: Store, name: str) -> str:
-    """Return the WWID of the LUN that a typed WWID, name or device path stands for, or an unknown name unchanged.
-
-    Raises BadRequest if several LUNs have the name, StoreError.
-    """
-    return typed_names.lun(name, await known_names(store))
-
-
-async def spelled(store: Store, wwid: str) -> str:
-    """Return a WWID as the cluster spells it. Raises Refused for the name of a LUN, which is too easy to confuse."""
-    known = await wwid_of(store, wwid)
-    if known not in dict(await known_names(store)):
-        known = typed_names.lun(known, (await given_names(store)).items())
-    if typed_names.lun(wwid, [(known, None)]) != known:
-        raise Refused(f"{wwid} is the name of LUN {known}; to remove it from all nodes, enter its WWID")
-    return known
-
-
-async def hint(store: Store, name: str) -> str:
-    """Return the nearest match for an unknown LUN, nothing for a known one. Raises StoreError."""
-    known = await known_names(store)
-    if name in dict(known):
-        return ""
-    view = (await _look(store)).view
-    given = view.fabric.stored_notes.lun_names
-    if name in given:
-        return ""
-    if (wwid := typed_names.lun(name, given.items())) in given:
-        return f" (a given name does not work for changes; did you mean {wwid}?)"
-    return label_hint(name, view.matrix.labels) or typed_names.lun_hint(name, known)
-
-
-async def known_names(store: Store) -> list[tuple[str, str | None]]:
-    """Return each LUN with the names of its maps, and with its alias unless a map has that name. Raises StoreError."""
-    columns = (await _look(store)).columns.values()
-    maps = {(wwid, each.name_of(wwid)) for each in columns for wwid in (*each.maps, *each.had)}
-    taken = {name for _, name in maps}
-    aliases = (
-        (wwid, values.get("alias")) for wwid, values in (await config_files.read(store)).configuration.wwids.items()
-    )
-    return [*maps, *((wwid, None if alias in taken else alias) for wwid, alias in aliases)]
-
-
-async def _look(store: Store) -> Live:
-    from pathfleet.cluster.view import live  # noqa: PLC0415 - the list needs no view
-
-    return await live.look(store)
-
-
-async def title(store: Store, wwid: str) -> str:
-    """Return a LUN as `NAME (WWID)`, or as its WWID if it has no name. Raises StoreError."""
-    names = sorted({name for known, name in await known_names(store) if known == wwid and name and name != wwid})
-    return f"{', '.join(names[:3])} ({wwid})" if names else wwid
-
-
 def map_names(values: Mapping[str, bytes]) -> dict[str, str]:
     """Return the names of the maps in a node's last report, by WWID. A map without a name has its WWID as name."""
     try:
@@ -326,24 +240,3 @@ def _is_wwid(text: str) -> bool:
     except BadValue:
         return False
     return True
-
-
-async def lun_named(store: Store, nodes: Nodes, name: str, node: str) -> str:
-    """Return the LUN of the lvm storage `name`, or the LUN with this WWID or name if there is no such storage.
-
-    Raises Refused unless the storage has exactly one LUN, BadRequest if several LUNs have the name, and the executor's
-    PathfleetError.
-    """
-    known = (await read(store)).storages.storages
-    if name not in known or known[name].kind != "lvm":
-        return await wwid_of(store, name)
-    below = await luns_below(nodes, known, known[name], node)
-    if len(below) != 1:
-        raise Refused(f"storage {name} has several LUNs or none ({', '.join(below) or 'none'}); give the WWID instead")
-    return below[0]
-
-
-async def volume_named(store: Store, volid: str) -> str:
-    """Return a volume id in which a typed LUN is its WWID. Raises BadRequest, NotFound, StoreError."""
-    storage, name = split((await read(store)).storages.storages, volid)
-    return f"{storage.id}:{await wwid_of(store, name)}" if storage.kind == "multipath" else volid

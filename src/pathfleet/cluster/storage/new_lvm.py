@@ -16,7 +16,7 @@ from pathfleet.cluster.client.node_tasks import InUse, Nodes, Stopped, ask
 from pathfleet.cluster.config import config_files, namespaces
 from pathfleet.cluster.config.node_lists import resolved
 from pathfleet.cluster.platform.platform import platform_of
-from pathfleet.cluster.storage import guard, lun_list, storages, unfinished_work
+from pathfleet.cluster.storage import guard, lun_names, storages, unfinished_work
 from pathfleet.cluster.storage.unfinished_work import tracked
 from pathfleet.cluster.store import locks
 from pathfleet.cluster.view import live
@@ -122,7 +122,7 @@ async def _plan(
     if usage.offering:
         raise InUse(f"nothing was changed: {guard.offered(usage)}, or else choose another LUN")
     use = usage.uses.get(new.node, tasks.MapUse(None))
-    title = wwid if view else await lun_list.title(store, wwid)  # under the lock, reports take too long
+    title = wwid if view else await lun_names.title(store, wwid)  # under the lock, reports take too long
     lun = f"LUN {title}" + (f" of {size_text(use.size)}" if use.size else "")
     if new.vgname in use.groups:
         step = f"use the existing group {new.vgname} on {lun}"
@@ -211,8 +211,8 @@ async def _base(store: Store, new: NewLvm) -> str:
     known = await _known(store, new)
     below, colon, lun = new.base.partition(":")
     if colon and below in known:
-        return f"{below}:{await lun_list.wwid_of(store, lun)}"
-    wwid = await lun_list.wwid_of(store, new.base)
+        return f"{below}:{await lun_names.wwid_of(store, lun)}"
+    wwid = await lun_names.wwid_of(store, new.base)
     if platform_of(store).owns_storages or storagecfg.volume(wwid):
         return wwid
     fitting = [
@@ -242,7 +242,7 @@ async def _fitting(store: Store, new: NewLvm, digest: str | None) -> str:
     storages.refuse_elsewhere(new.name, frozenset(new.nodes.split(",")) if new.nodes else None, new.node)
     is_native = await namespaces.is_native(store, wwid)
     if not is_native and wwid not in (await config_files.read(store)).configuration.wwids:
-        hint = await lun_list.hint(store, wwid)
+        hint = await lun_names.hint(store, wwid)
         raise Refused(
             f"LUN {wwid} is not on the allowlist{hint}; if that is its WWID, add it with `pathfleet storage add lun"
             f" {quote(wwid)}`"

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from pathfleet.cluster.client.node_tasks import InUse, Nodes, Silent, Step, Stopped, by_node, names, sentences
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.plan import Plan
-from pathfleet.cluster.storage import guard, lun_list, unfinished_work
+from pathfleet.cluster.storage import guard, lun_names, unfinished_work
 from pathfleet.cluster.storage.bad_time import cautions
 from pathfleet.cluster.storage.outlook import Foresee, outlook_of, storages_on
 from pathfleet.cluster.store import locks
@@ -110,10 +110,10 @@ async def plan_retirement(
         changes=sentences(steps),
         dangers=(*plan.dangers, *filter(None, [await _danger_to_data(store, usage, scope)])),
         warnings=(*await cautions(store), *plan.warnings, *remarks_of(usage)),  # all LUNs: each node reconfigures
-        question=f"Remove LUN {await lun_list.title(store, wwid)} from {_where(scope)}?",
+        question=f"Remove LUN {await lun_names.title(store, wwid)} from {_where(scope)}?",
     )
     if not (refusals or silence or plan.dangers or await _has_trace(store, usage)):
-        hint = await lun_list.hint(store, wwid)
+        hint = await lun_names.hint(store, wwid)
         plan = ChangePlan(no_change=f"LUN {wwid} is not on the allowlist, and no node has it or misses it{hint}")
         steps = []
     if foresee:
@@ -145,7 +145,7 @@ async def _has_trace(store: Store, usage: Usage) -> bool:
     wwid = usage.target.luns[0]
     if any(use.device or use.paths for use in usage.uses.values()):
         return True
-    return wwid in dict(await lun_list.known_names(store)) or bool(await interrupted(store, wwid))
+    return wwid in dict(await lun_names.known_names(store)) or bool(await interrupted(store, wwid))
 
 
 async def _refusal_of_base(store: Store, wwid: str, scope: Scope) -> InUse | None:

@@ -8,10 +8,10 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.client.node_tasks import REPAIR_NODE, Nodes, asked
 from pathfleet.cluster.platform.platform import platform_of
-from pathfleet.cluster.storage.guard import has_shut_down
-from pathfleet.cluster.storage.in_use import direct_users, is_machine
 from pathfleet.cluster.view import live
+from pathfleet.core.matrix.column import has_shut_down
 from pathfleet.core.storage import tasks
+from pathfleet.core.storage.holders import direct_users, is_machine
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan

@@ -27,14 +27,12 @@ from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import REPAIR_NODE, InUse, asked, named
 from pathfleet.cluster.config import namespaces
 from pathfleet.cluster.storage import storages
-from pathfleet.cluster.storage.guard import has_shut_down
-from pathfleet.cluster.storage.in_use import direct_users
 from pathfleet.cluster.storage.volumes import Volumes, no_volume
 from pathfleet.cluster.store import locks
-from pathfleet.cluster.view import live
-from pathfleet.core.matrix.column import Column
+from pathfleet.core.matrix.column import Column, has_shut_down
 from pathfleet.core.report.users import GUEST, User, number_of
 from pathfleet.core.storage import tasks, volumes
+from pathfleet.core.storage.holders import direct_users
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.storage.tasks import Holder
 from pathfleet.core.text import typed_names
@@ -119,7 +117,11 @@ async def _plan_for_others(here: Volumes, disk: _Disk, *, fenced: bool) -> Chang
         if users:
             affected += (f"{user} on {node}" for user in users)
             dangers.append(f"volume {disk.volid} is in use on node {node} by {listed(users)}; stop that first")
-    columns: Mapping[str, Column] = (await live.look(here.store)).columns if errors or offline else {}
+    columns: Mapping[str, Column] = {}
+    if errors or offline:
+        from pathfleet.cluster.view import live  # noqa: PLC0415 - not needed while all nodes respond
+
+        columns = (await live.look(here.store)).columns
     doubt = f"cannot check whether volume {disk.volid} is in use on another node"
     unchecked = []
     for node, error in errors.items():

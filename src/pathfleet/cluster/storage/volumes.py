@@ -9,8 +9,6 @@ from typing import Literal, TypeVar
 from msgspec import Struct
 
 from pathfleet.cluster.client.node_tasks import Nodes, if_supported
-from pathfleet.cluster.config import config_files
-from pathfleet.cluster.storage import lun_list
 from pathfleet.cluster.storage import storages as storage
 from pathfleet.core.maps.health import Health
 from pathfleet.core.maps.listing import MapRow
@@ -90,6 +88,8 @@ class Volumes:
             listed = await self.listed(storage.group_of(place))
             snapshots = {each for name in listed for each in volumes.snapshots_of(name, listed)}
             return [logical(place.id, each) for name, each in listed.items() if name not in snapshots]
+        from pathfleet.cluster.config import config_files  # noqa: PLC0415 - only a multipath storage needs it
+
         consumers = await config_files.consumers(self.store)
         return [
             Volume(
@@ -138,7 +138,7 @@ class Volumes:
     async def found(self, volid: str) -> tuple[Storage, str]:
         """Return the storage of a volume id, which must be available on this node, and the name of the volume."""
         known = (await storage.read(self.store)).storages.storages
-        place, name = storage.split(known, await lun_list.volume_named(self.store, volid))
+        place, name = storage.split(known, await volume_named(self.store, volid))
         return await storage.on_node(self.store, place.id, self.node), name
 
     async def listed(self, group: str) -> dict[str, LogicalVolume]:
@@ -148,6 +148,16 @@ class Volumes:
     async def do(self, task: tasks.Task[R]) -> R:
         """Run a task on this node."""
         return await self.nodes.do(self.node, task)
+
+
+async def volume_named(store: Store, volid: str) -> str:
+    """Return a volume id in which a typed LUN is its WWID. Raises BadRequest, NotFound, StoreError."""
+    place, name = storage.split((await storage.read(store)).storages.storages, volid)
+    if place.kind != "multipath":
+        return volid
+    from pathfleet.cluster.storage import lun_names  # noqa: PLC0415 - only the name of a LUN needs the view
+
+    return f"{place.id}:{await lun_names.wwid_of(store, name)}"
 
 
 def no_volume(group: str, name: str, listed: Iterable[str]) -> str:
