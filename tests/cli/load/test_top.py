@@ -5,9 +5,11 @@ import json
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.api.client.forward import Peers
 from pathfleet.api.load import operations
+from pathfleet.api.server import parameters
 from pathfleet.core.report import users
-from pathfleet.errors import CannotTell
+from pathfleet.errors import BadRequest, CannotTell
 from pathfleet.lab.fabric.faults import inflict
 from tests.cli.commands import run_beside
 from tests.lab.demos import furnished
@@ -90,3 +92,41 @@ async def test_a_guest_without_room_in_the_report_is_still_measured(tmp_path, mo
     async with demo.running():
         await until(lambda: command("top", "mail"), lambda ran: "from VM 101 (web) on pve1" in ran.out)
         assert "no running guest, LUN or storage has this name" in (await command("top", "nosuch")).err
+
+
+async def test_nodes_send_only_the_luns_and_paths_that_are_asked_for(tmp_path, monkeypatch):
+    demo = furnished(tmp_path)
+    sent = []
+
+    async def noted(*arguments, ask=Peers.ask, **options):
+        reply = await ask(*arguments, **options)
+        if "filters" in options:  # the agents also ask by themselves
+            sent.extend(getattr(reply, "luns", ()))
+        return reply
+
+    async def top(*words):
+        sent.clear()
+        return (await run_beside("--config", str(demo.settings_file("pve3")), "top", *words)).out
+
+    monkeypatch.setattr(Peers, "ask", noted)
+    async with demo.running():
+        await until(lambda: top("102"), lambda out: "Storage is as fast as usual" in out)
+        await top("102")  # the first samples can have come between two requests
+        of_guest = {lun.wwid for lun in sent}
+        assert "vm-prod" in await top("102", "--paths")
+        assert {lun.wwid for lun in sent} == of_guest
+        stalls = await top("--stalls")
+        assert {lun.paths for lun in sent} == {()}
+        of_controller = await top("flash-01", "--stalls")
+
+        def without_filters(request, type_, of_query=parameters.of_query):
+            if {"wwid", "paths"} & request.query_params.keys():
+                raise BadRequest({"wwid": "unknown parameter"})
+            return of_query(request, type_)
+
+        monkeypatch.setattr(parameters, "of_query", without_filters)
+        assert await top("--stalls") == stalls
+        assert "as usual" in await top("102")
+        assert {lun.wwid for lun in sent} > of_guest
+    assert "vm-prod" in stalls
+    assert "vm-prod" in of_controller

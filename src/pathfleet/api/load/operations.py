@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import Annotated, Final, TypeVar
 
 from msgspec import Meta, Struct
@@ -43,6 +43,8 @@ _BRIEF_SECONDS: Final = 2.0
 _HISTORY_NODES: Final = 64
 #: A LUN on a node takes up to 1 kB of its response.
 _CELLS_LIMIT: Final = 64_000
+#: A request names up to this number of LUNs.
+_WWIDS_LIMIT: Final = 100
 
 _Name = Annotated[str, Meta(min_length=1, max_length=1000)]
 
@@ -51,6 +53,12 @@ class LoadQuery(Struct, frozen=True):
     """`name`: a guest, LUN, storage, node or component. Without one, all guests and LUNs are listed."""
 
     name: _Name | None = None
+
+
+class NodeLoadQuery(Struct, frozen=True):
+    """`wwid`: only these LUNs, their guests, and the other LUNs of those guests."""
+
+    wwid: Annotated[list[str], Meta(max_length=_WWIDS_LIMIT)] = []
 
 
 class DiagnosisQuery(Struct, frozen=True):
@@ -75,9 +83,19 @@ async def load_of_cluster(call: Call, query: LoadQuery) -> ClusterLoad:
     """
     live = call.service.live
     selection = await selection_of(call, query.name)
-    loads, silent = await _loads(call, nodes_to_ask(live.view, selection), NODE_SECONDS)
+    wwids = sorted(selection.wwids) if selection.wwids and len(selection.wwids) <= _WWIDS_LIMIT else []
+    loads, silent = await _loads(call, nodes_to_ask(live.view, selection), NODE_SECONDS, wwids)
     san = san_facts(live.view, live.labels, time.time())
-    return await asyncio.to_thread(cluster_load, selection, loads, silent, san)
+    load = await asyncio.to_thread(cluster_load, selection, loads, silent, san)
+    if not (wwids and any(map(_needs_other_luns, load.diagnoses))):
+        return load
+    loads, more_silent = await _loads(call, loads.keys(), NODE_SECONDS)
+    return await asyncio.to_thread(cluster_load, selection, loads, silent | more_silent, san)
+
+
+def _needs_other_luns(diagnosis: LoadDiagnosis) -> bool:
+    """Return whether the load of other LUNs can change a diagnosis. A guest without samples may have moved to one."""
+    return diagnosis.verdict in ("node", "lun", "array", "host-queue") or diagnosis.doubt == "no-samples"
 
 
 @operation(
@@ -147,9 +165,9 @@ def _series(call: Call, selection: Selection, only: str | None) -> tuple[Kind, s
     summary="The I/O of a node's guests and LUNs",
     tag="nodes",
 )
-async def load_of_node(call: Call, node: str) -> NodeLoad:
+async def load_of_node(call: Call, node: str, query: NodeLoadQuery) -> NodeLoad:
     """Return the requests of each LUN, path and disk of a guest in the last 30 seconds, and their usual figures."""
-    return await _load_of_node(call, node, NODE_SECONDS)
+    return await _load_of_node(call, node, NODE_SECONDS, query.wwid)
 
 
 @operation(
@@ -187,21 +205,24 @@ async def _unlisted_guests(call: Call, name: str) -> tuple[Located, ...]:
     return guests
 
 
-async def _loads(call: Call, nodes: Collection[str], seconds: float) -> tuple[dict[str, NodeLoad], dict[str, str]]:
+async def _loads(
+    call: Call, nodes: Collection[str], seconds: float, wwids: Sequence[str] = ()
+) -> tuple[dict[str, NodeLoad], dict[str, str]]:
     columns = call.service.live.columns
     if sum(len(columns[node].maps) for node in nodes if node in columns) > _CELLS_LIMIT:
         why = f"these nodes have more than {_CELLS_LIMIT:,} maps; name a node"
         raise BadRequest({"name": why}, why)
-    return await of_nodes(nodes, lambda node: _load_of_node(call, node, seconds))
+    return await of_nodes(nodes, lambda node: _load_of_node(call, node, seconds, wwids))
 
 
-async def _load_of_node(call: Call, node: str, seconds: float) -> NodeLoad:
+async def _load_of_node(call: Call, node: str, seconds: float, wwids: Sequence[str]) -> NodeLoad:
     if node != call.service.node:
-        return await forwarded(call, node, ("multipath", "load"), NodeLoad, deadline_seconds=seconds)
+        filters = {"wwid": wwids} if wwids else {}
+        return await forwarded(call, node, ("multipath", "load"), NodeLoad, deadline_seconds=seconds, filters=filters)
     load = await asyncio.to_thread(_own_loads(call).load)
     if not load.luns:
         own_maps(call)  # unknown maps are not idle ones
-    return load
+    return load.around(wwids) if wwids else load
 
 
 async def _history_of_node(call: Call, node: str, kind: Kind, key: str, span: Span) -> NodeLoadHistory:

@@ -10,6 +10,7 @@ from typing import Annotated, Final, TypeVar
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from pathfleet.api.client.client import QueryValue
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.view.matrix import ready
 from pathfleet.api.view.nodes import forwarded, own_maps
@@ -18,7 +19,7 @@ from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.config.language import effective
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.load.path_names import named_path
-from pathfleet.core.load.traffic.document import ClusterIo, NodeIo, PortIo, combined
+from pathfleet.core.load.traffic.document import ClusterIo, LunIo, NodeIo, PortIo, combined
 from pathfleet.core.load.traffic.history import SCALES, IoHistory, NodeIoHistory, PortIoHistory, Span, merged, port_ids
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.errors import BadRequest, CannotTell, PathfleetError
@@ -34,8 +35,23 @@ _AT_ONCE: Final = 64
 _NODES_LIMIT: Final = 32
 
 
-class IoQuery(Struct, frozen=True):
-    """`component`: only I/O through these parts, as for `impact`. `luns`: add each LUN with its paths and stalls."""
+class IoLunsQuery(Struct, frozen=True):
+    """`wwid`: list only these LUNs. `paths`: list their paths."""
+
+    wwid: Annotated[list[str], Meta(max_length=100)] = []
+    paths: bool = True
+
+    def narrow(self, luns: Iterable[LunIo]) -> tuple[LunIo, ...]:
+        """Return what was asked for of some LUNs."""
+        wanted = (lun for lun in luns if not self.wwid or lun.wwid in self.wwid)
+        return tuple(lun if self.paths else replace(lun, paths=()) for lun in wanted)
+
+
+class IoQuery(IoLunsQuery, frozen=True):
+    """`component`: only I/O through these parts, as for `impact`. `luns`: add each LUN with its paths and stalls.
+
+    `wwid`: add only these LUNs. `paths`: list their paths.
+    """
 
     component: Annotated[list[str], Meta(max_length=100)] = []
     luns: bool = False
@@ -59,9 +75,14 @@ async def io_of_cluster(call: Call, query: IoQuery) -> ClusterIo:
     nodes = whole | {each.node for each in wanted}
     if query.luns and sum(len(each.maps) for node, each in live.columns.items() if node in nodes) > _CELLS_LIMIT:
         raise BadRequest({"component": f"these nodes have more than {_CELLS_LIMIT:,} maps; name some nodes or ports"})
-    found, silent = await of_nodes(nodes, lambda node: _of_node(call, node, luns=query.luns))
+
+    async def ask(node: str) -> NodeIo:
+        needs_paths = query.paths or node not in whole  # they tell which LUNs use the components
+        return await _of_node(call, node, IoLunsQuery(query.wwid, needs_paths) if query.luns else None)
+
+    found, silent = await of_nodes(nodes, ask)
     all_ = await asyncio.to_thread(combined, found, wanted, whole, silent)
-    luns = tuple(replace(lun, label=live.labels.get(lun.wwid)) for lun in all_.luns)
+    luns = tuple(replace(lun, label=live.labels.get(lun.wwid)) for lun in query.narrow(all_.luns))
     return replace(all_, luns=luns, ports=tuple(_described(port, live.fabric) for port in all_.ports))
 
 
@@ -89,22 +110,25 @@ def _described(port: PortIo, fabric: Fabric) -> PortIo:
 @operation("GET", "/nodes/{node}/multipath/io", needs=Role.AUDITOR, summary="The I/O of a node", tag="nodes")
 async def io_of_node(call: Call, node: str) -> NodeIo:
     """Return the I/O of each connection of the node."""
-    return await _of_node(call, node, luns=False)
+    return await _of_node(call, node, None)
 
 
 @operation(
     "GET", "/nodes/{node}/multipath/io/luns", needs=Role.AUDITOR, summary="The I/O of a node's LUNs", tag="nodes"
 )
-async def io_of_luns(call: Call, node: str) -> NodeIo:
+async def io_of_luns(call: Call, node: str, query: IoLunsQuery) -> NodeIo:
     """Return the I/O of each connection and path of the node, and how long each LUN stalls when paths drop."""
-    return await _of_node(call, node, luns=True)
+    return await _of_node(call, node, query)
 
 
-async def _of_node(call: Call, node: str, *, luns: bool) -> NodeIo:
+async def _of_node(call: Call, node: str, luns: IoLunsQuery | None) -> NodeIo:
     service = call.service
     if node != service.node:
         path = ("multipath", "io", "luns") if luns else ("multipath", "io")
-        return await forwarded(call, node, path, NodeIo, deadline_seconds=NODE_SECONDS)
+        filters: dict[str, QueryValue] = {"wwid": luns.wwid} if luns and luns.wwid else {}
+        if luns and not luns.paths:
+            filters["paths"] = 0
+        return await forwarded(call, node, path, NodeIo, deadline_seconds=NODE_SECONDS, filters=filters)
     if service.traffic is None:
         raise CannotTell(f"the setting io-sampling is off on {node}")
     found = service.traffic.document()
@@ -113,7 +137,8 @@ async def _of_node(call: Call, node: str, *, luns: bool) -> NodeIo:
     if not luns:
         return found
     interval = await polling_interval(call)
-    notes, own = service.live.notes, await asyncio.to_thread(service.traffic.luns, node, interval)
+    notes = service.live.notes
+    own = luns.narrow(await asyncio.to_thread(service.traffic.luns, node, interval))
     if not notes.names:
         return replace(found, luns=own)
     named = (replace(lun, paths=tuple(named_path(path, node, notes) for path in lun.paths)) for lun in own)

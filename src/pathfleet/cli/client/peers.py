@@ -24,7 +24,7 @@ from pathfleet.core.facts.node_facts import Disk, NodeFacts
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage import messages
 from pathfleet.core.storage.messages import Reply
-from pathfleet.core.storage.tasks import Examine, Task
+from pathfleet.core.storage.tasks import CountPaths, Examine, Task
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.system.process.deadlines import begun
@@ -36,6 +36,8 @@ R = TypeVar("R")
 _WAY_SECONDS: Final = 30.0
 #: How long the doctor waits for an examination that is only for `status`.
 _NUDGE_SECONDS: Final = 5.0
+#: The time in which an executor must show that it runs.
+_EXECUTOR_SECONDS: Final = 2.0
 _FACTS: Final = ("doctor", "facts")
 
 
@@ -104,7 +106,7 @@ class Peers:
 
     async def facts(self, node: str) -> NodeFacts:
         """Examine a node for the doctor."""
-        from pathfleet.system.facts.examine import LIMIT_SECONDS, SYSFS, examine
+        from pathfleet.system.facts.examine import LIMIT_SECONDS, examine
         from pathfleet.system.maps.multipathd import Multipathd
 
         current = self._settings
@@ -112,7 +114,7 @@ class Peers:
             return await self._get(node, _FACTS, NodeFacts, LIMIT_SECONDS + 5.0)
         own = partial(examine, node, multipathd=Multipathd(current.multipathd_socket), sysfs=Path(current.sysfs))
         # the agent publishes what it finds, so that `status` has it too; root does not rely on its reply
-        if os.geteuid() == 0 and Path(current.sysfs) == SYSFS:
+        if self._is_root_here():
             facts, _ = await asyncio.gather(own(), self._nudge(node))
             return with_executor(facts, current.executor_socket)
         with suppress(PathfleetError):
@@ -120,6 +122,21 @@ class Peers:
         with suppress(PathfleetError):  # only the executor can ask these disks
             return await self.do(node, Examine())
         return await own()
+
+    async def sees_more_than_agent(self) -> bool:
+        """Return whether `facts` has more of this node than its agent, which needs the executor for LVM and disks."""
+        if not self._is_root_here():
+            return False
+        try:  # this task is refused while storage tasks are off
+            await Executor(Path(self._settings.executor_socket), deadline_seconds=_EXECUTOR_SECONDS).do(CountPaths())
+        except PathfleetError:
+            return True
+        return False
+
+    def _is_root_here(self) -> bool:
+        from pathfleet.system.facts.examine import SYSFS
+
+        return os.geteuid() == 0 and Path(self._settings.sysfs) == SYSFS
 
     async def _get(self, node: str, path: tuple[str, ...], kind: type[R], seconds: float = DEADLINE_SECONDS) -> R:
         """Return the data at a path below a node. Each request has a thread, so that nodes are asked in parallel."""

@@ -34,12 +34,12 @@ from pathfleet.core.wire.cluster_size import SMALL
 from pathfleet.core.wire.reasons import Unread
 from pathfleet.errors import NotFound, StoreError
 from pathfleet.settings import Settings
-from pathfleet.store import open_store
+from pathfleet.store import Store, open_store
 from pathfleet.system.facts.examine import LIMIT_SECONDS
 
 _DAY_SECONDS = 86400
-#: A holder can have to ask every node.
-_HOLDER_SECONDS = 120.0
+#: The agent can have to ask every node.
+_AGENT_SECONDS = 120.0
 _EXIT = {"warning": 1, "error": 2}
 _EXIT_UNEXAMINED = 3
 #: A short id, or a full id of a problem that is no code.
@@ -71,8 +71,8 @@ class _Doctor(click.Group):
 def doctor(ctx: click.Context, output: str, *, node: str | None, fresh: bool = False) -> None:
     """Find problems in the cluster and print the fix for each. Current failures come first, and advice last.
 
-    Examines this node directly, and the other nodes through the agent on this node. If a node does not respond, only
-    its last report is checked. Run it as root to include LVM. Changes nothing.
+    The agent on this node examines all nodes. Without it or the executor, the command examines this node itself. If a
+    node does not respond, only its last report is checked. Run it as root to include LVM. Changes nothing.
 
     In a large cluster, it asks this node and a few others. For the rest, their own last examination counts.
 
@@ -208,8 +208,9 @@ async def _diagnosis(current: Settings, *, here: bool, fresh: bool = False) -> D
     facts, asker = Peers(current).facts, Asker(current)
     try:
         async with open_store(current.store_url) as store:
-            if not (here or fresh or store.is_proxmox) and len((await store.members()).nodes) > SMALL:
-                told = await asyncio.to_thread(asker.of_agent, "doctor", Diagnosis, more_seconds=_HOLDER_SECONDS)
+            if not here and await _suits_agent(current, store, fresh=fresh):
+                query = {"fresh": int(fresh)}
+                told = await asyncio.to_thread(asker.of_agent, "doctor", Diagnosis, query, more_seconds=_AGENT_SECONDS)
                 if told:
                     return told
             seen = await asker.view(store)
@@ -223,6 +224,14 @@ async def _diagnosis(current: Settings, *, here: bool, fresh: bool = False) -> D
     found = await cluster_doctor.of_node(None, await facts(current.node), time.time(), store_trouble=trouble)
     others = [] if here else [Unexamined("all other nodes", "the cluster store cannot be read", kind=Unread.OTHER)]
     return replace(found, unexamined=[*others, *found.unexamined])
+
+
+async def _suits_agent(current: Settings, store: Store, *, fresh: bool) -> bool:
+    """Return whether the agent should judge the facts, which then need not travel on. Raises StoreError."""
+    is_large = not store.is_proxmox and len((await store.members()).nodes) > SMALL
+    if is_large:
+        return not fresh  # the facts of all nodes would take the memory of a holder
+    return not await Peers(current).sees_more_than_agent()
 
 
 async def _of_named(current: Settings, name: str) -> Diagnosis:

@@ -5,14 +5,14 @@ from __future__ import annotations
 import shutil
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import TypeVar
 
 import click
 from msgspec.structs import replace
 
-from pathfleet.api.client.client import Client
+from pathfleet.api.client.client import Client, QueryValue
 from pathfleet.cli.client import this_node
 from pathfleet.cli.fabric.impact import complete_component, component_id
 from pathfleet.cli.load import past, tables
@@ -25,7 +25,7 @@ from pathfleet.core.load.traffic.rates import Rates
 from pathfleet.core.text import quantities
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
-from pathfleet.errors import BadValue, NotFound, PathfleetError
+from pathfleet.errors import BadValue, NotFound, PathfleetError, Unreachable
 
 _RATES = ("IOPS", "READ MB/S", "WRITE MB/S", "MS")
 _STYLES = {"slow": "bold yellow", "lossy": "bold yellow", "partly-slow": "yellow", "not-measured": "dim"}
@@ -90,7 +90,8 @@ def top(
         table = tables.guest_table if guests else tables.lun_table
         ctx.exit(_load_code(_show(read_load(), read_load, table, output, follows=follows)))
 
-    read_io = partial(_read_io, client, names, with_luns=paths or stalls)
+    filters = {"paths": 0} if stalls and output == "table" else {}
+    read_io = partial(_read_io, client, names, filters, with_luns=paths or stalls)
     try:
         io = read_io()
     except NotFound as no_component:
@@ -110,9 +111,17 @@ def _moment(text: str) -> int:
         raise click.BadParameter(f"{error.value[:80]!r}: write {error.allowed}", param_hint="--at") from error
 
 
-def _read_io(client: Client, components: Sequence[str], *, with_luns: bool) -> ClusterIo:
+def _read_io(
+    client: Client, components: Sequence[str], filters: Mapping[str, QueryValue], *, with_luns: bool
+) -> ClusterIo:
+    """Return the I/O through components. An agent that rejects the `filters` is asked without them."""
     query = {"component": tuple(components), "luns": str(int(with_luns))}
-    return client.get(("cluster", "multipath", "io"), ClusterIo, query)
+    try:
+        return client.get(("cluster", "multipath", "io"), ClusterIo, {**query, **filters})
+    except PathfleetError as error:
+        if not filters or isinstance(error, NotFound | Unreachable):
+            raise
+    return _read_io(client, components, {}, with_luns=with_luns)
 
 
 def _read_load(client: Client, names: Sequence[str]) -> ClusterLoad:
@@ -134,8 +143,8 @@ def _of_other_name(read: Callable[[], ClusterLoad], names: Sequence[str], no_com
 def _read_io_of_luns(client: Client, load: ClusterLoad) -> ClusterIo:
     """Return the paths of the LUNs of a guest, LUN or storage. Those of a guest are on its node."""
     nodes = sorted({diagnosis.node for diagnosis in load.diagnoses if diagnosis.guest})
-    io = _read_io(client, [f"node:{node}" for node in nodes], with_luns=True)
     wwids = {lun.wwid for lun in load.luns}
+    io = _read_io(client, [f"node:{node}" for node in nodes], {"wwid": sorted(wwids)}, with_luns=True)
     luns = tuple(lun for lun in io.luns if lun.wwid in wwids)
     used = {f"host-port:{lun.node}/{path.initiator}" for lun in luns for path in lun.paths}
     return replace(io, luns=luns, ports=tuple(port for port in io.ports if port.id in used))

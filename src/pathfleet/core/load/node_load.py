@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import cached_property
 
 from msgspec import Struct
@@ -116,6 +116,12 @@ class NodeLoad(Struct, frozen=True, dict=True, rename="kebab"):  # cached_proper
     def by_wwid(self) -> dict[str, LunLoad]:
         """The LUNs by WWID."""
         return {lun.wwid: lun for lun in self.luns}
+
+    def around(self, wwids: Collection[str]) -> NodeLoad:
+        """Return only these LUNs, their guests, and the other LUNs of those guests."""
+        guests = tuple(guest for guest in self.guests if not guest.luns.isdisjoint(wwids))
+        wanted = set(wwids).union(*(guest.luns for guest in guests))
+        return NodeLoad(tuple(lun for lun in self.luns if lun.wwid in wanted), guests)
 
     def guest(self, name: str) -> GuestLoad | None:
         """Return the guest with this name or its ID."""
