@@ -362,3 +362,12 @@ async def test_a_dry_run_has_the_exit_code_of_the_refusal(cluster, words, host, 
         ran = await cluster.run(*words, option, "-o", output)
         assert ran.code == 69
         assert not {"--force", "--without"} & {*(ran.out + ran.err).split()}
+
+
+async def test_the_status_of_many_storages_takes_one_task(cluster: Cluster) -> None:
+    text = "".join(f"lvm: {name}\n\tvgname {name}\n\n" for name in ("vms", "lost", "gone"))
+    async with open_store(cluster.url, node="a") as store:
+        await store.swap("storage.cfg", f"{text}lvm: off\n\tvgname off\n\tdisable\n".encode(), None)
+    rows = json.loads((await cluster.run("status", "-o", "json")).out)
+    assert [row["reason"] for row in rows] == [None, "there is no group lost", "there is no group gone", "disabled"]
+    assert cluster.san.told == [("a", "GroupStatuses")]

@@ -14,7 +14,7 @@ from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.config import namespaces
 from pathfleet.cluster.storage import storages as cluster_storage
-from pathfleet.cluster.storage.volumes import Volume, Volumes, volume_named
+from pathfleet.cluster.storage.volumes import StorageStatus, Volume, Volumes, volume_named
 from pathfleet.core.maps.listing import MapRow
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
@@ -51,7 +51,10 @@ def status(ctx: click.Context, name: str | None, output: str) -> None:
     async def find(store: Store) -> list[StatusRow]:
         known = (await cluster_storage.read(store)).storages.storages
         chosen = [await cluster_storage.on_node(store, name, current.node)] if name else [*known.values()]
-        return [await _status(store, current, each) for each in chosen if each.kind in storagecfg.KINDS]
+        places = [each for each in chosen if each.kind in storagecfg.KINDS]
+        usable = [each for each in places if each.serves(current.node)]
+        statuses = await _volumes(store, current).statuses(usable, lambda: _maps(current))
+        return [_status_row(each, statuses.get(each.id), current.node) for each in places]
 
     rows = this_node.in_store(ctx, find, writing=False)
     columns = ("STORAGE", "TYPE", "ACTIVE", "TOTAL", "USED", "FREE", "REASON")
@@ -68,11 +71,10 @@ def status(ctx: click.Context, name: str | None, output: str) -> None:
     ctx.exit(0 if all(row.active for row in rows) else 1)
 
 
-async def _status(store: Store, current: Settings, each: Storage) -> StatusRow:
-    if each.disabled or (each.nodes is not None and current.node not in each.nodes):
-        reason = "disabled" if each.disabled else f"not available on node {current.node}"
+def _status_row(each: Storage, found: StorageStatus | None, node: str) -> StatusRow:
+    if found is None:
+        reason = "disabled" if each.disabled else f"not available on node {node}"
         return StatusRow(each.id, each.kind, active=False, reason=reason)
-    found = await _volumes(store, current).status(each, lambda: _maps(current))
     return StatusRow(each.id, each.kind, found.active, found.total, found.used, found.avail, found.reason)
 
 

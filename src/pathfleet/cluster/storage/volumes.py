@@ -110,10 +110,6 @@ class Volumes:
             known = tasks.GroupList(errors=dict.fromkeys(names, str(error)))
         return {place.id: await self._status(place, maps, known or tasks.GroupList()) for place in places}
 
-    async def status(self, place: Storage, maps: Maps) -> StorageStatus:
-        """Return the same for one storage."""
-        return (await self.statuses([place], maps))[place.id]
-
     async def _status(self, place: Storage, maps: Maps, known: tasks.GroupList) -> StorageStatus:
         kinds = ",".join(sorted(place.content)) or "none"
         try:
