@@ -21,15 +21,12 @@ _SECONDS = 300
 _LONGER = {
     "cluster_node": 1800,
     "cluster_scale": 2400,
+    "everything": 7200,
     "fault_to_alert": 900,
-    "guests_idle": 1800,
     "memory_kept": 900,
-    "reply_to_values": 900,
     "services_idle": 1800,
-    "silent_node": 900,
     "uevent_to_status": 900,
     "view_updates": 900,
-    "web_pages": 900,
 }
 _STOP_SECONDS = 20
 

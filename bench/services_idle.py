@@ -36,7 +36,7 @@ luns = [{ name = "lun", count = 1000, size = "100G" }]
 _LUNS = (50, 1000)
 #: The highest ratios, by the number of LUNs, the measurement and the rival.
 _TARGETS = {
-    (1000, "CPU", "node_exporter"): 0.5,
+    (1000, "CPU", "node_exporter"): 0.3,
     **{(luns, what, release.VERSION): 1.2 for luns in _LUNS for what in ("CPU", "mean RSS")},
 }
 _START_SECONDS = 120

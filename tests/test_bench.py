@@ -9,6 +9,7 @@ import pytest
 from bench.__main__ import benches, with_table
 from bench.fault_to_alert import Outage, judged
 from bench.row import Row
+from bench.sweep import requests
 
 PAGE = (Path(__file__).parents[1] / "docs/development/benchmarks.md").read_text("utf-8")
 
@@ -31,6 +32,17 @@ def test_a_new_table_replaces_only_the_old_one(name):
     assert prose(written) == prose(PAGE)
     section = written.partition(f"## {name}:")[2].partition("\n## ")[0]
     assert re.findall(r"^\|.*", section, re.MULTILINE)[2:] == ["| the only row | 2 |  |  | <= 1 MISSED |"]
+
+
+def test_each_command_route_and_page_is_timed_or_has_a_reason():
+    assert requests.out_of_step() == [], "change REQUESTS or SKIPPED in bench/sweep/requests.py"
+
+
+def test_a_new_subcommand_route_or_page_is_not_covered_by_its_neighbors(monkeypatch):
+    new = {"doctor new", "GET /storage/new", "#/new"}
+    offered = requests.offered()
+    monkeypatch.setattr(requests, "offered", lambda: offered | new)
+    assert new <= set(requests.out_of_step())
 
 
 @pytest.mark.parametrize(("count", "verdict"), [(0, "= 1 MISSED"), (1, "= 1 met"), (2, "= 1 MISSED")])

@@ -182,9 +182,13 @@ class Demo:
                 await store.swap(name, content, None)
             self.link.token = await Access(store).add("demo", Role.ADMIN)
             if self._is_small:
-                await store.swap(storagecfg.FILE, self.groups.add_storages(self.san.topology).encode(), None)
+                await store.swap(storagecfg.FILE, self._add_storages().encode(), None)
                 heads = [head for node in self.san.nodes.values() for head in node.kernel.nvme.heads.values()]
                 self.groups.add_nvme_guests(self.san.topology, heads)
+
+    def _add_storages(self) -> str:
+        """Create the storages with their guests, and return their storage.cfg."""
+        return self.groups.add_storages(self.san.topology)
 
     def _acknowledgments(self) -> Iterator[Mute]:
         """Yield the acknowledgments of what a lab lacks on purpose."""

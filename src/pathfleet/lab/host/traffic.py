@@ -101,9 +101,10 @@ class LabCounters:
 
     def _wwid_of(self, device: str) -> str | None:
         kernel = self._node.kernel
-        of_maps = (wwid for wwid, map_ in [*kernel.maps.items()] if device == f"dm-{map_.minor}")
-        of_namespaces = (head.wwid for head in [*kernel.nvme.heads.values()] if device == head.name)
-        return next(of_maps, None) or next(of_namespaces, None)
+        if device.startswith("dm-"):
+            map_ = kernel.by_minor.get(int(device.removeprefix("dm-")))
+            return map_.wwid if map_ else None
+        return next((head.wwid for head in [*kernel.nvme.heads.values()] if device == head.name), None)
 
     def _rate_of_lun(self, lun: LiveLun, now: float) -> Rate:
         if not has_load(self._fabric, lun):

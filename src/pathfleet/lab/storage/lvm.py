@@ -217,7 +217,7 @@ class Tools:
 
     def probed(self) -> dict[str, str]:
         """Return by WWID the physical volumes that udev knows: those that this host has created."""
-        return {wwid: wwid for wwid in self._created & self._readable().keys()}
+        return {wwid: wwid for wwid in [*self._created] if self._readable(wwid)}
 
     def active(self, group: Group) -> list[Volume]:
         """Return the volumes of a group that are active on this host, even without a path. A closed map has none."""
@@ -258,12 +258,18 @@ class Tools:
 
     def _maps(self, group: Group) -> list[devices.Map | Head]:
         """Return the maps and namespaces of a group's LUNs that LVM can read."""
-        readable = self._readable()
-        return [readable[wwid] for wwid in group.disks if wwid in readable]
+        return [disk for wwid in group.disks if (disk := self._readable(wwid))]
 
-    def _readable(self) -> dict[str, devices.Map | Head]:
-        maps = {wwid: map_ for wwid, map_ in [*self._kernel.maps.items()] if any(path.active for path in map_.paths)}
-        return {**maps, **self._kernel.nvme.readable()}
+    def _readable(self, wwid: str) -> devices.Map | Head | None:
+        map_ = self._kernel.maps.get(wwid)
+        if map_ and any(path.active for path in map_.paths):
+            return map_
+        return self._kernel.nvme.readable().get(wwid)
+
+    def _size_of(self, wwid: str) -> int:
+        disk = self._readable(wwid)
+        assert disk is not None  # noqa: S101 - the executor has checked it
+        return disk.size
 
     def _seen(self, names: Sequence[str] = ()) -> list[Group]:
         return [
@@ -328,13 +334,13 @@ class Tools:
         name, path = words
         wwid = volumes.wwid_in(path) or ""
         self._created.add(wwid)
-        self._groups.add(name, wwid, self._readable()[wwid].size)
+        self._groups.add(name, wwid, self._size_of(wwid))
         return _DONE
 
     def _pvresize(self, _: dict[str, str], words: list[str]) -> Ended:
         wwid = volumes.wwid_in(words[0]) or ""
         if group := self._groups.on(wwid):
-            group.disks[wwid] = usable(self._readable()[wwid].size)
+            group.disks[wwid] = usable(self._size_of(wwid))
         return _DONE
 
     def _lvcreate(self, options: dict[str, str], words: list[str]) -> Ended:

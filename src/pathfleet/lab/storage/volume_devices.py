@@ -30,6 +30,10 @@ class VolumeDevices:
 
     def directory(self, path: str) -> dict[str, str]:
         """Return the entries that the volumes add to a directory of sysfs, with the contents of files."""
+        return self.directories().get(path, {})
+
+    def directories(self) -> dict[str, dict[str, str]]:
+        """Return these entries for all directories, by path."""
         directories: dict[str, dict[str, str]] = {"block": {}}
         for group in [*self._groups.by_name.values()]:
             for volume in self._tools.active(group):
@@ -38,7 +42,7 @@ class VolumeDevices:
                 directories["block"][device] = ""
                 directories[f"block/{device}/dm"] = {"name": name, "uuid": f"LVM-{name}"}
                 directories[f"block/{device}/slaves"] = dict.fromkeys(filter(None, map(self._disk, group.disks)), "")
-        return directories.get(path, {})
+        return directories
 
     def users(self, luns: Mapping[str, str]) -> Users:
         """Return the users of these LUNs, with the disks of the guests and all else that lies on them."""
