@@ -20,12 +20,16 @@ _UI = Path(__file__).parents[2] / "ui"
 
 
 class Request(Struct, frozen=True):
-    """A command line, `METHOD path?query` with a `body`, or the address of a page. The command `after` runs before."""
+    """A command line with the exit `codes` of an answer, `METHOD path?query` with a `body`, or the address of a page.
+
+    The command `after` prepares the site for it.
+    """
 
     kind: Literal["command", "route", "page"]
     text: str
     body: dict[str, object] | None = None
     after: str = ""
+    codes: tuple[int, ...] = (0, 1, 2)
 
 
 def _commands(lines: str, after: str = "") -> list[Request]:
@@ -64,7 +68,7 @@ alerts list
 alerts routes
 alerts routes add hook {webhook} --dry-run
 config alias {unused} other --dry-run
-config clear --dry-run
+config clear --force --dry-run
 config diff
 config history
 config import --dry-run
@@ -77,7 +81,7 @@ config overrides edit --dry-run
 config overrides set {directory}/overrides.conf --dry-run
 config overrides show
 config properties
-config revert {number} --dry-run
+config revert {number} --force --dry-run
 config set no-path-retry=30 --dry-run
 config show
 config show {wwid}
@@ -95,7 +99,7 @@ storage free {storage}:{volume} --dry-run
 storage grow {storage} --dry-run
 storage list
 storage path {storage}:{volume}
-storage remove {storage} --dry-run
+storage remove {storage} --force --dry-run
 storage rescan --dry-run
 storage resize {storage}:{volume} 2G --dry-run
 storage retire {unused} --dry-run
@@ -104,7 +108,6 @@ storage status
 storage status {storage}
 causes
 top
-top {guest}
 top --guests
 top --luns
 top --paths
@@ -239,6 +242,7 @@ _RETRIES = {"digest": "{digest}", "no-path-retry": "30"}
 #: In the order of the run. Those that need a change of the site are last.
 REQUESTS = (
     *_commands(_COMMANDS),
+    Request("command", "top {guest}", codes=(0, 1, 3)),  # a new site does not know the usual latency
     *(_route(f"GET {path}") for path in _READS.split()),
     _route("POST ~/overrides/lint", {"content": "{overrides}"}),
     _route("DELETE ~/doctor/mutes/{code}?dry-run=1"),
@@ -266,10 +270,10 @@ REQUESTS = (
     _plan("POST /nodes/{node}/multipath/expected/accept"),
     _plan("POST /nodes/{node}/storage/{storage}/content", size="1G", vmid=99999),
     _plan("PUT /nodes/{node}/storage/{storage}/content/{volume}", size="2G"),
-    _plan("POST /storage", storage="other", type="lvm", base="{unused}"),
+    _plan("POST /storage", storage="other", type="lvm", vgname="other", base="{unused}"),
     _plan("PUT /storage/{storage}", content="rootdir,images"),
     *(Request("page", f"#/{address}") for address in _PAGES.split()),
-    *_commands("audit {directory}/bundle.gz\ninspect {directory}/bundle.gz", _BUNDLE),
+    *_commands("audit {directory}/bundle.gz", _BUNDLE),
     *_commands("store restore {directory}/backup --dry-run", "store backup {directory}/backup"),
     *_commands("name remove {unused} --dry-run", "name set {unused} spare --yes"),
     *_commands("maintenance extend --for 2h --dry-run\nmaintenance end --no-outage --dry-run", _WINDOW),
@@ -288,6 +292,7 @@ SKIPPED = {
         "GET ~/events",
     ),
     "is the simulation": ("demo", "lab"),
+    "reads only a file, and the benchmark `audit` times that": ("inspect",),
     "needs etcd": ("cluster",),
     "needs Proxmox VE": ("config migrate",),
     "works on the machine's own files": ("config apply",),

@@ -129,8 +129,7 @@ class Site:
     def _command(self, request: Request) -> tuple[float, str, str]:
         (self._directory / "new").unlink(missing_ok=True)
         seconds, code, output = run([_PROGRAM, *shlex.split(self._filled(request.text))], self._environment)
-        is_result = code in (0, 1, 2)
-        return seconds, "" if is_result else f"exit code {code}: {output[-300:]}", output
+        return seconds, "" if code in request.codes else f"exit code {code}: {output[-300:]}", output
 
     def _route(self, request: Request) -> tuple[float, str, str]:
         method, path = self._filled(request.text).split()
