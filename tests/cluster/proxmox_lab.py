@@ -65,7 +65,7 @@ class Cluster:
         if isinstance(task, ReadSetup):
             host = self.hosts[node]
             files, wwids = Files(host.etc, host.state), Wwids(host.etc, host.state, late_seconds=0)
-            return await read_setup(host.multipathd, files, wwids, host.node.sysfs, Path("/nowhere"))  # type: ignore[return-value]
+            return await read_setup(host.multipathd, files, wwids, host.node.sysfs, task, root=Path("/nowhere"))  # type: ignore[return-value]
         return await self._work[node].do(task)  # type: ignore[arg-type,return-value]
 
     async def accept(self, node: str, wwid: str) -> tuple[ExpectedLun, ...]:

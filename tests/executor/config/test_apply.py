@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from pathfleet.atomic_files import Disk
 from pathfleet.core.config.render import Wanted
+from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.errors import Refused
 from pathfleet.executor.config import naming
 from pathfleet.executor.config.apply import NOT_RUNNING, Applier, Outcome
@@ -661,7 +662,8 @@ async def test_nothing_reconfigures_while_a_path_holds_requests(host, monkeypatc
         assert "can hang multipathd" in reason
     assert (outcome.stops, host.reconfigurations()) == (False, count)
     files, wwids = Files(host.etc, host.state), Wwids(host.etc, host.state)
-    assert set((await naming.read_setup(host.multipathd, files, wwids, sysfs, tmp_path)).stalled) == await host.names()
+    setup = await naming.read_setup(host.multipathd, files, wwids, sysfs, ReadSetup(), root=tmp_path)
+    assert set(setup.stalled) == await host.names()
     counters["inflight"] = b"       0        0\n"  # the map queues them now
     assert (await host.applier.apply(QUEUE)).error is None
 

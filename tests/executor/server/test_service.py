@@ -46,7 +46,7 @@ DEAD = reply(map_(WWID, group(path("sda", "failed", "faulty"), path("sdb", "fail
 EXAMINED = NodeFacts("a", 1, Daemon.RUNNING)
 
 
-async def no_setup() -> Setup:
+async def no_setup(_: tasks.ReadSetup) -> Setup:
     return Setup(Seen({}))
 
 
@@ -709,7 +709,7 @@ async def test_a_defect_is_reported_and_does_not_stop_the_executor(
 async def test_without_storage_tasks_only_the_doctor_and_the_configuration_are_served(host: Host) -> None:
     executor = Executor(host.maps, host.groups, examined, no_setup, storage=False)
     assert await executor.do(tasks.Examine()) == EXAMINED
-    assert await executor.do(tasks.ReadSetup()) == await no_setup()
+    assert await executor.do(tasks.ReadSetup()) == await no_setup(tasks.ReadSetup())
     with pytest.raises(Refused, match="`storage-tasks`"):
         await executor.do(tasks.Holders(WWID))
 

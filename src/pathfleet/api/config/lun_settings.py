@@ -9,10 +9,10 @@ from msgspec import Struct
 
 from pathfleet.api.client.tasks import Executors
 from pathfleet.api.server.operation import Call, operation
-from pathfleet.api.traffic.current import polling_interval
+from pathfleet.api.traffic.current import polling_interval_in
 from pathfleet.api.view.matrix import ready
 from pathfleet.api.view.nodes import forwarded
-from pathfleet.cluster.client.node_tasks import asked
+from pathfleet.cluster.client.node_tasks import asked, if_supported
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.config.lun_settings import LunSettings, SettingsOnNodes, grouped, settings_of
 from pathfleet.core.config.node_setup import Seen
@@ -68,28 +68,30 @@ async def _on_node(call: Call, node: str, wwid: str) -> SettingsOnNodes:
     if node != call.service.node:
         path = "multipath", "settings", wwid
         return await forwarded(call, node, path, SettingsOnNodes, deadline_seconds=_NODE_SECONDS)
-    stall = await _stall(call, wwid)
     if any(row.wwid == wwid and row.nvme for row in call.service.maps().maps):
-        return SettingsOnNodes([node], (), stall)
+        return SettingsOnNodes([node], (), await _stall(call, wwid, None))
     effective = await Executors(call).effective(node)
     lun = next((lun for lun in effective.luns or () if lun.wwid == wwid), None)
     if lun is None:
         raise CannotTell("multipathd has no map of the LUN")
+    stall = await _stall(call, wwid, polling_interval_in(effective.text))
     settings = await asyncio.to_thread(settings_of, lun, effective.text, await _files(call), stall.timers)
     return SettingsOnNodes([node], settings, stall)
 
 
-async def _stall(call: Call, wwid: str) -> Stall:
+async def _stall(call: Call, wwid: str, polling_interval: int | None) -> Stall:
     if call.service.traffic is None:
         return Stall(limit="The times are unknown, because the setting io-sampling is off.")
-    luns = await asyncio.to_thread(call.service.traffic.luns, call.service.node, await polling_interval(call))
+    luns = await asyncio.to_thread(call.service.traffic.luns, call.service.node, polling_interval)
     return next((lun.stall for lun in luns if lun.wwid == wwid), Stall())
 
 
 async def _files(call: Call) -> Seen | None:
     try:
         async with asyncio.timeout(_FILES_SECONDS):
-            return (await Executors(call).do(call.service.node, ReadSetup())).names
+            nodes, node = Executors(call), call.service.node
+            setup = await if_supported(nodes, node, ReadSetup(only_files=True)) or await nodes.do(node, ReadSetup())
+            return setup.names
     except (PathfleetError, TimeoutError):
         return None
 

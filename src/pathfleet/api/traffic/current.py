@@ -152,6 +152,11 @@ async def polling_interval(call: Call) -> int | None:
             text = (await call.service.effective()).text
     except (PathfleetError, TimeoutError):
         return None
+    return polling_interval_in(text)
+
+
+def polling_interval_in(text: str) -> int | None:
+    """Return the `polling_interval` in the reply to `show config`."""
     value = effective.of_text(text).get(("defaults", "polling_interval"), "")
     return int(value) if value.isdecimal() else None
 

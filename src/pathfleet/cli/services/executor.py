@@ -88,7 +88,7 @@ async def _run(current: Settings, directory: Path) -> None:
 
     state, sysfs = current.root_directory, Path(current.sysfs)
     files, wwids = Files(directory, state), Wwids(directory, state)
-    read = partial(read_setup, multipathd, files, wwids, Sysfs(sysfs), sysfs)
+    read = partial(read_setup, multipathd, files, wwids, Sysfs(sysfs), root=sysfs)
     user, group = _agent()
     store = open_store(current.store_url, node=current.node)
     work = StoreWork(store) if isinstance(store, PmxcfsStore) else None

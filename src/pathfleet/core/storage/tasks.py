@@ -526,10 +526,11 @@ class CountPaths(Task[PathCounts], frozen=True, tag="count-paths"):
     deadline_seconds = 15.0
 
 
-class ReadSetup(Task[Setup], frozen=True, tag="setup"):
-    """Read the node's files and maps that a change of the configuration affects."""
+class ReadSetup(Task[Setup], frozen=True, tag="setup", omit_defaults=True):
+    """Read the node's files and maps that a change of the configuration affects. `only_files`: no map or disk."""
 
     deadline_seconds = 15.0
+    only_files: bool = False
 
 
 class ReadFiles(Task[NodeFiles], frozen=True, tag="files"):

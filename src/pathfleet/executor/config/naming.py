@@ -24,6 +24,7 @@ from pathfleet.core.facts.disks import Disks
 from pathfleet.core.facts.node_facts import NodeFacts, without_keys
 from pathfleet.core.maps.maps import Map
 from pathfleet.core.maps.timers import Timers
+from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.executor.config import stranded_maps, waiting_io
 from pathfleet.system.facts import examine_disks
@@ -120,10 +121,14 @@ def seen(files: Files, sysfs: Sysfs, version: str | None = None) -> Seen:
 
 def why_not_reconfigure(files: Files, ours: DropIns, version: str | None) -> str | None:
     """Return the local lines that stop or hang multipathd with these drop-ins, None if none do. Raises DiskTrouble."""
-    earlier, later = _local(files)
-    local = Seen({}, earlier=(*earlier.values(),), later=(*later.values(),), paths=_names(*earlier, *later))
-    found = fatal.lines(local, ours, version)
+    found = fatal.lines(_with_files(ours, files), ours, version)
     return f"{some(found)}; correct this before multipathd restarts" if found else None
+
+
+def _with_files(ours: DropIns, files: Files) -> Seen:
+    """Return these drop-ins between the local files, without maps."""
+    earlier, later = _local(files)
+    return Seen({}, earlier=(*earlier.values(),), later=(*later.values(),), ours=ours, paths=_names(*earlier, *later))
 
 
 def _local(files: Files) -> list[dict[Path, str]]:
@@ -157,11 +162,14 @@ async def read_setup(
     files: Files,
     wwids: Wwids,
     sysfs: Sysfs,
-    root: Path,
+    task: ReadSetup,
     *,
+    root: Path,
     read_timers: _ReadTimers | None = None,
 ) -> Setup:
     """Return the node's maps, disks, allowed LUNs and files. `root`: sysfs. Raises DiskTrouble, CannotTell."""
+    if task.only_files:
+        return Setup(_without_keys(await asyncio.to_thread(lambda: _with_files(files.on_disk(), files))))
     listed, owned = await asyncio.to_thread(lambda: (wwids.listed(), wwids.owned()))
     maps: tuple[Map, ...] = ()
     effective = version = None

@@ -97,7 +97,7 @@ class Executor:
         maps: MapWork,
         groups: GroupWork,
         examine: Callable[[], Awaitable[NodeFacts]],
-        setup: Callable[[], Awaitable[Setup]],
+        setup: Callable[[tasks.ReadSetup], Awaitable[Setup]],
         *,
         storage: bool = True,
         proxmox: Callable[[AnyProxmoxTask], Awaitable[object]] = proxmox.unavailable,
@@ -147,7 +147,7 @@ class Executor:
             case tasks.Examine() | tasks.ExamineWithoutLvm():
                 return await (self._examine if isinstance(task, tasks.Examine) else self._examine_without_lvm)()
             case tasks.ReadSetup():
-                return await self._setup()
+                return await self._setup(task)
             case tasks.ReadFiles():
                 return await asyncio.to_thread(files_to_send, self._root)
             case tasks.FindReferences():

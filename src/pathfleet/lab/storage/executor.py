@@ -259,7 +259,7 @@ def counter(
         reused = (path for map_ in node.kernel.maps.values() for path in map_.paths if path.lun.successor)
         return Identities(tuple(Stray(path.lun.wwid, path.name, path.lun.successor or "") for path in reused))
 
-    read = partial(read_setup, multipathd, files, wwids, node.sysfs, sysfs, read_timers=LabCounters(node).timers)
+    read = partial(read_setup, multipathd, files, wwids, node.sysfs, root=sysfs, read_timers=LabCounters(node).timers)
     work, retired = GroupWork(maps, run=tools, zero=lambda *_: None), Retirements(multipathd, files, wwids, node.sysfs)
     executor = Executor(
         maps,

@@ -1,0 +1,52 @@
+"""The settings of a LUN on a node ask multipathd once, and the executor only for its files."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+
+from pathfleet.core.config.drift import Effective
+from pathfleet.core.config.node_setup import Seen, Setup
+from pathfleet.core.config.outranking import MappedLun
+from pathfleet.core.storage.tasks import ReadSetup
+from pathfleet.errors import Malformed
+from pathfleet.executor.server.service import TaskSocket
+from tests.api.site import site
+
+CONFIG = "defaults {\n\tno_path_retry 7\n}\n"
+
+
+class Files:
+    """An executor with one local file. That of the previous release rejects a field that it does not know."""
+
+    def __init__(self, *, is_previous):
+        self.is_previous = is_previous
+        self.done = []
+
+    async def do(self, task, **_):
+        if self.is_previous and msgspec.to_builtins(task) != {"task": "setup"}:
+            raise Malformed("invalid task: Object contains unknown field `only-files`")
+        self.done.append(task)
+        return Setup(Seen({}, earlier=(CONFIG,), paths=("/etc/multipath.conf",)))
+
+
+@pytest.mark.parametrize("is_previous", [False, True])
+async def test_a_setting_names_its_file(tmp_path, is_previous):
+    executor, asked = Files(is_previous=is_previous), []
+
+    async def effective():
+        asked.append("multipathd")
+        return Effective(CONFIG, "0.9.4", (MappedLun("3600a", "db"),))
+
+    async with TaskSocket(executor, ()).open(tmp_path / "x"), site(name="a", executor=tmp_path / "x") as a:
+        object.__setattr__(a.service, "effective", effective)
+        object.__setattr__(a.service, "traffic", NoTraffic())
+        said = await a.data("/nodes/a/multipath/settings/3600a")
+    (retry,) = (row for row in said["settings"] if row["keyword"] == "no_path_retry")
+    assert (retry["value"], retry["source"]) == ("7", "defaults, local multipath.conf")
+    assert (asked, executor.done) == (["multipathd"], [ReadSetup(only_files=not is_previous)])
+
+
+class NoTraffic:
+    def luns(self, *_):
+        return ()
