@@ -41,8 +41,10 @@ def reads(monkeypatch):
     return counted
 
 
-async def setup_of(host, root, task):
+async def setup_of(host, root, task, changed=None):
     Tree(host.node.kernel, root).write()
+    for path, text in (changed or {}).items():
+        write(root, path, text)
     files, wwids = Files(host.etc, host.state), Wwids(host.etc, host.state)
     return await read_setup(host.multipathd, files, wwids, Sysfs(root), task, root=root)
 
@@ -59,8 +61,8 @@ async def test_a_preview_reads_each_session_once_and_only_disks_without_a_map(tm
 async def test_each_map_has_the_timers_of_its_own_sessions(tmp_path):
     async with lab(tmp_path, SITE) as (host, _):
         _, port = host.node.sysfs.parent_of(host.node.kernel.maps[wwid(host, "vm1")].paths[-1].name)
-        write(tmp_path, f"sys/class/fc_remote_ports/{port}/fast_io_fail_tmo", "77")
-        setup = await setup_of(host, tmp_path / "sys", ReadSetup())
+        slow_port = {f"class/fc_remote_ports/{port}/fast_io_fail_tmo": "77"}
+        setup = await setup_of(host, tmp_path / "sys", ReadSetup(), slow_port)
     slow = [[path.get("fast_io_fail_tmo") for path in paths].count(77) for paths in setup.timers.values()]
     assert slow == [1] * MAPS
 
