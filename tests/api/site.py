@@ -232,8 +232,8 @@ async def site(
             await asyncio.sleep(examine_seconds)
             return facts or NodeFacts(name, int(time.time()), Daemon.RUNNING)
 
-        async def of_luns() -> tuple[Disk, ...]:
-            return disks
+        async def of_luns(*, brief: bool) -> tuple[Disk, ...]:
+            return tuple(Disk(disk.device, disk.wwid) for disk in disks) if brief else disks
 
         async def effective() -> Effective:
             if in_force is None:

@@ -19,9 +19,11 @@ from pathfleet.core.report.report import MapReport
 from pathfleet.core.wire import wire
 from pathfleet.errors import CannotTell, Unreachable
 from pathfleet.store import File
+from pathfleet.system.maps.sysfs import Sysfs
 from tests import proxmox
 from tests.fakes import Memory, MemoryStore
 from tests.patience import BUSY_SECONDS
+from tests.system.san import Node as Kernel
 
 ALLOWED = "3600a098038314c6c6e3f4b6f4c6c5a30"
 OTHER = "3600a098038314c6c6e3f4b6f4c6c5a31"
@@ -171,3 +173,13 @@ async def test_a_node_without_maps_needs_a_running_multipathd(daemon: str, has_m
         seen = await lun_list.seen(store, ask)
     assert seen.luns[0].nodes["a"].map is has_map
     assert seen.unreported == ([] if has_map is False else ["a"])
+
+
+async def test_a_brief_list_has_all_luns_and_reads_one_file_of_each_disk(tmp_path, monkeypatch):
+    kernel, content, read = Kernel(tmp_path), Sysfs.content, []
+    for number, letter in enumerate("abcdef"):
+        kernel.disk(f"sd{letter}", hctl=f"0:0:0:{number}", naa=f"6{number // 2:031}")
+    wwids = {disk.wwid for disk in await lun_list.of_this_node(kernel.sysfs)}
+    monkeypatch.setattr(Sysfs, "content", lambda self, path: read.append(path) or content(self, path))
+    assert [disk.wwid for disk in await lun_list.of_this_node(kernel.sysfs, brief=True)] == sorted(wwids)
+    assert (len(wwids), len(read)) == (3, 6)

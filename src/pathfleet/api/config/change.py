@@ -194,7 +194,7 @@ async def add_wwid(call: Call, body: NewLun) -> Changed:
     """
     planned = plan_addition(
         call.service.store,
-        lambda node: disks(call, node),
+        lambda node: disks(call, node, brief=True),
         body.wwid,
         await resolved(call.service.store, body.values),
         digest=body.digest,

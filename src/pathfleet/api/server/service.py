@@ -146,7 +146,7 @@ class Service:
     executor: Executor
     examine: Callable[[], Awaitable[NodeFacts]]
     effective: Callable[[], Awaitable[Effective]]
-    disks: Callable[[], Awaitable[tuple[Disk, ...]]]
+    disks: Callable[..., Awaitable[tuple[Disk, ...]]]
     expected: Expected
     alerts: ClusterSender
     history: Records

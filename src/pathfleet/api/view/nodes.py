@@ -6,6 +6,7 @@ import time
 from collections.abc import Mapping
 from typing import TypeVar
 
+from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from pathfleet.api.client.client import QueryValue
@@ -27,6 +28,12 @@ from pathfleet.core.view.guest_table import GuestFilter, GuestTable, guest_table
 from pathfleet.errors import CannotTell, NotFound, PathfleetError, Unreachable
 
 T = TypeVar("T")
+
+
+class DiskQuery(Struct, frozen=True):
+    """`brief`: a node may return only one disk of each LUN, with only its name and its WWID."""
+
+    brief: bool = False
 
 
 class NodeEntry(NodeRow, frozen=True, kw_only=True, rename="kebab"):
@@ -156,16 +163,16 @@ async def luns_of_cluster(call: Call) -> LunsSeen:
     summary="List the disks of a node that have a WWID",
     tag="nodes",
 )
-async def luns_of_node(call: Call, node: str) -> tuple[Disk, ...]:
+async def luns_of_node(call: Call, node: str, query: DiskQuery) -> tuple[Disk, ...]:
     """Return the disks of the node, including paths of maps, without those that have no WWID in sysfs."""
-    return await disks(call, node)
+    return await disks(call, node, brief=query.brief)
 
 
-async def disks(call: Call, node: str) -> tuple[Disk, ...]:
+async def disks(call: Call, node: str, *, brief: bool = False) -> tuple[Disk, ...]:
     """Return the disks of any node. Raises PathfleetError."""
     if node != call.service.node:
-        return await forwarded(call, node, ("disks", "luns"), tuple[Disk, ...])
-    return await call.service.disks()
+        return await forwarded(call, node, ("disks", "luns"), tuple[Disk, ...], filters={"brief": 1} if brief else {})
+    return await call.service.disks(brief=brief)
 
 
 def _entry(row: NodeRow, *, local: bool) -> NodeEntry:

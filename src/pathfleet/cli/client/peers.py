@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -92,13 +92,18 @@ class Peers:
             return await drift.effective(Multipathd(self._settings.multipathd_socket))
         return await self._get(node, ("multipath", "effective"), Effective)
 
-    async def disks(self, node: str) -> tuple[Disk, ...]:
-        """Return the disks of a node that have a WWID."""
+    async def disks(self, node: str, *, brief: bool = False) -> tuple[Disk, ...]:
+        """Return the disks of a node that have a WWID. `brief`: only their LUNs matter."""
         if node == self._settings.node:
             from pathfleet.cluster.storage import lun_list
 
-            return await lun_list.of_this_node(Path(self._settings.sysfs))
-        return await self._get(node, ("disks", "luns"), tuple[Disk, ...])
+            return await lun_list.of_this_node(Path(self._settings.sysfs), brief=brief)
+        try:
+            return await self._get(node, ("disks", "luns"), tuple[Disk, ...], query={"brief": 1} if brief else {})
+        except PathfleetError as error:
+            if not brief or isinstance(error, Unreachable):
+                raise
+        return await self.disks(node)  # during an upgrade, the agent may reject that parameter
 
     async def ports(self, node: str) -> NodePorts:
         """Return the HBA ports and NICs of a node."""
@@ -138,10 +143,17 @@ class Peers:
 
         return os.geteuid() == 0 and Path(self._settings.sysfs) == SYSFS
 
-    async def _get(self, node: str, path: tuple[str, ...], kind: type[R], seconds: float = DEADLINE_SECONDS) -> R:
+    async def _get(
+        self,
+        node: str,
+        path: tuple[str, ...],
+        kind: type[R],
+        seconds: float = DEADLINE_SECONDS,
+        query: Mapping[str, int] = {},
+    ) -> R:
         """Return the data at a path below a node. Each request has a thread, so that nodes are asked in parallel."""
         client = Client(self._settings.api_socket_file, deadline_seconds=seconds)
-        return await begun(lambda: client.get(("nodes", node, *path), kind))
+        return await begun(lambda: client.get(("nodes", node, *path), kind, query))
 
     async def _post(
         self, node: str, path: tuple[str, ...], kind: type[R], content: bytes, seconds: float

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
-from functools import wraps
+from functools import partial, wraps
 
 import click
 from click.shell_completion import CompletionItem
@@ -312,7 +312,7 @@ def add(ctx: click.Context, wwids: tuple[str, ...], name: str | None, how: How) 
     if others and name is not None:
         raise click.UsageError("--alias is for a single LUN")
     values = {} if name is None else {"alias": name}
-    disks = Peers(this_node.settings(ctx)).disks
+    disks = partial(Peers(this_node.settings(ctx)).disks, brief=True)
 
     async def prepare(store: Store) -> Plan:
         return await plan_addition(store, disks, first, values, others=others, digest=how.digest, may_be_unseen=True)

@@ -318,7 +318,7 @@ def _allow(ctx: click.Context, wwid: str, alias: str | None, how: How) -> Change
         alias = _ask_name(
             "Name under /dev/mapper (Enter for none)", lambda name: add_wwid(text, wwid, {"alias": name})
         )
-    disks, values = Peers(this_node.settings(ctx)).disks, {"alias": alias} if alias else {}
+    disks, values = partial(Peers(this_node.settings(ctx)).disks, brief=True), {"alias": alias} if alias else {}
     return carry_out_step(ctx, lambda store: plan_addition(store, disks, wwid, values), how)
 
 

@@ -97,11 +97,11 @@ class _Disks(Struct, frozen=True):
 Ask = Callable[[str], Awaitable[tuple[Disk, ...]]]
 
 
-async def of_this_node(sysfs: Path, *, seconds: float = _LOOK_SECONDS) -> tuple[Disk, ...]:
-    """Return the disks of this node that have a WWID. Raises CannotTell."""
+async def of_this_node(sysfs: Path, *, brief: bool = False, seconds: float = _LOOK_SECONDS) -> tuple[Disk, ...]:
+    """Return the disks of this node that have a WWID. `brief`: only enough to list their LUNs. Raises CannotTell."""
     try:
         async with asyncio.timeout(seconds):
-            return await asyncio.to_thread(examine_disks.of_luns, sysfs)
+            return await asyncio.to_thread(examine_disks.one_of_each_lun if brief else examine_disks.of_luns, sysfs)
     except TimeoutError as error:
         raise CannotTell(f"the kernel did not return this node's disks within {seconds:g} s") from error
 

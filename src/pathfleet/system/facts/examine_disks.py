@@ -102,6 +102,14 @@ def of_luns(sysfs: Path) -> tuple[Disk, ...]:
     return found
 
 
+def one_of_each_lun(sysfs: Path) -> tuple[Disk, ...]:
+    """Return one disk of each LUN in `of_luns`, with only its name and its WWID. Raises CannotTell."""
+    luns = disks_by_lun(Sysfs(sysfs))
+    if luns is None:
+        raise CannotTell(f"cannot read the disks of this node: cannot read {sysfs}/block")
+    return tuple(Disk(names[0], wwid) for wwid, names in luns.items())
+
+
 class DiskReader:
     """One reading of disks. `devices` are those that can be loop devices."""
 
