@@ -211,6 +211,7 @@ _READS = """
 /nodes/{node}/multipath/load/history/{span}/{kind}/{key}
 /nodes/{node}/multipath/ports
 /nodes/{node}/multipath/settings/{wwid}
+/nodes/{node}/storage
 /nodes/{node}/storage/{storage}/content
 /nodes/{node}/storage/{storage}/status
 /storage
