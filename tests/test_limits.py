@@ -65,7 +65,7 @@ SOURCES = {
     "SAN file of the lab": "lab.fabric.san_file.SIZE_LIMIT",
     "ports or LUNs of the lab": "lab.fabric.san_file.PARTS_LIMIT",
     "paths of the lab, counted without zones": "lab.fabric.san_file.PATHS_LIMIT",
-    "timeline of the lab": "lab.demo.control.LINE_LIMIT",
+    "timeline of the lab": "lab.demo.client.LINE_LIMIT",
     "steps of a timeline, with each flap": "lab.fabric.timeline._STEPS_LIMIT",
 }
 UNITS = {"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "PiB": 1 << 50}

@@ -1,25 +1,19 @@
-"""The Python API, which `pathfleet` exports, and the setup that the commands share with it."""
+"""The Python API, which `pathfleet` exports."""
 
 from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from msgspec import Struct
-from msgspec.structs import replace
-
-from pathfleet.agent.maps.own_maps import collector as collector  # noqa: PLC0414 - also a name of this module
 from pathfleet.api.client.ask import Asker
-from pathfleet.api.client.client import AGENT_SECONDS, Client
-from pathfleet.core.maps.listing import Answer, with_io_errors, with_other_luns, with_stalls
-from pathfleet.core.matrix.column import UNREAD_STATE
+from pathfleet.core.maps.listing import Answer
 from pathfleet.core.view.status import Status
-from pathfleet.errors import BadRequest, PathfleetError
+from pathfleet.errors import BadRequest
+from pathfleet.local_maps import maps_of
 from pathfleet.settings import Settings, load
-from pathfleet.system.process.deadlines import begun
 
 if TYPE_CHECKING:
     from pathfleet.capture.audit.audit import Audit
@@ -51,8 +45,8 @@ def read_captures(
 
     A source that cannot be read raises nothing: it is an unknown node.
     """
-    from pathfleet.capture.audit import audit  # noqa: PLC0415 - other commands start faster without them
-    from pathfleet.capture.sources import ssh  # noqa: PLC0415 - other commands start faster without them
+    from pathfleet.capture.audit import audit  # noqa: PLC0415 - only an audit needs them
+    from pathfleet.capture.sources import ssh  # noqa: PLC0415 - only an audit needs them
     from pathfleet.capture.sources.sources import read  # noqa: PLC0415
 
     names = _names(sources)
@@ -71,30 +65,3 @@ def _names(given: File | Iterable[File]) -> list[str]:
 def _loaded(settings: File | None) -> Settings:
     file = settings or os.environ.get("PATHFLEET_CONFIG")
     return load(Path(file) if file else None)
-
-
-class _Examined(Struct, frozen=True, rename="kebab"):
-    """What only the agent knows of a map."""
-
-    wwid: str
-    other_lun: bool = False
-    io_errors: bool = False
-    stalled: bool = False
-
-
-async def maps_of(current: Settings, paths_expected: Mapping[str, int] | None = None) -> Answer:
-    """Return the current maps of this node, with what its agent found by asking the disks, if it has an agent."""
-    reader = collector(current)
-    reader.paths_expected = lambda: paths_expected or {}
-    snapshot = await reader.collect()
-    found, unchecked = snapshot.answer(paths_expected), [f"{UNREAD_STATE}: {why}" for why in snapshot.unread_state]
-    if found.maps and os.path.exists(current.api_socket_file):  # noqa: PTH110, ASYNC240 - Path raises without access
-        client = Client(current.api_socket_file, deadline_seconds=AGENT_SECONDS)
-        try:
-            rows = await begun(lambda: client.get(("nodes", current.node, "disks", "multipath"), list[_Examined]))
-            found = with_other_luns(found, {row.wwid for row in rows if row.other_lun}.__contains__)
-            found = with_io_errors(found, frozenset(row.wwid for row in rows if row.io_errors))
-            found = with_stalls(found, {row.wwid for row in rows if row.stalled})
-        except PathfleetError as error:
-            unchecked.append(f"stalls, I/O errors and paths to another LUN may not be shown: {error}")
-    return replace(found, unchecked=tuple(unchecked))

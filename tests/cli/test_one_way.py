@@ -16,12 +16,12 @@ _IN_USE = "the LUN can have data, and `storage add lun` scans the SAN and offers
 _OVERLAP = "`accept` refuses if the LUN lacks paths because of two problems"
 #: The hints for jobs that only a hidden command does, and the texts of these commands themselves.
 KEPT = {
-    ("cli/doctor/doctor.py", "doctor explain"): "it lists the codes for itself",
+    ("cli/doctor/explain.py", "doctor explain"): "it lists the codes for itself",
     ("cli/storage/add_lun.py", "config lun add"): "the scan of `storage add lun` has failed",
     ("cli/view/status.py", "events"): "only it follows changes as JSON",
     ("cluster/doctor/accept.py", "doctor unmute"): "`doctor mute` has made the mute",
     ("cluster/doctor/diagnosis.py", "doctor explain"): "an error of `doctor mute`",
-    ("cluster/doctor/diagnosis.py", "doctor unmute"): "an error of `doctor mute`",
+    ("cluster/doctor/mute_file.py", "doctor unmute"): "an error of `doctor mute`",
     ("cluster/storage/retire_plan.py", "baseline"): "it names one LUN, which has no problem with an id yet",
     ("cluster/storage/new_lvm.py", "storage add multipath"): "a node lacks the base for `storage add lvm`",
     ("core/config/retired.py", "config lun add"): "the head of a file that nodes already have",

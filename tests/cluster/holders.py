@@ -6,8 +6,9 @@ from pathlib import Path
 
 import httpx2
 
-from pathfleet import library, member
+from pathfleet import member
 from pathfleet.agent.history import recorder
+from pathfleet.agent.maps import own_maps
 from pathfleet.agent.report import loop
 from pathfleet.api.client import relay
 from pathfleet.cluster.alerts import sender
@@ -57,7 +58,7 @@ class Cluster:
             executor_socket=f"{own}.executor",
         )
         made = member.Member(
-            settings, library.collector(settings, remembers=True), uevents=host.uevents, notifier=Notifier(None)
+            settings, own_maps.collector(settings, remembers=True), uevents=host.uevents, notifier=Notifier(None)
         )
         self.alerts.append(made.agent._on_store["alerts"].args[0].__self__)
         await made.prepare()

@@ -7,7 +7,7 @@ import random
 from collections.abc import Iterator
 
 from pathfleet.lab.fabric.faults import FAULTS
-from pathfleet.lab.fabric.san import Applied
+from pathfleet.lab.fabric.topology import Applied
 
 Case = tuple[Applied, ...]
 

@@ -8,11 +8,11 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 from pathfleet.core.report.failed_io import SHOWN_SECONDS
-from pathfleet.lab.demo.control import Question, ask
+from pathfleet.lab.demo.client import Question, ask
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.faults import inflict
-from pathfleet.lab.fabric.san import Applied
+from pathfleet.lab.fabric.topology import Applied
 from tests.truth import judge, readers
 from tests.truth.faults import Case
 from tests.truth.judge import Lie, Truths

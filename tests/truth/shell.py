@@ -34,9 +34,13 @@ _IDLE_SECONDS = 1210
 # a module that is imported in simulated time would keep the clock of that run in the defaults of its functions
 for _name in (
     "cli.fabric.fabric",
-    "cli.fabric.maintenance",
-    "cli.fabric.name",
-    "cli.store.store",
+    "cli.fabric.maintenance_end",
+    "cli.fabric.maintenance_plan",
+    "cli.fabric.maintenance_start",
+    "cli.fabric.windows",
+    "cli.store.restore",
+    "cluster.store.check",
+    "cluster.store.node_removal",
     "cluster.storage.in_use",
 ):
     import_module(f"pathfleet.{_name}")

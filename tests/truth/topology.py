@@ -9,8 +9,7 @@ from collections.abc import Iterable, Iterator
 
 from msgspec import Struct
 
-from pathfleet.lab.fabric.san import Applied
-from pathfleet.lab.fabric.topology import Lun, Topology
+from pathfleet.lab.fabric.topology import Applied, Lun, Topology
 
 #: The maps of `open` are open, so they remain without paths. Those of `closed` disappear with their last path. `both`
 #: has maps of both kinds.

@@ -17,7 +17,7 @@ from pathfleet.cluster.doctor import actions
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.config import configuration
-from pathfleet.core.doctor.diagnosis import short_id_of
+from pathfleet.core.doctor.problems.short_ids import short_id_of
 from pathfleet.core.fabric import windows
 from pathfleet.core.history.actions import AdminAction
 from pathfleet.core.history.changes import Query

@@ -12,7 +12,7 @@ from playwright.async_api import Locator, Page, expect
 
 from pathfleet.cli.doctor.problem_lines import problem_lines
 from pathfleet.cluster.change.consent import Consent
-from pathfleet.cluster.doctor import diagnosis
+from pathfleet.cluster.doctor import diagnosis, mute_file
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.alerts import routes
 from pathfleet.core.doctor.mutes import FOREVER, Affected, Mute
@@ -195,7 +195,7 @@ async def test_an_operator_accepts_an_error_until_a_date_and_undoes_that(page: P
     await dialog.get_by_label("Reason").fill(REASON)
     await dialog.get_by_role("button", name="Acknowledge problem").click()
     await expect(dialog.get_by_label("Last day")).to_be_focused()
-    assert await diagnosis.muted(here.store) == ()
+    assert await mute_file.muted(here.store) == ()
     day = (datetime.now().astimezone() + timedelta(days=3)).date()
     await dialog.get_by_label("Last day").fill(day.isoformat())
     await picture(page, "problems-accept")
@@ -206,12 +206,12 @@ async def test_an_operator_accepts_an_error_until_a_date_and_undoes_that(page: P
     await expect(page.get_by_role("main")).to_be_focused()
     assert await muted(page).locator("code, img").count() == 0
     await counts(page, before - 1)
-    (kept,) = await diagnosis.muted(here.store)
+    (kept,) = await mute_file.muted(here.store)
     assert (kept.accepted, datetime.fromtimestamp(kept.until).astimezone().date()) == ("error", day)
     await muted(page).get_by_role("button", name="Undo").click()
     await page.get_by_role("dialog").get_by_role("button", name="Undo").click()
     await counts(page, before)
-    assert await diagnosis.muted(here.store) == ()
+    assert await mute_file.muted(here.store) == ()
 
 
 async def test_a_warning_is_accepted_without_a_date_from_the_header(page: Page, here: Site) -> None:
@@ -225,7 +225,7 @@ async def test_a_warning_is_accepted_without_a_date_from_the_header(page: Page, 
     await page.get_by_role("link", name="All problems").click()
     await expect(page.get_by_role("dialog")).to_have_count(0)
     await expect(muted(page)).to_contain_text(re.compile(r"Acknowledged by \S+: a new cable is ordered"))
-    assert [each.until for each in await diagnosis.muted(here.store)] == [FOREVER]
+    assert [each.until for each in await mute_file.muted(here.store)] == [FOREVER]
 
 
 async def test_a_problem_that_ended_meanwhile_is_not_accepted(page: Page, here: Site) -> None:
@@ -237,7 +237,7 @@ async def test_a_problem_that_ended_meanwhile_is_not_accepted(page: Page, here: 
     await page.get_by_role("button", name="Acknowledge problem").click()
     await expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("no problem has the id")
     await expect(page.get_by_label("Reason")).to_have_value("later")
-    assert await diagnosis.muted(here.store) == ()
+    assert await mute_file.muted(here.store) == ()
 
 
 async def test_a_muted_problem_has_its_end_scope_and_reason(page: Page, here: Site) -> None:
@@ -259,7 +259,7 @@ async def test_a_muted_problem_has_its_end_scope_and_reason(page: Page, here: Si
 async def test_the_settings_name_silenced_problems_and_their_luns(page: Page, here: Site) -> None:
     now, affected = int(time.time()), Affected(frozenset(["pve1", "pve2"]), frozenset([scene.wwid(1)]))
     past = Mute("single-domain", now + DAY, "one adapter", "luns-g6d2e", (affected,))
-    await diagnosis.change_mutes(here.store, now, lambda _: [past])
+    await mute_file.change_mutes(here.store, now, lambda _: [past])
     await mute(here, "luns-failed", None, "the array is moving")
     await signed_in(page, here, "#/settings")
     table = page.get_by_role("table", name="Silenced problems")
@@ -284,7 +284,7 @@ async def test_an_operator_mutes_a_code_on_a_node_and_undoes_that(page: Page, he
     await accessible(page)
     await dialog.get_by_role("button", name="Mute").click()
     await expect(page.get_by_role("table", name="Silenced problems")).to_contain_text("a small array")
-    (kept,) = await diagnosis.muted(here.store)
+    (kept,) = await mute_file.muted(here.store)
     assert (kept.code, kept.subject, kept.accepted) == ("single-path", "pve1", None)
     assert abs(kept.until - time.time() - 3 * DAY) < 60
     await open_problems(page)

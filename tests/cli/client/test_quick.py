@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet import library
+from pathfleet import local_maps
 from pathfleet.api.client import ask
 from pathfleet.api.client.client import SETTINGS_HEADER, Client, settings_mark
 from pathfleet.api.server.server import OPERATIONS
@@ -228,7 +228,7 @@ async def demo_of(directory, monkeypatch):
     """Run a lab with two real agents. Commands run on the first, and `direct` grows when one does without it."""
     async with running(directory / "lab") as demo:
         demo.direct = []
-        for module, name in ((live, "look"), (library, "maps_of")):
+        for module, name in ((live, "look"), (local_maps, "maps_of")):
             real = getattr(module, name)
             monkeypatch.setattr(module, name, lambda *a, real=real, **k: demo.direct.append(real) or real(*a, **k))
         monkeypatch.setenv("PATHFLEET_CONFIG", str(demo.settings_file("pve1")))

@@ -12,7 +12,7 @@ from pathfleet.lab import MARKER
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.fabric.faults import FAULTS
-from pathfleet.lab.fabric.san import Applied
+from pathfleet.lab.fabric.topology import Applied
 from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import Ran, offered, run, run_beside
 from tests.fakes import FakeDaemon

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Iterator
 import pytest
 
 from pathfleet.cluster.change.consent import Consent
-from pathfleet.cluster.doctor import diagnosis
+from pathfleet.cluster.doctor import diagnosis, mute_file
 from pathfleet.cluster.doctor.diagnosis import Ask, Diagnosis
 from pathfleet.cluster.view import live
 from pathfleet.core.config import configuration
@@ -233,7 +233,7 @@ async def test_a_new_mute_replaces_the_old_one_and_removes_those_that_have_ended
     for code, until, reason in (("single-path", 9, "old"), ("clock-skew", 2, "ended"), ("single-path", 9, "new")):
         await diagnosis.mute(store, Mute(code, until, reason), 1, Consent())
     await diagnosis.mute(store, Mute("friendly-names", 9, "known"), 3, Consent())
-    assert {(each.code, each.reason) for each in await diagnosis.muted(store)} == {
+    assert {(each.code, each.reason) for each in await mute_file.muted(store)} == {
         ("single-path", "new"),
         ("friendly-names", "known"),
     }

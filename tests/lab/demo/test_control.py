@@ -16,9 +16,11 @@ from hypothesis import strategies as st
 
 from pathfleet.errors import SettingsError
 from pathfleet.lab.demo import control
-from pathfleet.lab.demo.control import Answer, Control, Question, ask
+from pathfleet.lab.demo.client import Answer, Question, ask
+from pathfleet.lab.demo.control import Control
 from pathfleet.lab.fabric.faults import FAULTS
-from pathfleet.lab.fabric.san import Applied, San
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.fabric.topology import Applied
 from tests import hostile
 from tests.fakes import open_descriptors
 from tests.hostile import needs_root
@@ -206,7 +208,7 @@ async def test_only_the_owner_can_use_the_socket(address: Path) -> None:
 async def test_a_silent_client_is_disconnected_and_does_not_block_others(
     address: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(control, "_DEADLINE_SECONDS", 0.3)
+    monkeypatch.setattr(control, "DEADLINE_SECONDS", 0.3)
     reader, writer = await asyncio.open_unix_connection(address)
     writer.write(b'{"do":')
     assert (await answer_to(address, Question("show"))).error is None

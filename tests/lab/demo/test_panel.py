@@ -12,7 +12,7 @@ from pathfleet.cluster.store.tokens import Role
 from pathfleet.lab.demo import panel
 from pathfleet.lab.demo.control import Control
 from pathfleet.lab.fabric.faults import FAULTS
-from pathfleet.lab.fabric.san import Applied
+from pathfleet.lab.fabric.topology import Applied
 from tests.api.site import Site, site
 from tests.lab.bench import Bench
 

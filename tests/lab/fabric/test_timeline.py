@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 from pathfleet.errors import SettingsError
 from pathfleet.lab.fabric import timeline
 from pathfleet.lab.fabric.clock import Clock
-from pathfleet.lab.fabric.san import Applied
 from pathfleet.lab.fabric.timeline import Step
+from pathfleet.lab.fabric.topology import Applied
 from tests.lab.bench import Bench
 from tests.patience import until
 

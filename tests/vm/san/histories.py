@@ -14,8 +14,7 @@ import msgspec
 from pathfleet.cli.view.one_line import CRITICAL, OK
 from pathfleet.core.fabric.answers.components import FabricDocument
 from pathfleet.lab.fabric.fabric import Fabric
-from pathfleet.lab.fabric.san import Applied
-from pathfleet.lab.fabric.topology import Topology
+from pathfleet.lab.fabric.topology import Applied, Topology
 from tests.truth import hardware, judge, readers
 from tests.truth.topology import serving, truth
 from tests.vm.san.real import RealSan

@@ -11,8 +11,7 @@ from msgspec.structs import replace
 
 from pathfleet.lab.fabric import identity
 from pathfleet.lab.fabric.fabric import Nexus
-from pathfleet.lab.fabric.san import Applied
-from pathfleet.lab.fabric.topology import Initiator, Lun, Target
+from pathfleet.lab.fabric.topology import Applied, Initiator, Lun, Target
 from pathfleet.lab.maps.configuration import DEFAULTS
 from tests.patience import block_until
 from tests.vm import image, installation

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
-from pathfleet.lab.fabric.san import Applied
+from pathfleet.lab.fabric.topology import Applied
 from tests.vm.san.sans import LOSS_SECONDS, fault
 
 DIRECTORY = Path(__file__).parents[2] / "data/kernel"

@@ -5,8 +5,7 @@ digit is the controller.
 """
 
 from pathfleet.lab.fabric import san_file
-from pathfleet.lab.fabric.san import Applied
-from pathfleet.lab.fabric.topology import Topology
+from pathfleet.lab.fabric.topology import Applied, Topology
 
 HOST = "guest"
 #: After this time, the kernel removes the disks of a lost FC port, or a lost NVMe controller.

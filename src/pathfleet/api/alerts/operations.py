@@ -15,14 +15,13 @@ from pathfleet.api.client.exchange import Agent
 from pathfleet.api.client.forward import ANSWER_LIMIT, ROLE_HEADER, Peers, trusted
 from pathfleet.api.server.operation import Call, DryRun, operation
 from pathfleet.cluster.alerts import routes as alert_routes
-from pathfleet.cluster.alerts.routes import Sent
 from pathfleet.cluster.alerts.store_failure import Elsewhere
 from pathfleet.cluster.client.node_tasks import Step
 from pathfleet.cluster.store.tokens import NODE, Role
 from pathfleet.cluster.view.holders import Holders
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts import routes
-from pathfleet.core.alerts.document import Overview
+from pathfleet.core.alerts.document import Overview, Sent
 from pathfleet.core.alerts.permits import Permit, Permits
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.view.status import Status

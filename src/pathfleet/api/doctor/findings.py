@@ -15,7 +15,7 @@ from pathfleet.api.server.operation import Call, DryRun, operation
 from pathfleet.api.view.expected_luns import accept_on, forget_on, record
 from pathfleet.api.view.matrix import ready
 from pathfleet.api.view.nodes import forwarded
-from pathfleet.cluster.doctor import diagnosis
+from pathfleet.cluster.doctor import diagnosis, mute_file
 from pathfleet.cluster.doctor.accept import Acceptance, Acceptor
 from pathfleet.cluster.doctor.diagnosis import REASON_LIMIT, Diagnosis
 from pathfleet.cluster.store.tokens import Role
@@ -151,7 +151,7 @@ async def facts_without_lvm(call: Call, node: str) -> NodeFacts:
 @operation("GET", "/cluster/multipath/doctor/mutes", needs=Role.AUDITOR, summary="Muted problems", tag="cluster")
 async def mutes(call: Call) -> tuple[TitledMute, ...]:
     """Return all mutes with their end and reason. Some of them may have ended."""
-    return tuple(TitledMute(**asdict(each), title=_title(each)) for each in await diagnosis.muted(call.service.store))
+    return tuple(TitledMute(**asdict(each), title=_title(each)) for each in await mute_file.muted(call.service.store))
 
 
 def _title(mute: Mute) -> str:

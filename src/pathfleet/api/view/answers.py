@@ -17,17 +17,17 @@ from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.server.service import Service
 from pathfleet.api.view.matrix import ready
 from pathfleet.cluster.fabric import maintenance
-from pathfleet.cluster.fabric.maintenance import WindowProgress
 from pathfleet.cluster.storage import in_use
 from pathfleet.cluster.store.tokens import Role
-from pathfleet.cluster.view.known_node import NodeKnown, known_of
+from pathfleet.cluster.view.known_node import known_of
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.fabric.answers.messages import Summary
 from pathfleet.core.fabric.impact_text import WordedImpact, worded
-from pathfleet.core.fabric.maintenance.window_status import STEADY_SECONDS
+from pathfleet.core.fabric.maintenance.window_status import STEADY_SECONDS, WindowProgress
 from pathfleet.core.load.path_names import named_map
 from pathfleet.core.maps.listing import Answer
 from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.view.known_node import NodeKnown
 from pathfleet.core.view.summary import summary_of
 from pathfleet.errors import CannotTell, StoreUnavailable
 from pathfleet.store.common.extras import extras

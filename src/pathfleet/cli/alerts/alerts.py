@@ -1,4 +1,8 @@
-"""`pathfleet alerts`: current alerts, and the routes that they take."""
+"""`pathfleet alerts`: current alerts, and the routes that they take.
+
+The agent answers all but the changes, so their code is imported late.
+"""
+# ruff: noqa: PLC0415
 
 from __future__ import annotations
 
@@ -17,15 +21,12 @@ from pathfleet.cli.doctor.problem_lines import problem_lines
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cli.terminal.render import Line
-from pathfleet.cluster.alerts import routes
-from pathfleet.cluster.alerts.routes import Sent
-from pathfleet.core.alerts.document import AlertEntry, Overview, RouteEntry
-from pathfleet.core.alerts.routes import LOCAL_ROOT, MATCHER, PROXMOX, REMIND_LIMIT, Route
+from pathfleet.core.alerts.document import AlertEntry, Overview, RouteEntry, Sent
+from pathfleet.core.alerts.routes import DEADLINE_SECONDS, LOCAL_ROOT, MATCHER, PROXMOX, REMIND_LIMIT, Route
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.silent_nodes import Remarked
 from pathfleet.core.view.status import Status
 from pathfleet.errors import PathfleetError, StoreError
-from pathfleet.system.alerts.deliver import DEADLINE_SECONDS
 
 _PATH: Final = ("cluster", "multipath", "alerts")
 _STATES: Final = {
@@ -173,6 +174,8 @@ def add_(
     Without URL, read it from the standard input, so that its secrets do not appear in the list of processes. The URL
     cannot be shown again. A password or token in it needs TLS, unless it has `insecure=1`.
     """
+    from pathfleet.cluster.alerts import routes
+
     if url is None:
         url = click.prompt("URL", hide_input=True) if sys.stdin.isatty() else saved.read_line()
     route = Route(url, int(time.time()), only_errors, remind or 0)
@@ -191,6 +194,8 @@ def add_(
 @click.pass_context
 def remove_(ctx: click.Context, name: str, *, consent: Asking) -> None:
     """Remove a notification target and the messages that wait for it. No restore brings it back."""
+    from pathfleet.cluster.alerts import routes
+
     this_node.in_store(ctx, lambda store: routes.remove(store, name, consent), writing=not consent.dry_run)
 
 

@@ -1,62 +1,45 @@
-"""`pathfleet doctor`: problems, their meaning, and how to repair them."""
+"""`pathfleet doctor`: problems, their meaning, and how to repair them.
+
+Not every subcommand needs the view and the rules, so they are imported late.
+"""
+# ruff: noqa: PLC0415
 
 from __future__ import annotations
 
-import asyncio
-import re
 import time
-from contextlib import suppress
 from itertools import zip_longest
+from typing import TYPE_CHECKING
 
 import click
-from msgspec.structs import replace
 
-from pathfleet.api.client.ask import Asker
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
-from pathfleet.cli.doctor.diagnosis import diagnosis_lines, rule_lines
-from pathfleet.cli.doctor.problem_lines import last_day, mute_word, problem_lines
-from pathfleet.cli.fabric.connections import unknown_node
-from pathfleet.cli.incidents import rows as incident_rows
+from pathfleet.cli.doctor.problem_lines import last_day, mute_word
 from pathfleet.cli.terminal import confirm, render
-from pathfleet.cli.view.node import complete_node
-from pathfleet.cluster.doctor import diagnosis as cluster_doctor
-from pathfleet.cluster.doctor.accept import refuse_alert
-from pathfleet.cluster.doctor.diagnosis import Diagnosis
-from pathfleet.core.doctor.diagnosis import named
-from pathfleet.core.doctor.mutes import Mute, finding_of
-from pathfleet.core.doctor.problems.outputs import Problem
-from pathfleet.core.doctor.rules import BY_CODE, RULES
-from pathfleet.core.facts.node_facts import Unexamined
+from pathfleet.cli.terminal.lazy_group import LazyGroup
+from pathfleet.cli.view.node_names import complete_node
+from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.text import quantities, typed_names
-from pathfleet.core.view.status import Status
-from pathfleet.core.wire.cluster_size import SMALL
-from pathfleet.core.wire.reasons import Unread
-from pathfleet.errors import NotFound, StoreError
-from pathfleet.settings import Settings
-from pathfleet.store import Store, open_store
-from pathfleet.system.facts.examine import LIMIT_SECONDS
+
+if TYPE_CHECKING:
+    from pathfleet.cluster.doctor.diagnosis import Diagnosis
+
 
 _DAY_SECONDS = 86400
-#: The agent can have to ask every node.
-_AGENT_SECONDS = 120.0
 _EXIT = {"warning": 1, "error": 2}
 _EXIT_UNEXAMINED = 3
-#: A short id, or a full id of a problem that is no code.
-_ID = re.compile(r"[a-z][0-9][a-z][a-z0-9]*|store|.+:.+", re.IGNORECASE)
 
 
-class _Doctor(click.Group):
+class _Doctor(LazyGroup):
     """Takes a subcommand after `--node` for a subcommand. A node with such a name needs `--node=NAME`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         words = zip_longest(args, args[1:])
         return super().parse_args(
-            ctx, [word for word, after in words if word != "--node" or after not in self.commands]
+            ctx, [word for word, after in words if word != "--node" or after not in self.list_commands(ctx)]
         )
 
 
-@click.group(cls=_Doctor, invoke_without_command=True)
+@click.group(cls=_Doctor, lazy={"explain": "doctor.explain:explain_"}, invoke_without_command=True)
 @click.option(
     "--node",
     metavar="[NAME]",
@@ -80,36 +63,20 @@ def doctor(ctx: click.Context, output: str, *, node: str | None, fresh: bool = F
     found, but some checks did not run; 69 the node of `--node` is unknown.
     """
     if ctx.invoked_subcommand is None:
+        import asyncio
+
+        from pathfleet.cli.doctor.diagnosis import diagnosis_lines
+        from pathfleet.cli.doctor.examination import diagnose, diagnose_named
+
         current = this_node.settings(ctx)
         is_other = node and typed_names.node(node, [current.node]) != current.node
         found = asyncio.run(
-            _of_named(current, node) if node and is_other else _diagnosis(current, here=node is not None, fresh=fresh)
+            diagnose_named(current, node)
+            if node and is_other
+            else diagnose(current, here=node is not None, fresh=fresh)
         )
         render.show(found, output, lambda: render.print_lines(diagnosis_lines(found)))
         ctx.exit(exit_code(found))
-
-
-@doctor.command("explain", hidden=True)
-@click.argument("code", metavar="[ID|CODE]", required=False)
-@render.output_option()
-def explain_(code: str | None, output: str) -> None:
-    """Explain a problem by its ID or CODE. Without either, list all codes.
-
-    If the problem is over, show its incident. With JSON or YAML, exit with 69 instead.
-    """
-    if code and _ID.fullmatch(code):
-        _explain_id(this_node.settings(click.get_current_context()), code, output)
-        return
-    code = code and finding_of(code)
-    if code is not None and code not in BY_CODE:
-        raise NotFound(f"unknown code {code!r}{typed_names.hint(code, BY_CODE)}; `pathfleet doctor explain` lists all")
-    rules = [BY_CODE[code]] if code else sorted(RULES, key=lambda rule: rule.code)
-    explained = [{key: getattr(rule, key) for key in ("code", "severity", "meaning", "remedy")} for rule in rules]
-    if code:
-        render.show(explained[0], output, lambda: render.print_lines(rule_lines(rules[0])))
-    else:
-        rows = [(rule.severity, rule.code, rule.meaning) for rule in rules]
-        render.show(explained, output, lambda: render.print_table(("SEVERITY", "CODE", "MEANING"), rows))
 
 
 @doctor.command("mute", hidden=True)
@@ -135,6 +102,8 @@ def mute_(
     A mute of a problem of LUNs covers only the LUNs that are affected now. LUNs that fail later are reported. A
     problem with a cause needs `--subject` with this cause, and other causes are reported.
     """
+    from pathfleet.cluster.doctor import diagnosis as cluster_doctor
+
     if (days is None) == (until is None):
         raise click.UsageError("enter either --days or --until, because every mute ends")
     now = int(time.time())
@@ -150,6 +119,8 @@ def mute_(
 @click.pass_context
 def unmute_(ctx: click.Context, code: str, subject: str | None, consent: confirm.Asking) -> None:
     """Unmute a problem."""
+    from pathfleet.cluster.doctor import diagnosis as cluster_doctor
+
     this_node.in_store(
         ctx, lambda store: cluster_doctor.unmute(store, code, subject, consent), writing=not consent.dry_run
     )
@@ -160,88 +131,15 @@ def unmute_(ctx: click.Context, code: str, subject: str | None, consent: confirm
 @click.pass_context
 def mutes_(ctx: click.Context, output: str) -> None:
     """Show acknowledged and muted problems with their end and reason."""
-    found = this_node.in_store(ctx, cluster_doctor.muted, writing=False)
+    from pathfleet.cluster.doctor import mute_file
+
+    found = this_node.in_store(ctx, mute_file.muted, writing=False)
     rows = [
         (each.code, each.subject or "-", last_day(each.until), mute_word(each), each.author or "unknown", each.reason)
         for each in found
     ]
     columns = ("CODE", "SUBJECT", "UNTIL", "KIND", "AUTHOR", "REASON")
     render.show(found, output, lambda: render.print_table(columns, rows))
-
-
-def _explain_id(current: Settings, name: str, output: str) -> None:
-    """Print a current problem, or else its incidents. Raises NotFound, BadRequest."""
-    try:
-        found = _problem(current, name)
-    except NotFound as error:
-        past = incident_rows.find(Asker(current), name) if output == "table" else None
-        if past is None:
-            raise
-        render.tell(f"note: {error}")
-        incident_rows.print_details(past)
-        return
-    width = render.terminal_width()
-    render.show(found, output, lambda: render.print_lines(problem_lines([found], (), width, details=True)))
-
-
-def _problem(current: Settings, name: str) -> Problem:
-    """Return a problem of `status`, or else of the doctor, which takes longer. Raises NotFound, BadRequest."""
-    asker = Asker(current)
-    with suppress(NotFound, StoreError):
-        status = asker.ask("status", Status, asker.status)
-        return named(name, (*status.problems, *status.advice))
-    return asyncio.run(_diagnosed(current, name))
-
-
-async def _diagnosed(current: Settings, name: str) -> Problem:
-    problems = (await _diagnosis(current, here=False)).problems
-    try:
-        return named(name, problems)
-    except NotFound:
-        with suppress(StoreError):
-            async with open_store(current.store_url) as store:
-                await refuse_alert(store, name, problems)
-        raise
-
-
-async def _diagnosis(current: Settings, *, here: bool, fresh: bool = False) -> Diagnosis:
-    facts, asker = Peers(current).facts, Asker(current)
-    try:
-        async with open_store(current.store_url) as store:
-            if not here and await _suits_agent(current, store, fresh=fresh):
-                query = {"fresh": int(fresh)}
-                told = await asyncio.to_thread(asker.of_agent, "doctor", Diagnosis, query, more_seconds=_AGENT_SECONDS)
-                if told:
-                    return told
-            seen = await asker.view(store)
-            if not here:
-                return await cluster_doctor.of_cluster(store, facts, time.time, seen)
-            return await cluster_doctor.of_node(store, await facts(current.node), time.time(), seen)
-    except StoreError as error:
-        trouble = str(error)
-    if not here and (told := await Asker(current).unvouched("doctor", Diagnosis, LIMIT_SECONDS + 5.0)):
-        return told  # the agent has the last state of the store
-    found = await cluster_doctor.of_node(None, await facts(current.node), time.time(), store_trouble=trouble)
-    others = [] if here else [Unexamined("all other nodes", "the cluster store cannot be read", kind=Unread.OTHER)]
-    return replace(found, unexamined=[*others, *found.unexamined])
-
-
-async def _suits_agent(current: Settings, store: Store, *, fresh: bool) -> bool:
-    """Return whether the agent should judge the facts, which then need not travel on. Raises StoreError."""
-    is_large = not store.is_proxmox and len((await store.members()).nodes) > SMALL
-    if is_large:
-        return not fresh  # the facts of all nodes would take the memory of a holder
-    return not await Peers(current).sees_more_than_agent()
-
-
-async def _of_named(current: Settings, name: str) -> Diagnosis:
-    """Return the diagnosis of another node. Raises NotFound, StoreError."""
-    async with open_store(current.store_url) as store:
-        seen = await Asker(current).view(store)
-        node = typed_names.node(name, seen.columns)
-        if node not in seen.columns:
-            raise unknown_node(name, seen.columns)
-        return await cluster_doctor.of_other_node(store, node, Peers(current).facts, time.time, seen)
 
 
 def exit_code(found: Diagnosis) -> int:

@@ -1,10 +1,15 @@
-"""`pathfleet causes`: what broke in the SAN, its effect on LUNs, and the fix."""
+"""`pathfleet causes`: what broke in the SAN, its effect on LUNs, and the fix.
+
+The answer of an agent needs no view, so it is imported late.
+"""
+# ruff: noqa: PLC0415
 
 from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
+from typing import TYPE_CHECKING
 
 import click
 
@@ -13,17 +18,20 @@ from pathfleet.cli.client import this_node
 from pathfleet.cli.doctor.problem_lines import STYLES, problem_lines
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import Line
-from pathfleet.cluster.view import live
-from pathfleet.core.doctor.diagnosis import in_turn
 from pathfleet.core.doctor.problems.outputs import Problem, ProblemImpact
+from pathfleet.core.doctor.problems.short_ids import with_short_ids
 from pathfleet.core.fabric.causes.actions import action_of
-from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix.causes import CauseEntry, CausesDocument
 from pathfleet.core.text.words import count, listed
 from pathfleet.core.wire.cluster_size import SMALL
+from pathfleet.core.wire.wire import SEVERITIES
 from pathfleet.errors import StoreError
-from pathfleet.settings import Settings
-from pathfleet.store import Store, open_store
+
+if TYPE_CHECKING:
+    from pathfleet.cluster.view.live import Live
+    from pathfleet.core.fabric.san import Fabric
+    from pathfleet.store import Store
+
 
 _EXIT = {"error": 2, "warning": 1, "info": 1}
 _EXIT_UNKNOWN = 3
@@ -59,25 +67,21 @@ def _exit_code(document: CausesDocument) -> int:
     return _EXIT["warning"] if document.io_errors else 0
 
 
-def _causes(cluster: live.Live) -> CausesDocument:
+def _causes(cluster: Live) -> CausesDocument:
     return reporting(cluster).view.causes(time.time())
 
 
-async def fabric(current: Settings, *, with_guests: bool = False) -> Fabric:
+async def fabric_in(store: Store, *, with_guests: bool = False) -> Fabric:
     """Return the SAN as the store has it now. Raises StoreError, also if no node has reported yet."""
-    async with open_store(current.store_url) as store:
-        return await fabric_in(store, with_guests=with_guests)
+    from pathfleet.cluster.view import live
 
-
-async def fabric_in(store: Store, *, with_guests: bool) -> Fabric:
-    """Return the `fabric` of an open store."""
     found = await live.look(store)
     if with_guests:
         await found.read_guests()
     return reporting(found).fabric
 
 
-def reporting(found: live.Live) -> live.Live:
+def reporting(found: Live) -> Live:
     """Return a view that has a report. Raises StoreError for an empty one."""
     if not found.columns:
         raise StoreError("no node has reported yet; start the service pathfleet-agent on each node")
@@ -88,7 +92,8 @@ def lines(
     found: Iterable[CauseEntry], width: int | None, *, details: bool = True, impacts: Sequence[ProblemImpact] = ()
 ) -> Iterator[Line]:
     """Yield the line of each cause, and with `details` its effect and the fix."""
-    return problem_lines(in_turn(map(_as_problem, found)), (), width, impacts=impacts, details=details)
+    worst_first = sorted(map(_as_problem, found), key=lambda problem: SEVERITIES.index(problem.severity))
+    return problem_lines(with_short_ids(worst_first), (), width, impacts=impacts, details=details)
 
 
 def _as_problem(cause: CauseEntry) -> Problem:

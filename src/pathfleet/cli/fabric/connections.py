@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.cells import port_cell
+from pathfleet.cli.view.node_names import unknown_node
 from pathfleet.cluster.view import live
 from pathfleet.core.fabric.model.naming import device_of
 from pathfleet.core.report.fabric import FabricReport, connections_of, protocol_of
 from pathfleet.core.report.notes import Notes, port_name
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.words import listed
-from pathfleet.core.wire.cluster_size import SMALL
 from pathfleet.errors import NotFound
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
@@ -50,12 +50,6 @@ async def _published(current: Settings, name: str) -> tuple[FabricReport, str, N
         raise NotFound(f"{name} does not publish its connections: its pathfleet is older, or its agent does not run")
     doubt = columns[name].doubt or "its connections do not match its maps yet"
     return found, name, seen.fabric.stored_notes, doubt if name in seen.fabric.unknown else None
-
-
-def unknown_node(name: str, nodes: Collection[str]) -> NotFound:
-    """Return the error for a name that none of the nodes has."""
-    known = (listed if len(nodes) > SMALL else ", ".join)(typed_names.in_order(nodes)) or "none"
-    return NotFound(f"no node {name!r} in the cluster store{typed_names.hint(name, nodes)}; its nodes: {known}")
 
 
 def _print(found: FabricReport, node: str, notes: Notes, *, is_current: bool) -> None:

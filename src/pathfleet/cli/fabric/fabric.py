@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 
 import click
 
+from pathfleet.api.client.ask import Asker
 from pathfleet.cli.client import this_node
 from pathfleet.cli.fabric import causes
 from pathfleet.cli.fabric.impact import complete_component, warn_unknown
@@ -32,7 +32,7 @@ def fabric() -> None:
 @click.pass_context
 def list_(ctx: click.Context, output: str) -> None:
     """Show fabrics, arrays, and the ports of their components."""
-    san = asyncio.run(causes.fabric(this_node.settings(ctx)))
+    san = Asker(this_node.settings(ctx)).of_store(causes.fabric_in)
     if san.trouble:
         raise Malformed(san.trouble)
     found = san.document()

@@ -151,11 +151,9 @@ async def _with_guests(store: Store) -> Fabric:
 
 
 def _stored(current: Settings) -> Fabric:
-    import asyncio
+    from pathfleet.cli.fabric.causes import fabric_in
 
-    from pathfleet.cli.fabric.causes import fabric
-
-    return asyncio.run(fabric(current))
+    return Asker(current).of_store(fabric_in)
 
 
 def _worked_out(san: Fabric, found: Impact, current: Settings, *, waits: bool) -> Advised:

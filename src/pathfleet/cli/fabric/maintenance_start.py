@@ -14,6 +14,7 @@ from pathfleet.api.client.roll_call import roll_call
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
 from pathfleet.cli.fabric import causes, impact
+from pathfleet.cli.fabric.maintenance_wait import for_option
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.arguments import Duration
 from pathfleet.cli.terminal.confirm import Asking
@@ -33,8 +34,6 @@ from pathfleet.core.view.window_start import Readiness, Work
 from pathfleet.store import Store
 
 _NUMBERED: Final = ("switch:", "fabric:", "controller:")
-
-for_option = click.option("--for", "length", required=True, metavar="DURATION", help="Expire after 30min, 2h or 1d.")
 
 
 class Started(Struct, frozen=True):

@@ -1,23 +1,29 @@
-"""`pathfleet name`: the names that a site uses for its cluster, its LUNs and the parts of its SAN."""
+"""`pathfleet name`: the names that a site uses for its cluster, its LUNs and the parts of its SAN.
+
+Only a change needs the view, so it is imported late.
+"""
+# ruff: noqa: PLC0415
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING
 
 import click
 
 from pathfleet.cli.client import this_node
 from pathfleet.cli.fabric.impact import complete_component
 from pathfleet.cli.terminal import confirm, render
-from pathfleet.cluster.fabric import notes
-from pathfleet.cluster.view import live
+from pathfleet.cluster.store import losses
 from pathfleet.core.fabric.answers import edits
 from pathfleet.core.fabric.model.graph import Graph
-from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.report.notes import Notes
+from pathfleet.core.report.notes import FILE, Notes, decode
 from pathfleet.core.text.typed_names import LunNames, in_order
-from pathfleet.errors import Malformed
+from pathfleet.migrations.store_files import migrated
 from pathfleet.store import Store
+
+if TYPE_CHECKING:
+    from pathfleet.core.fabric.san import Fabric
 
 
 @click.group()
@@ -30,10 +36,15 @@ def name() -> None:
 @click.pass_context
 def list_(ctx: click.Context, output: str) -> None:
     """Show all names with the ids of their components and LUNs."""
-    san = this_node.in_store(ctx, live.look, writing=False).fabric
-    if san.trouble:
-        raise Malformed(san.trouble)
-    render.show(san.own_names, output, lambda: _print(san))
+    names = this_node.in_store(ctx, _stored_names, writing=False)
+    render.show(names, output, lambda: _print_names(names))
+
+
+async def _stored_names(store: Store) -> Mapping[str, str]:
+    """Return the names. Raises Malformed for a damaged or lost file, StoreError."""
+    if file := await store.read(FILE):
+        return decode(migrated(FILE, file.content)).names
+    return decode(b"" if FILE in await losses.listed(store) else None).names
 
 
 @name.command("set")
@@ -68,6 +79,8 @@ def edit_notes(
     edit: Callable[[Graph, LunNames], Notes],
 ) -> None:
     """Edit the notes about the SAN, and `show` the SAN afterward unless this is a dry run."""
+    from pathfleet.cluster.fabric import notes
+    from pathfleet.cluster.view import live
 
     async def work(store: Store) -> Fabric:
         seen = await live.look(store)
@@ -80,7 +93,11 @@ def edit_notes(
 
 
 def _print(san: Fabric) -> None:
-    if names := san.own_names:
+    _print_names(san.own_names)
+
+
+def _print_names(names: Mapping[str, str]) -> None:
+    if names:
         render.print_table(("COMPONENT", "NAME"), [(part, names[part]) for part in in_order(names)])
     else:
         render.print_line("no component has a name")

@@ -1,30 +1,25 @@
-"""`pathfleet lab`: break and repair a running simulated SAN, and import a real one."""
+"""`pathfleet lab`: break and repair a running simulated SAN, and import a real one.
+
+The table of faults loads the whole simulation, so it is imported late.
+"""
+# ruff: noqa: PLC0415
 
 from __future__ import annotations
 
-import asyncio
 import os
-import shlex
 import tempfile
+from functools import cached_property
 from pathlib import Path
 
 import click
 from click.shell_completion import CompletionItem
 
-from pathfleet import library, saved
-from pathfleet.agent.maps.collector import Snapshot
-from pathfleet.cli.client import this_node
+from pathfleet import saved
 from pathfleet.cli.terminal import render
-from pathfleet.cluster.view import live
-from pathfleet.core.matrix.column import Column
-from pathfleet.errors import CannotTell, PathfleetError, SettingsError, StoreError
+from pathfleet.cli.terminal.lazy_group import LazyGroup
+from pathfleet.errors import PathfleetError
 from pathfleet.lab import MARKER
-from pathfleet.lab.demo.control import LINE_LIMIT, Answer, GuestChange, Question, ask
-from pathfleet.lab.fabric import san_file
-from pathfleet.lab.fabric.faults import FAULTS
-from pathfleet.lab.fabric.survey import survey
-from pathfleet.settings import Settings
-from pathfleet.store import open_store
+from pathfleet.lab.demo.client import LINE_LIMIT, Answer, GuestChange, Question, ask
 
 
 def default_directory() -> Path:
@@ -58,7 +53,7 @@ _directory = click.option(
 )
 
 
-@click.group()
+@click.group(cls=LazyGroup, lazy={"import": "lab.importing:import_"})
 def lab() -> None:
     """Break and repair the simulated SAN of a running demo."""
 
@@ -71,9 +66,25 @@ def _complete_component(ctx: click.Context, _: click.Parameter, incomplete: str)
     return render.completions(components, incomplete)
 
 
+class _FaultName(click.Choice[str]):
+    """The name of a fault. The default is valid without a look at the table."""
+
+    def __init__(self) -> None:
+        self.case_sensitive = True
+
+    @cached_property
+    def choices(self) -> tuple[str, ...]:  # type: ignore[override]
+        from pathfleet.lab.fabric.faults import FAULTS
+
+        return tuple(FAULTS)
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        return "break" if value == "break" else super().convert(value, param, ctx)
+
+
 _fault_option = click.option(
     "--fault",
-    type=click.Choice([*FAULTS]),
+    type=_FaultName(),
     default="break",
     show_default=True,
     help="The fault; `pathfleet lab faults` explains each.",
@@ -218,49 +229,14 @@ def show(output: str, control: Path) -> None:
 @render.output_option()
 def faults(output: str) -> None:
     """List the faults with their components and values."""
+    from pathfleet.lab.fabric.faults import FAULTS
+
     document = [
         {"fault": name, "applies-to": fault.applies_to, "value": fault.value or None, "help": fault.help}
         for name, fault in FAULTS.items()
     ]
     rows = [(name, ", ".join(fault.applies_to), fault.value, fault.help) for name, fault in FAULTS.items()]
     render.show(document, output, lambda: render.print_table(("FAULT", "OF", "VALUE", "MEANS"), rows))
-
-
-@lab.command("import")
-@click.option("--to", type=click.Path(dir_okay=False, path_type=Path), help="Write to this file instead of stdout.")
-@click.pass_context
-def import_(ctx: click.Context, to: Path | None) -> None:
-    """Write a topology file of the SAN that this node sees. `pathfleet demo --topology FILE` simulates it.
-
-    The ports come from this node's own paths. Other nodes in the cluster store become hosts that see the LUNs they
-    reported.
-    """
-    current = this_node.settings(ctx)
-    snapshot, others = asyncio.run(_snapshots(current))
-    if not snapshot.luns.verdicts:
-        raise CannotTell(snapshot.reason or "cannot make a topology: multipathd has no maps")
-    topology = survey(current.node, snapshot, others)
-    text = san_file.dump(topology)
-    if to is None:
-        click.echo(text, nl=False)
-        return
-    try:
-        saved.write(to, text.encode())
-    except PathfleetError as error:
-        raise SettingsError(str(error)) from error.__cause__
-    start = f"`pathfleet demo --topology {shlex.quote(str(to))}`"
-    click.echo(f"wrote {len(topology.luns)} LUNs; start the lab with {start}")
-
-
-async def _snapshots(current: Settings) -> tuple[Snapshot, list[Column]]:
-    """Return this node's snapshot and the reports of the other nodes."""
-    snapshot = await library.collector(current).collect()
-    try:
-        async with open_store(current.store_url) as store:
-            return snapshot, [*(await live.look(store)).columns.values()]
-    except StoreError as error:
-        click.echo(f"pathfleet: the topology has only this node: {error}", err=True)
-        return snapshot, []
 
 
 def _print_faults(answer: Answer) -> None:

@@ -80,12 +80,12 @@ class Lookup:
         return wwids.pop() if len(wwids) == 1 else None
 
     async def _devices(self, node: str, name: str) -> list[NodeDevice]:
-        from pathfleet import library
+        from pathfleet.agent.maps import own_maps
         from pathfleet.agent.maps.device_names import DeviceNames
 
         if node != self._current.node:
             raise Unreachable(f"cannot query {node} without the agent of this node; run the command on {node}")
-        collector = library.collector(self._current)
+        collector = own_maps.collector(self._current)
         names = DeviceNames(collector)
         names.see(await collector.collect())
         return await names.look_up(name)

@@ -1,8 +1,11 @@
-"""`pathfleet baseline`: the LUNs and paths that are expected on a node because it had them."""
+"""`pathfleet baseline`: the LUNs and paths that are expected on a node because it had them.
+
+The list of an agent needs no collector and no store, so they are imported late.
+"""
+# ruff: noqa: PLC0415
 
 from __future__ import annotations
 
-import asyncio
 import errno
 import socket
 from collections.abc import Iterable, Sequence
@@ -13,22 +16,13 @@ import click
 from click.shell_completion import CompletionItem
 from msgspec import Struct
 
-from pathfleet import library
-from pathfleet.agent.maps.collector import Collector
 from pathfleet.api.client.client import DEADLINE_SECONDS, Client
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
 from pathfleet.cli.terminal import confirm, render
-from pathfleet.cluster.config import record
-from pathfleet.cluster.doctor.accept import cover_following, not_covered
-from pathfleet.core.doctor.accepting import FOLLOWS
-from pathfleet.core.doctor.baseline_plan import plan_baseline
-from pathfleet.core.doctor.problems.outputs import listed
-from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.doctor.baseline_plan import FOLLOWS, plan_baseline
 from pathfleet.core.matrix.column import UNREAD_STATE
 from pathfleet.core.matrix.matrix import NodeRow
 from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.words import plural
 from pathfleet.errors import NotFound, PathfleetError
@@ -74,7 +68,9 @@ def _unread(current: Settings, node: str | None) -> list[str]:
     """Return the errors of the files in which a node keeps what it had."""
     with suppress(PathfleetError):  # the list of LUNs does not need the store
         if _is_without_agent(current, node):
-            return [f"{UNREAD_STATE}: {why}" for why in asyncio.run(_read_here(current))[1].unread_state]
+            from pathfleet.cli.maps import without_agent
+
+            return [f"{UNREAD_STATE}: {why}" for why in without_agent.unread_state(current)]
         rows = {row.node: row for row in Client(current.api_socket_file).get(("nodes",), list[NodeRow])}
         if row := rows.get(typed_names.node(node or current.node, rows)):
             return list(row.unread or ())
@@ -144,11 +140,17 @@ def _accept(
     ctx: click.Context, node: str | None, wwids: Sequence[str] | None, warnings: list[str]
 ) -> tuple[ExpectedLun, ...]:
     """Accept these LUNs or all, through the node's agent if one runs. Adds to `warnings`."""
+    import asyncio
+
+    from pathfleet.cli.client.peers import Peers
+
     current = this_node.settings(ctx)
     if not _is_without_agent(current, node):
         return asyncio.run(Peers(current).accept_luns(node or current.node, wwids, warnings.append))
-    accepted = asyncio.run(_accept_here(current, wwids))
-    warnings += _record(ctx, accepted)
+    from pathfleet.cli.maps import without_agent
+
+    accepted = asyncio.run(without_agent.accept(current, wwids))
+    warnings += without_agent.record_losses(ctx, accepted)
     return accepted
 
 
@@ -157,8 +159,9 @@ def _expected(
 ) -> tuple[ExpectedLun, ...]:
     current = this_node.settings(ctx)
     if _is_without_agent(current, node):
-        collector, snapshot = asyncio.run(_read_here(current))
-        return collector.expected(snapshot)
+        from pathfleet.cli.maps import without_agent
+
+        return without_agent.expected(current)
     client = Client(current.api_socket_file, deadline_seconds=deadline_seconds)
     return client.get(("nodes", node or current.node, "multipath", "expected"), tuple[ExpectedLun, ...])
 
@@ -170,37 +173,6 @@ def _is_without_agent(current: Settings, node: str | None) -> bool:
         if probe.connect_ex(str(current.api_socket_file)) in (errno.ENOENT, errno.ECONNREFUSED):
             return typed_names.node(node or current.node, [current.node]) == current.node
     return False
-
-
-async def _read_here(current: Settings) -> tuple[Collector, Snapshot]:
-    collector = library.collector(current, remembers=True)
-    snapshot = await collector.collect()
-    if snapshot.daemon is not Daemon.RUNNING:
-        raise PathfleetError(f"the maps of this node are unknown: {snapshot.reason}")
-    return collector, snapshot
-
-
-async def _accept_here(current: Settings, wwids: Sequence[str] | None) -> tuple[ExpectedLun, ...]:
-    collector, snapshot = await _read_here(current)
-    return await collector.accept(snapshot, wwids)
-
-
-def _record(ctx: click.Context, accepted: Sequence[ExpectedLun]) -> list[str]:
-    """Record who accepted a loss and accept what follows from it, as the agent does. Return the warnings."""
-    lost, node = [lun.name or lun.wwid for lun in accepted if lun.differs], this_node.settings(ctx).node
-    warnings = []
-    if lost:
-        try:
-            text = f"accepted the paths of {listed(lost)} on {node}"
-            this_node.in_store(ctx, lambda store: record.note(store, text))
-        except PathfleetError as error:
-            warnings.append(f"accepted, but not recorded: {error}")
-    if any(lun.is_thinned for lun in accepted):
-        try:
-            this_node.in_store(ctx, lambda store: cover_following(store, node, accepted))
-        except PathfleetError as error:
-            warnings.append(not_covered(node, error))
-    return warnings
 
 
 def _named(found: Iterable[ExpectedLun], names: Sequence[str]) -> list[ExpectedLun]:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from msgspec.structs import asdict, replace
 
-from pathfleet import library
+from pathfleet import local_maps
 from pathfleet.api.client.ask import Asker
 from pathfleet.cli.lookup.describe import print_match
 from pathfleet.cli.terminal import render
@@ -62,7 +62,7 @@ def show(current: Settings, typed: str, output: str, matches: tuple[NameMatch, .
 
 def _with_path(answer: _Answer, current: Settings) -> _Answer:
     """Return an answer with the state of its disk in the map, if multipathd shows that."""
-    for row in asyncio.run(library.maps_of(current)).maps:
+    for row in asyncio.run(local_maps.maps_of(current)).maps:
         paths = {path.path: path for group in row.path_groups for path in group.paths}
         if path := paths.get(answer.disk):
             return replace(

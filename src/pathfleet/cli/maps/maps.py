@@ -62,10 +62,10 @@ def complete_wwid(ctx: click.Context, _: click.Parameter, incomplete: str) -> li
     """Complete the WWIDs and aliases of this node."""
     import asyncio
 
-    from pathfleet import library
+    from pathfleet.agent.maps import own_maps
 
     try:
-        snapshot = asyncio.run(library.collector(this_node.settings(ctx)).collect())
+        snapshot = asyncio.run(own_maps.collector(this_node.settings(ctx)).collect())
     except PathfleetError:
         return []
     names = {
@@ -125,9 +125,9 @@ def _current(current: Settings) -> tuple[Answer, bool]:
         return client.get(("multipath", "maps"), Answer, {"sources": sources_mark(current)}), False
     import asyncio
 
-    from pathfleet import library
+    from pathfleet import local_maps
 
-    answer = asyncio.run(library.maps_of(current))
+    answer = asyncio.run(local_maps.maps_of(current))
     has_agent = os.path.exists(current.api_socket_file)  # noqa: PTH110 - Path raises without access
     return answer, bool(answer.maps) and not has_agent
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import click
 
-from pathfleet import library
+from pathfleet.agent.maps import own_maps
 from pathfleet.agent.maps.collector import Snapshot
 from pathfleet.agent.report.loop import Agent, summary
 from pathfleet.cli.client import this_node
@@ -57,13 +57,13 @@ def agent(ctx: click.Context, *, once: bool) -> None:
 
 async def _once(current: Settings) -> tuple[Snapshot, bool]:
     store = open_store(current.store_url, node=current.node, do=Executor(Path(current.executor_socket)).do)
-    collector = library.collector(current, remembers=True)
+    collector = own_maps.collector(current, remembers=True)
     collector.traffic = None  # one reading takes no samples, so it could never end a stored verdict
     return await Agent(store, collector, uevents=Uevents, notifier=Notifier.from_environment(os.environ)).once()
 
 
 async def _run(current: Settings) -> None:
-    collector = library.collector(current, remembers=True)
+    collector = own_maps.collector(current, remembers=True)
     notifier = Notifier.from_environment(os.environ)
     member = Member(current, collector, uevents=Uevents, notifier=notifier, standby=new_standby())
     await member.prepare()

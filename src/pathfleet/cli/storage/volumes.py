@@ -80,9 +80,9 @@ def _status_row(each: Storage, found: StorageStatus | None, node: str) -> Status
 
 async def _maps(current: Settings) -> list[MapRow]:
     """Return this node's maps. Raises CannotTell."""
-    from pathfleet import library  # noqa: PLC0415 - only a multipath storage needs it
+    from pathfleet import local_maps  # noqa: PLC0415 - only a multipath storage needs it
 
-    found = await library.maps_of(current)
+    found = await local_maps.maps_of(current)
     if found.answer not in ("maps", "no-maps"):
         raise CannotTell(f"the maps of node {current.node} are unknown: {found.reason or found.answer}")
     return found.maps

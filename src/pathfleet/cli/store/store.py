@@ -1,4 +1,8 @@
-"""`pathfleet store`: check, back up, restore and repair the cluster store, and remove nodes from it."""
+"""`pathfleet store`: check, back up, restore and repair the cluster store, and remove nodes from it.
+
+The check loads the client of etcd, and a removal the reports of nodes, so they are imported late.
+"""
+# ruff: noqa: PLC0415
 
 from __future__ import annotations
 
@@ -13,19 +17,16 @@ import click
 from pathfleet import saved
 from pathfleet.cli import EXIT_UNAVAILABLE
 from pathfleet.cli.client import this_node
-from pathfleet.cli.client.peers import Peers
-from pathfleet.cli.config.change import no_canary_option, print_step
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
-from pathfleet.cluster.config.effects import Changed
-from pathfleet.cluster.store import backup, node_removal, restore, store_files
-from pathfleet.cluster.store.check import check
+from pathfleet.cli.terminal.lazy_group import LazyGroup
+from pathfleet.cluster.store import backup, store_files
 from pathfleet.cluster.store.copies import Copies
 from pathfleet.errors import NotFound, Refused
-from pathfleet.store import Store, checked_file, open_store
+from pathfleet.store import checked_file, open_store
 
 
-@click.group()
+@click.group(cls=LazyGroup, lazy={"restore": "store.restore:restore_"})
 def store() -> None:
     """Check, back up, restore or repair the cluster store."""
 
@@ -39,6 +40,8 @@ def check_(ctx: click.Context, output: str, *, write: bool) -> None:
 
     Changes nothing without --write. Exit code: 0, or 69.
     """
+    from pathfleet.cluster.store.check import check
+
     current = this_node.settings(ctx)
     steps = asyncio.run(check(open_store(current.store_url)))
     if write and steps[0].outcome == "ok":  # otherwise this creates a missing store
@@ -92,53 +95,6 @@ def _refuse_replacing(file: Path, taken: backup.Backup, *, force: bool) -> None:
         raise Refused(f"the cluster store is damaged or empty, so {file} may be the last good copy; name another file")
 
 
-@store.command("restore")
-@click.argument("file", type=click.Path(path_type=Path, dir_okay=False, allow_dash=True))
-@click.option(
-    "--tokens",
-    "with_tokens",
-    is_flag=True,
-    help="Also restore the tokens of another store.",
-)
-@confirm.changes(force="Restore despite a known danger, or a check that did not finish.")
-@no_canary_option
-@render.output_option()
-@click.pass_context
-def restore_(
-    ctx: click.Context, file: Path, output: str, *, with_tokens: bool, no_canary: bool, consent: Asking
-) -> None:
-    """Restore a backup of any store into this one.
-
-    Shows the difference and the effect on each node, and asks. What was added since the backup is removed, but removed
-    tokens and notification targets do not return. If the command is interrupted, run it again.
-
-    `-` is standard input. Exit code: 0, 64 or 69.
-    """
-    try:
-        found = backup.decode(saved.read_text(file, backup.SIZE_LIMIT, dash=True), str(file))
-    except saved.Unreadable as error:
-        raise Refused(str(error)) from error
-
-    def show(planned: Changed) -> None:
-        if output == "table":
-            render.say(f"backup of {render.moment(found.time)}, made by pathfleet {found.release}")
-            render.print_text(planned.diff)
-
-    async def work(opened: Store) -> Changed:
-        nodes = Peers(this_node.settings(ctx))
-        return await restore.restore(
-            opened, nodes, found, consent, print_step, show=show, with_tokens=with_tokens, no_canary=no_canary
-        )
-
-    outcome = this_node.in_store(ctx, work, writing=not consent.dry_run)
-    render.show(outcome, output, lambda: _print_restored(outcome))
-
-
-def _print_restored(outcome: Changed) -> None:
-    if outcome.written:
-        render.say("restored; `pathfleet config status` shows whether all nodes use the configuration")
-
-
 @store.command("repair")
 @confirm.changes()
 @click.pass_context
@@ -189,6 +145,8 @@ def forget_(ctx: click.Context, node: str, *, consent: Asking) -> None:
 
     Exit code: 0, or 69.
     """
+    from pathfleet.cluster.store import node_removal
+
     current = this_node.settings(ctx)
     stopped_here = None if current.api_socket_file.exists() else current.node  # a stopping agent removes its socket
     result = this_node.in_store(

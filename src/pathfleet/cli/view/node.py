@@ -1,32 +1,32 @@
-"""`pathfleet node`: everything about one node, from the node itself or from its last report."""
+"""`pathfleet node`: everything about one node, from the node itself or from its last report.
+
+Agents answer for another node, so the view and the readers of this node are imported late.
+"""
+# ruff: noqa: PLC0415
 
 from __future__ import annotations
 
-import asyncio
 import shlex
 from collections import Counter
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import click
-from click.shell_completion import CompletionItem
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet import library
 from pathfleet.api.client.ask import Asker
 from pathfleet.api.client.client import Client
 from pathfleet.cli.client import this_node
 from pathfleet.cli.doctor.problem_lines import advice_in_brief, problem_lines
-from pathfleet.cli.fabric import connections
 from pathfleet.cli.fabric.causes import lines as cause_lines
 from pathfleet.cli.maps.maps import print_grouped_maps, print_map, print_maps, warn_unchecked
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.cells import IO_ERRORS, flags_cell, lun_cell, port_cell
 from pathfleet.cli.view.grid import other_flags
+from pathfleet.cli.view.node_names import complete_node, unknown_node
 from pathfleet.cli.view.words import daemon_of, short
-from pathfleet.cluster.view.known_node import NodeKnown, ReportedMap, known_of
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.fabric.answers.messages import NodePort, NodePorts, PortHardware
 from pathfleet.core.fabric.model.ids import Mode
@@ -40,14 +40,14 @@ from pathfleet.core.report.fabric import ReportedConnection
 from pathfleet.core.report.notes import Notes, labeled, port_name
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.words import count
+from pathfleet.core.view.known_node import NodeKnown, ReportedMap
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
-from pathfleet.store import Store, open_store
-from pathfleet.system.fabric.port_hardware import WAIT_SECONDS, read_ports
-from pathfleet.system.maps.sysfs import Sysfs
-from pathfleet.system.process.deadlines import waited
 
-_COMPLETION_SECONDS = 2.0
+if TYPE_CHECKING:
+    from pathfleet.store import Store
+
+
 #: The paths of more maps with problems are shown on request.
 _MAPS = 3
 _NO_REPORT = "the cluster store has no report of this node"
@@ -77,20 +77,6 @@ class NodeAnswer(Struct, frozen=True, rename="kebab"):
     problems: list[Problem] = []
 
 
-def complete_node(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
-    """Complete the names of nodes."""
-
-    async def known(current: Settings) -> list[str]:
-        async with asyncio.timeout(_COMPLETION_SECONDS), open_store(current.store_url) as store:
-            return typed_names.in_order((await store.members()).nodes)
-
-    try:
-        names = asyncio.run(known(this_node.settings(ctx)))
-    except (PathfleetError, TimeoutError):
-        return []
-    return render.completions(dict.fromkeys(names), incomplete)
-
-
 @click.command()
 @click.argument("name", shell_complete=complete_node)
 @click.option("--paths", is_flag=True, help="Show the paths of all maps, not only of maps with problems.")
@@ -106,12 +92,16 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
     Exit code: 0; 69 if there is no such node, or nothing can be read about it.
     """
     if fabric:
+        from pathfleet.cli.fabric import connections
+
         connections.show(this_node.settings(ctx), name, output)
         return
     current, known, trouble = this_node.settings(ctx), NodeKnown(), None
     asker = Asker(current)
 
     async def of_store(store: Store) -> NodeKnown:
+        from pathfleet.cluster.view.known_node import known_of
+
         return known_of(await asker.view(store), name, current.node)
 
     try:
@@ -129,14 +119,18 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
 def _found(current: Settings, name: str, known: NodeKnown, trouble: str | None) -> NodeAnswer:
     name = typed_names.node(name, (current.node, *known.nodes))
     if name == current.node:
-        answer = known.marked(asyncio.run(library.maps_of(current, known.paths_expected)))
+        import asyncio
+
+        from pathfleet import local_maps
+
+        answer = known.marked(asyncio.run(local_maps.maps_of(current, known.paths_expected)))
         labels = {row.wwid: row.label for row in known.reported if row.label}
         answer = replace(answer, maps=[named_map(row, name, known.notes, labels) for row in answer.maps])
         if known.row is None and answer.answer not in ("maps", "no-maps"):
             raise StoreError(f"{trouble or _NO_REPORT}; and its maps cannot be read: {answer.reason}")
         return NodeAnswer(known.row, "multipathd", trouble, answer, known.without(answer), causes=known.causes)
     if trouble is None and known.row is None:
-        raise connections.unknown_node(name, known.nodes)
+        raise unknown_node(name, known.nodes)
     try:
         maps = Client(current.api_socket_file).get(("nodes", name, "disks", "multipath"), list[MapRow])
     except PathfleetError as error:
@@ -301,15 +295,21 @@ def _ask_ports(current: Settings, node: str, known: NodeKnown, *, is_reachable: 
         return Client(current.api_socket_file).get(("nodes", node, "multipath", "ports"), NodePorts)
     except PathfleetError as error:
         if node == current.node and known.last_ports:
-            return asyncio.run(_read_ports_here(current, known.last_ports))
+            return _read_ports_here(current, known.last_ports)
         return NodePorts(known.last_ports, str(error))
 
 
-async def _read_ports_here(current: Settings, reported: tuple[NodePort, ...]) -> NodePorts:
+def _read_ports_here(current: Settings, reported: tuple[NodePort, ...]) -> NodePorts:
     """Return the ports of this node without its agent, and so without the growth of error counters."""
+    import asyncio
+
+    from pathfleet.system.fabric.port_hardware import WAIT_SECONDS, read_ports
+    from pathfleet.system.maps.sysfs import Sysfs
+    from pathfleet.system.process.deadlines import waited
+
     read = partial(read_ports, Sysfs(Path(current.sysfs)), reported)
     try:
-        return NodePorts(tuple(await waited("a driver", read, seconds=WAIT_SECONDS)))
+        return NodePorts(tuple(asyncio.run(waited("a driver", read, seconds=WAIT_SECONDS))))
     except PathfleetError as error:
         return NodePorts(reported, str(error))
 

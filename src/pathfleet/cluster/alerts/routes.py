@@ -9,7 +9,6 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
-from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
@@ -21,6 +20,7 @@ from pathfleet.cluster.store import removals
 from pathfleet.cluster.store.losses import refuse_lost
 from pathfleet.core.alerts import deliveries, record, routes
 from pathfleet.core.alerts.deliveries import Delivery
+from pathfleet.core.alerts.document import Sent
 from pathfleet.core.alerts.record import Message, Record, RouteState, message_id
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.text import typed_names
@@ -38,16 +38,6 @@ _ENDS_DEFAULT: Final = (
 )
 #: By URL, because each check starts a process that loads Apprise.
 _exposures: dict[str, str | None] = {}
-
-
-class Sent(Struct, frozen=True):
-    """The id of a test message that a server accepted.
-
-    `targets`: those that Proxmox VE named as notified, null for other notification targets.
-    """
-
-    message: str
-    targets: tuple[str, ...] | None = None
 
 
 async def add(

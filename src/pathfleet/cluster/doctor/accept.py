@@ -17,17 +17,19 @@ from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.config import record as config_record
 from pathfleet.cluster.config.author import author
-from pathfleet.cluster.doctor import actions, diagnosis
+from pathfleet.cluster.doctor import actions, diagnosis, mute_file
 from pathfleet.cluster.fabric import maintenance, notes
 from pathfleet.cluster.storage import unfinished_work
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts.overview import without_problem
 from pathfleet.core.doctor import accepting, mutes
 from pathfleet.core.doctor.accepting import Action, How, Plan
-from pathfleet.core.doctor.diagnosis import failed_io_named, named, stands_for
+from pathfleet.core.doctor.baseline_plan import FOLLOWS
+from pathfleet.core.doctor.diagnosis import failed_io_named, named
 from pathfleet.core.doctor.io_errors.acknowledging import unacknowledged
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, IO_FAILED, Problem
+from pathfleet.core.doctor.problems.short_ids import stands_for
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.answers import edits
 from pathfleet.core.fabric.model.ids import CauseId, Mode
@@ -179,7 +181,7 @@ class Acceptor:
             _, errors = await asked(plan.ports, lambda node: self._forget(node, plan.ports[node]))
             failed = [f"Not done on {node}: {error}." for node, error in errors.items()]
         else:
-            await diagnosis.muted(self._store)  # nothing may change if the mutes cannot be written afterward
+            await mute_file.muted(self._store)  # nothing may change if the mutes cannot be written afterward
             await self._keep_parts()
             lowered, errors = await asked(plan.luns, lambda node: self._lower(node, tuple(sorted(plan.luns[node]))))
             failed = [f"Not done on {node}: {error}." for node, error in errors.items()]
@@ -251,7 +253,7 @@ class Acceptor:
         def withdrawn(mute: Mute) -> Mute | None:
             return accepting.withdrawn(mute, problem) if problem.mute and mute.key == problem.mute.key else mute
 
-        await diagnosis.change_mutes(self._store, int(time.time()), lambda known: filter(None, map(withdrawn, known)))
+        await mute_file.change_mutes(self._store, int(time.time()), lambda known: filter(None, map(withdrawn, known)))
 
     async def withdraw(self, name: str, consent: Consent) -> Acceptance:
         """End the acceptance with this id or short id, even if its problem is hidden or no longer reported."""
@@ -269,7 +271,7 @@ class Acceptor:
 
     async def _unmute(self, name: str, consent: Consent) -> Acceptance | None:
         """End the mutes that were made for a problem. Return None if there are none."""
-        stored = await diagnosis.muted(self._store)
+        stored = await mute_file.muted(self._store)
         found = {origin: (mute, of) for mute in stored for origin, of in accepting.accepted_as(name, mute).items()}
         if not found:
             return None
@@ -284,13 +286,13 @@ class Acceptor:
         result = Acceptance(origin, origin, "mute", (_END_MUTE,), needs_date=False, done=False)
         if first.subject == mutes.LOWERED:
             steps = (
-                f"Report again on {listed(places)}: {accepting.FOLLOWS}.",
+                f"Report again on {listed(places)}: {FOLLOWS}.",
                 "The lower baseline stays until the paths return.",
             )
             result = replace(result, how="baseline", steps=steps)
         if not _may_undo(result, consent):
             return result
-        await diagnosis.change_mutes(self._store, int(time.time()), lambda known: filter(None, map(withdrawn, known)))
+        await mute_file.change_mutes(self._store, int(time.time()), lambda known: filter(None, map(withdrawn, known)))
         return replace(result, done=True)
 
     async def _count_losses(self, name: str, consent: Consent) -> Acceptance | None:
@@ -316,7 +318,7 @@ class Acceptor:
             others = unacknowledged(known, problem, examined)
             return [*(mute for mute in others if mute.key != new.key), new] if new else others
 
-        await diagnosis.change_mutes(self._store, int(time.time()), edit)
+        await mute_file.change_mutes(self._store, int(time.time()), edit)
 
     async def _mute(self, problem: Problem, new: Mute) -> None:
         if problem.code == IO_FAILED:
@@ -332,7 +334,7 @@ class Acceptor:
             affected = dict.fromkeys((*new.affected, *(part for each in earlier for part in each.affected)))
             return (*(each for each in known if each.key not in replaced), replace(new, affected=tuple(affected)))
 
-        await diagnosis.change_mutes(self._store, int(time.time()), edit)
+        await mute_file.change_mutes(self._store, int(time.time()), edit)
 
     async def _find(self, name: str, *, is_accepted: bool = False) -> tuple[Problem, Live]:
         """Return a problem of `status`, or else one that only the doctor finds."""
@@ -397,7 +399,7 @@ def not_covered(node: str, error: PathfleetError) -> str:
 async def _cover(store: Store, thinned: LunsByNode, reason: str | None, origin: str | None = None) -> None:
     if thinned:
         text, name = _reason(reason or "paths were decommissioned"), author().name
-        await diagnosis.change_mutes(
+        await mute_file.change_mutes(
             store, int(time.time()), lambda known: accepting.with_following(known, thinned, text, name, origin)
         )
 
@@ -439,6 +441,6 @@ async def _review(
         return accepting.without(mute, over[mute]) if mute in over else mute
 
     if over:
-        await diagnosis.change_mutes(store, examined.now, lambda known: filter(None, map(ended, known)))
+        await mute_file.change_mutes(store, examined.now, lambda known: filter(None, map(ended, known)))
         log.info("acceptances-ended codes=%s", ",".join(sorted({each.code for each in over})))
     return absent

@@ -22,6 +22,7 @@ from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.config.author import author
 from pathfleet.cluster.doctor import actions
+from pathfleet.cluster.doctor.mute_file import change_mutes, muted
 from pathfleet.cluster.store import losses, store_files
 from pathfleet.cluster.view import live
 from pathfleet.cluster.view.live import Live
@@ -45,8 +46,7 @@ from pathfleet.core.text.words import shortened
 from pathfleet.core.wire.reasons import Unread
 from pathfleet.core.wire.wire import REFRESH, SEVERITIES
 from pathfleet.errors import BadRequest, StoreError
-from pathfleet.migrations.store_files import migrated
-from pathfleet.store import Store, change_file
+from pathfleet.store import Store
 from pathfleet.store.common.extras import extras
 
 log = logging.getLogger(__name__)
@@ -269,12 +269,6 @@ def _place(finding: Finding) -> tuple[object, ...]:
     return place == len(NOW), severity, place, finding.code, finding.subject, finding.nodes
 
 
-async def muted(store: Store) -> tuple[Mute, ...]:
-    """Return all mutes, with those that have ended. Raises Malformed, StoreError."""
-    file = await store.read(mutes.FILE)
-    return _decoded_mutes(file.content if file else None)
-
-
 async def mute(store: Store, new: Mute, now: int, consent: Consent) -> None:
     """Mute findings for a while. Raises BadRequest, Unfit, Malformed, StoreError."""
     _check(new, now)
@@ -301,18 +295,6 @@ async def mute(store: Store, new: Mute, now: int, consent: Consent) -> None:
 
 def _mute_text(code: str, subject: str | None) -> str:
     return f"{code!r} for {subject!r}" if subject else repr(code)
-
-
-async def change_mutes(store: Store, now: int, edit: Callable[[tuple[Mute, ...]], Iterable[Mute]]) -> None:
-    """Store the result of `edit` for the mutes that have not ended. Raises Unfit, Malformed, StoreError."""
-
-    def change(content: bytes | None) -> bytes | None:
-        changed = [*edit(tuple(each for each in _decoded_mutes(content) if each.until > now))]
-        if len(changed) > mutes.LIMIT:
-            raise Unfit({"code": f"there are already {mutes.LIMIT} mutes; remove some with `pathfleet doctor unmute`"})
-        return mutes.encode(changed)
-
-    await change_file(store, mutes.FILE, change)
 
 
 def _check(new: Mute, now: int) -> None:
@@ -352,7 +334,3 @@ async def unmute(store: Store, code: str, subject: str | None, consent: Consent)
     if consent.allows(plan):
         key = (mutes.mute_code(code), subject)
         await change_mutes(store, int(time.time()), lambda known: (each for each in known if each.key != key))
-
-
-def _decoded_mutes(content: bytes | None) -> tuple[Mute, ...]:
-    return mutes.decode(content and migrated(mutes.FILE, content))

@@ -17,7 +17,7 @@ from pathfleet.cluster.config.author import author
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.fabric import windows
 from pathfleet.core.fabric.maintenance import records
-from pathfleet.core.fabric.maintenance.window_status import STEADY_SECONDS, MaintenanceWindow
+from pathfleet.core.fabric.maintenance.window_status import STEADY_SECONDS, MaintenanceWindow, WindowProgress
 from pathfleet.core.fabric.model.ids import PartId
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.windows import Window
@@ -43,18 +43,6 @@ class Ending(Struct, frozen=True, kw_only=True):
     no_outage: bool = False
     was_down: bool = False
     further_changes: tuple[str, ...] = ()
-
-
-class WindowProgress(Struct, frozen=True, rename="kebab"):
-    """A window, and `why` its work is not done, which is null if it is. `is_final`: no waiting changes that.
-
-    `down`: its components that have been down.
-    """
-
-    window: MaintenanceWindow
-    why: str | None
-    is_final: bool
-    down: tuple[str, ...]
 
 
 def seconds_of(text: str) -> int:

@@ -62,3 +62,13 @@ class Overview(Struct, frozen=True):
     rollout: str | None = None
     unread: bool = False
     suggested: str | None = None
+
+
+class Sent(Struct, frozen=True):
+    """The id of a test message that a server accepted.
+
+    `targets`: those that Proxmox VE named as notified, null for other notification targets.
+    """
+
+    message: str
+    targets: tuple[str, ...] | None = None

@@ -10,8 +10,8 @@ from pathfleet.core.alerts.overflow import fitted
 from pathfleet.core.alerts.record import Record, RouteState
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.state import CLOSING, UNANNOUNCED, state_of
-from pathfleet.core.doctor.diagnosis import stands_for
 from pathfleet.core.doctor.problems.outputs import Problem, listed
+from pathfleet.core.doctor.problems.short_ids import stands_for
 from pathfleet.core.wire.wire import SEVERITIES
 
 #: The start of the `trouble` of an overview whose routes are unknown or old.

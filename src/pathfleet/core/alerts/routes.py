@@ -20,6 +20,8 @@ NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 URL_LIMIT: Final = 2000
 #: The longest interval of reminders, in hours.
 REMIND_LIMIT: Final = 8760
+#: The longest duration of a delivery.
+DEADLINE_SECONDS: Final = 25.0
 #: Mail to root on the node that sends. On Proxmox VE, its notification system delivers it.
 LOCAL_ROOT: Final = "mailto:root"
 #: The notifications of Proxmox VE on the node that sends.

@@ -10,11 +10,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import acknowledged_guests, retired_arrays
-from pathfleet.core.doctor.diagnosis import acceptance, run, stands_for
+from pathfleet.core.doctor.baseline_plan import FOLLOWS
+from pathfleet.core.doctor.diagnosis import acceptance, run
 from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule
 from pathfleet.core.doctor.harmed import Victims
 from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, grouped
 from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, IO_FAILED, Concerned, Problem
+from pathfleet.core.doctor.problems.short_ids import stands_for
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.doctor.rules.failed_io import covered
 from pathfleet.core.fabric.answers import edits
@@ -39,7 +41,6 @@ How = Literal["baseline", "replaced", "mute", "dropped", "cleared"]
 
 #: The problems that follow from fewer expected paths.
 _FOLLOWING: Final = tuple(rule.code for rule in RULES if rule.accepted == "follows")
-FOLLOWS: Final = "fewer paths than on other nodes, no optimized path, or a single point of failure"
 _QUESTIONS: Final = {"mute": "Acknowledge it?", "cleared": "Is the cause of the outage gone?"}
 _IF_IN_REPAIR: Final = "If you wait for a repair, acknowledge the problem instead."
 #: Stands for the node or the LUN of a problem that has none.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Final
 
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.text.plan import ChangePlan
@@ -26,3 +27,6 @@ def plan_baseline(node: str, luns: Iterable[ExpectedLun]) -> ChangePlan:
     if not losses:
         return ChangePlan(changes=(f"{node}: expect the LUNs and paths that it has now",))
     return ChangePlan(changes=tuple(losses), question="Are they gone for good? This cannot be undone.")
+
+
+FOLLOWS: Final = "fewer paths than on other nodes, no optimized path, or a single point of failure"

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
-from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import product
 from typing import Final
@@ -17,6 +15,7 @@ from pathfleet.core.doctor.mutes import Affected, Mute, grouped
 from pathfleet.core.doctor.problems import same_fact
 from pathfleet.core.doctor.problems.assembly import joined, problem_of
 from pathfleet.core.doctor.problems.outputs import ALL_FAILED_IO, IO_FAILED, Problem, Unchecked, listed
+from pathfleet.core.doctor.problems.short_ids import by_short_id, long_id, short_id_of, stands_for, with_short_ids
 from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.doctor.rules.current.cluster import check_failed
 from pathfleet.core.matrix.column import Column
@@ -25,9 +24,6 @@ from pathfleet.core.text.typed_names import hint, in_order
 from pathfleet.core.text.words import shortened
 from pathfleet.errors import BadRequest, NotFound
 
-#: Short ids alternate between these, which have no characters that look alike.
-_LETTERS, _DIGITS = "abcdefghjkmnpqrstuvwxyz", "23456789"
-_SHORT, _LONG = 3, 12
 _MESSAGES: Final = "the kernel's messages"
 _IN_STORE: Final = "the results are in the cluster store"
 _PLACES: Final = {rule.code: (rule.cause != "store", rule.delay != 0, place) for place, rule in enumerate(RULES)}
@@ -81,23 +77,7 @@ def in_turn(found: Iterable[Problem]) -> tuple[Problem, ...]:
     ordered = sorted(
         found, key=lambda each: (each.advice, SEVERITIES.index(each.severity), _PLACES.get(each.code, ()))
     )
-    digests = _digests(ordered)
-    starts = Counter(each[:length] for each in {*digests} for length in range(_SHORT, _LONG))
-    short = (next((each[:n] for n in range(_SHORT, _LONG) if starts[each[:n]] == 1), each) for each in digests)
-    return tuple(replace(each, short_id=text) for each, text in zip(ordered, short, strict=True))
-
-
-def _digests(found: Collection[Problem]) -> list[str]:
-    """Return the long forms of the short ids. The only problem of its LUNs keeps its own when it is muted."""
-    plain = [each.id.replace(f":muted:{each.mute.subject or ''}", "") if each.mute else each.id for each in found]
-    counts = Counter(plain)
-    return [_digest(name if counts[name] == 1 else each.id) for each, name in zip(found, plain, strict=True)]
-
-
-def _digest(name: str) -> str:
-    alphabets = (_LETTERS, _DIGITS) * (_LONG // 2)
-    numbers = hashlib.sha256(name.encode(errors="replace")).digest()
-    return "".join(of[number % len(of)] for of, number in zip(alphabets, numbers, strict=False))
+    return with_short_ids(ordered)
 
 
 def named(text: str, found: Collection[Problem]) -> Problem:
@@ -105,8 +85,7 @@ def named(text: str, found: Collection[Problem]) -> Problem:
     typed = text.strip().lower()
     fitting = [each for each in found if each.id.lower() == typed]
     fitting = fitting or [each for each in _node_by_node(found) if each.id.lower() == typed]
-    digests = zip(found, _digests(found), strict=True)
-    fitting = fitting or [each for each, digest in digests if len(typed) >= _SHORT and digest.startswith(typed)]
+    fitting = fitting or by_short_id(typed, found)
     fitting = fitting or failed_io_named(text, found)
     if not fitting:
         known = [each.short_id for each in found]
@@ -116,23 +95,12 @@ def named(text: str, found: Collection[Problem]) -> Problem:
     return fitting[0]
 
 
-def short_id_of(full: str) -> str:
-    """Return the short id that a problem has unless another one begins with the same."""
-    return _digest(full)[:_SHORT]
-
-
 def failed_io_named(text: str, found: Collection[Problem]) -> list[Problem]:
     """Return the problem of the incident with this id or short id, or for `io-failed:cluster` all as one."""
     failed_io = [problem for problem in found if problem.code == IO_FAILED]
     if failed_io and stands_for(text, ALL_FAILED_IO):
         return [replace(as_one(failed_io), short_id=short_id_of(ALL_FAILED_IO))]
     return [problem for problem in failed_io if any(stands_for(text, name) for name in problem.incidents)]
-
-
-def stands_for(text: str, full: str) -> bool:
-    """Return whether a text is this id, or one of its short ids."""
-    typed = text.strip().lower()
-    return typed == full.lower() or (len(typed) >= _SHORT and _digest(full).startswith(typed))
 
 
 def _node_by_node(found: Iterable[Problem]) -> Iterator[Problem]:
@@ -162,7 +130,7 @@ def acceptance(problem: Problem, examined: Examined, until: int, reason: str) ->
     if is_of_luns or any(match.kind == "lun" and match.key for match in published):
         # all LUNs of a rule; the subject tells this acknowledgment from those of other LUNs
         cells = sorted((node, wwid) for each in affected for node in each.nodes for wwid in each.luns)
-        subject = f"luns-{_digest(repr(cells))[:5]}"
+        subject = f"luns-{long_id(repr(cells))[:5]}"
     evidence = tuple(sorted({mark(match.seen) for match in published if match.kind == "node" and not rule.is_advice}))
     if PARTS in rule.groups:
         evidence = tuple(sorted({sign for match in rule.matches(examined) for sign in rule.marks(match.seen)}))

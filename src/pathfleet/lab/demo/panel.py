@@ -11,9 +11,11 @@ from pathfleet.api.server.operation import Call, Operation, operation
 from pathfleet.api.server.sign_in import with_cookie
 from pathfleet.cluster.store.tokens import Role, digest, new_secret
 from pathfleet.errors import BadRequest, Busy, SettingsError, Unauthorized
-from pathfleet.lab.demo.control import Control, Question
+from pathfleet.lab.demo.client import Question
+from pathfleet.lab.demo.control import Control
 from pathfleet.lab.fabric.faults import FAULTS
-from pathfleet.lab.fabric.san import Applied, San
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.fabric.topology import Applied
 
 
 class Possible(Struct, frozen=True, rename="kebab"):

@@ -11,7 +11,8 @@ from pathfleet.core.maps.nvme import is_namespace
 from pathfleet.errors import SettingsError
 from pathfleet.lab.fabric import identity
 from pathfleet.lab.fabric.fabric import Access
-from pathfleet.lab.fabric.san import Applied, San
+from pathfleet.lab.fabric.san import San
+from pathfleet.lab.fabric.topology import Applied
 from pathfleet.lab.host.node import Node
 from pathfleet.lab.host.startup import CONNECTS, LINES, UNITS, disk_of, line_of
 from pathfleet.lab.maps.server import Manner

@@ -7,22 +7,12 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 
-from msgspec import Struct
-
 from pathfleet.errors import SettingsError
 from pathfleet.lab.fabric.clock import Clock
 from pathfleet.lab.fabric.fabric import Fabric
-from pathfleet.lab.fabric.topology import Topology
+from pathfleet.lab.fabric.topology import Applied, Topology
 from pathfleet.lab.host import devices
 from pathfleet.lab.host.node import Node
-
-
-class Applied(Struct, frozen=True):
-    """A current fault and its value."""
-
-    fault: str
-    component: str
-    value: str = ""
 
 
 class San:

@@ -245,3 +245,11 @@ def _check_unique(topology: Topology) -> None:
         for name, count in Counter(names).items():
             if count > 1:
                 raise SettingsError(f"the {kind} {name!r} is used {count} times")
+
+
+class Applied(Struct, frozen=True):
+    """A current fault and its value."""
+
+    fault: str
+    component: str
+    value: str = ""

@@ -30,7 +30,7 @@ from pathfleet.executor.server.service import Executor, TaskSocket
 from pathfleet.executor.storage.group_tasks import GroupWork
 from pathfleet.executor.storage.map_tasks import MapWork
 from pathfleet.executor.storage.retired import Retirements
-from pathfleet.lab.demo.control import Question, ask
+from pathfleet.lab.demo.client import Question, ask
 from pathfleet.lab.host.devices import Map
 from pathfleet.lab.host.kernel import Kernel
 from pathfleet.lab.host.node import LabSysfs, Node, facts_of

@@ -18,7 +18,7 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet.core.alerts.record import Message
-from pathfleet.core.alerts.routes import PROXMOX, Route
+from pathfleet.core.alerts.routes import DEADLINE_SECONDS, PROXMOX, Route
 from pathfleet.core.alerts.text.length import cut, shortened_to
 from pathfleet.errors import PathfleetError, Refused
 from pathfleet.system.alerts.standby import Standby
@@ -29,8 +29,6 @@ if TYPE_CHECKING:
 
 log = logging.getLogger(__name__)
 
-#: The longest duration of a delivery.
-DEADLINE_SECONDS: Final = 25.0
 #: The child stops this much earlier, to report the receivers that it has reached.
 _REPORT_SECONDS: Final = 1.5
 #: Those of Debian, RHEL, Fedora and SLES.

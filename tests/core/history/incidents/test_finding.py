@@ -2,7 +2,7 @@
 
 import pytest
 
-from pathfleet.core.doctor.diagnosis import short_id_of
+from pathfleet.core.doctor.problems.short_ids import short_id_of
 from pathfleet.core.history.incidents.finding import with_id
 from tests.agent.outages import LUNS, delivery
 from tests.core.history.incidents.faults import failed_io, fault

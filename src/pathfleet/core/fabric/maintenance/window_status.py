@@ -146,3 +146,15 @@ class Planned(Struct, frozen=True):
     unsafe: tuple[tuple[int, str], ...] = ()
     past_outages: tuple[PastOutage, ...] = ()
     interfaces: frozenset[tuple[str, str]] = frozenset()
+
+
+class WindowProgress(Struct, frozen=True, rename="kebab"):
+    """A window, and `why` its work is not done, which is null if it is. `is_final`: no waiting changes that.
+
+    `down`: its components that have been down.
+    """
+
+    window: MaintenanceWindow
+    why: str | None
+    is_final: bool
+    down: tuple[str, ...]

@@ -8,8 +8,8 @@ from typing import Final
 
 from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.node_impact import failed_io_id, paths_id
-from pathfleet.core.doctor.diagnosis import stands_for
 from pathfleet.core.doctor.problems.outputs import IO_FAILED
+from pathfleet.core.doctor.problems.short_ids import stands_for
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.history.document import Outage
 from pathfleet.core.history.episodes import STORE

@@ -6,8 +6,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-from pathfleet.core.doctor.diagnosis import short_id_of
 from pathfleet.core.doctor.impacts import last_path_first
+from pathfleet.core.doctor.problems.short_ids import short_id_of
 from pathfleet.core.history.actions import AdminAction
 from pathfleet.core.history.document import HARMS, Outage, PastHarm
 from pathfleet.core.history.faults import seconds_by_guest, seconds_by_node

@@ -1,0 +1,82 @@
+"""How a command has the doctor examine the cluster or a node."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from pathfleet.api.client.ask import Asker
+from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.view.node_names import unknown_node
+from pathfleet.cluster.doctor import diagnosis as cluster_doctor
+from pathfleet.cluster.doctor.accept import refuse_alert
+from pathfleet.cluster.doctor.diagnosis import Diagnosis
+from pathfleet.core.doctor.diagnosis import named
+from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.facts.node_facts import Unexamined
+from pathfleet.core.text import typed_names
+from pathfleet.core.wire.cluster_size import SMALL
+from pathfleet.core.wire.reasons import Unread
+from pathfleet.errors import NotFound, StoreError
+from pathfleet.settings import Settings
+from pathfleet.store import Store, open_store
+from pathfleet.system.facts.examine import LIMIT_SECONDS
+
+#: The agent can have to ask every node.
+_AGENT_SECONDS = 120.0
+
+
+async def find_problem(current: Settings, name: str) -> Problem:
+    """Return the doctor's problem with an id. Raises NotFound, BadRequest."""
+    problems = (await diagnose(current, here=False)).problems
+    try:
+        return named(name, problems)
+    except NotFound:
+        with suppress(StoreError):
+            async with open_store(current.store_url) as store:
+                await refuse_alert(store, name, problems)
+        raise
+
+
+async def diagnose(current: Settings, *, here: bool, fresh: bool = False) -> Diagnosis:
+    """Return the diagnosis of the cluster, or `here` that of this node, even without the store."""
+    facts, asker = Peers(current).facts, Asker(current)
+    try:
+        async with open_store(current.store_url) as store:
+            if not here and await _suits_agent(current, store, fresh=fresh):
+                query = {"fresh": int(fresh)}
+                told = await asyncio.to_thread(asker.of_agent, "doctor", Diagnosis, query, more_seconds=_AGENT_SECONDS)
+                if told:
+                    return told
+            seen = await asker.view(store)
+            if not here:
+                return await cluster_doctor.of_cluster(store, facts, time.time, seen)
+            return await cluster_doctor.of_node(store, await facts(current.node), time.time(), seen)
+    except StoreError as error:
+        trouble = str(error)
+    if not here and (told := await Asker(current).unvouched("doctor", Diagnosis, LIMIT_SECONDS + 5.0)):
+        return told  # the agent has the last state of the store
+    found = await cluster_doctor.of_node(None, await facts(current.node), time.time(), store_trouble=trouble)
+    others = [] if here else [Unexamined("all other nodes", "the cluster store cannot be read", kind=Unread.OTHER)]
+    return replace(found, unexamined=[*others, *found.unexamined])
+
+
+async def diagnose_named(current: Settings, name: str) -> Diagnosis:
+    """Return the diagnosis of another node. Raises NotFound, StoreError."""
+    async with open_store(current.store_url) as store:
+        seen = await Asker(current).view(store)
+        node = typed_names.node(name, seen.columns)
+        if node not in seen.columns:
+            raise unknown_node(name, seen.columns)
+        return await cluster_doctor.of_other_node(store, node, Peers(current).facts, time.time, seen)
+
+
+async def _suits_agent(current: Settings, store: Store, *, fresh: bool) -> bool:
+    """Return whether the agent should judge the facts, which then need not travel on. Raises StoreError."""
+    is_large = not store.is_proxmox and len((await store.members()).nodes) > SMALL
+    if is_large:
+        return not fresh  # the facts of all nodes would take the memory of a holder
+    return not await Peers(current).sees_more_than_agent()
