@@ -13,13 +13,32 @@ pytestmark = pytest.mark.system
 
 #: The most modules of pathfleet for each command that works without the store and an event loop.
 WITHOUT_STORE = {
+    "causes": 70,
+    "node pve2": 135,
+    "history": 110,
+    "report": 125,
+    "alerts list": 80,
+    "alerts routes": 80,
+    "baseline show": 90,
+    "doctor explain single-path": 245,
+    "lab show": 35,
+    "lab mend --all": 35,
     "status --one-line": 32,
     "status": 198,
     "maps": 39,
     "impact fabric:A": 32,
 }
 #: The same for the other commands.
-LIMITS = {}
+LIMITS = {
+    "name list": 155,
+    "fabric list": 375,
+    "maintenance list": 395,
+    "doctor mutes": 95,
+    "token list": 95,
+    "token add probe --role auditor --dry-run": 95,
+    "store backup -": 165,
+    "alerts routes remove none --dry-run": 165,
+}
 SLOW = {"httpx2", "rich", "pathfleet.library"}
 OF_STORE = {"asyncio", "ssl", "logging", "pathfleet.store"}
 
