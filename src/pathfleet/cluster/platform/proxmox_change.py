@@ -27,13 +27,14 @@ from pathfleet.core.config import proxmox as files
 from pathfleet.core.config import record
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.config.language.effective import merged
+from pathfleet.core.config.proxmox_rules import TEXT_LIMIT, writable
 from pathfleet.core.config.renames import Rename
 from pathfleet.core.config.rollout.map_changes import some
 from pathfleet.core.fabric.evidence import Grounds
 from pathfleet.core.fabric.planned_loss import planned_losses
 from pathfleet.core.matrix.worse import worse
 from pathfleet.core.storage import proxmox_tasks
-from pathfleet.core.storage.proxmox_tasks import TEXT_LIMIT, ChangeProxmox, EndTrial, TrySettings
+from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, EndTrial, TrySettings
 from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.errors import BadRequest, CannotTell, Conflict, PathfleetError, Refused, StoreError
@@ -290,7 +291,7 @@ class _Change:
             wanted = replace(now, content=former.content, overrides_content=former.overrides)
             if wanted.overrides != now.overrides and not wanted.overrides.isascii():
                 with suppress(BadRequest):  # `pvesh` would turn each byte into a replacement character
-                    wanted = replace(wanted, overrides_content=proxmox_tasks.writable(wanted.overrides).encode())
+                    wanted = replace(wanted, overrides_content=writable(wanted.overrides).encode())
             with written_by(comment="undid a change that failed"):
                 was_written = await self._carry_out(now, wanted)
         except PathfleetError as error:

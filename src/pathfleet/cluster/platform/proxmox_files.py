@@ -11,8 +11,8 @@ from pathfleet.core.config import configuration, proxmox, proxmox_rules
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE, Configuration
 from pathfleet.core.config.language.syntax import Diagnostic
 from pathfleet.core.config.node_setup import DropIns
+from pathfleet.core.config.proxmox_rules import TEXT_LIMIT, writable
 from pathfleet.core.config.record import Files
-from pathfleet.core.storage.proxmox_tasks import TEXT_LIMIT, writable
 from pathfleet.errors import BadRequest
 
 _UNREAD: Final = "if Proxmox VE cannot read that either, it removes it when it writes the file"

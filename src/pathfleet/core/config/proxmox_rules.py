@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from pathfleet.errors import BadValue
+from pathfleet.errors import BadRequest, BadValue
 
 NODE: Final = r"[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?"
 STORAGE: Final = r"[a-zA-Z][a-zA-Z0-9._-]*[a-zA-Z0-9]"
@@ -14,6 +15,10 @@ STORAGE: Final = r"[a-zA-Z][a-zA-Z0-9._-]*[a-zA-Z0-9]"
 LOCAL: Final = "local"
 #: The content of an lvm storage.
 OF_LVM: Final = frozenset(("images", "rootdir"))
+#: Longer settings do not fit into a task.
+TEXT_LIMIT: Final = 48 * 1024
+#: A line of multipath.conf up to its comment.
+_SETTING: Final = re.compile(r'(?:[^"#!]|"[^"]*"?)*')
 
 #: The pattern of each value, and its description.
 _FORMS: Final[Mapping[str, tuple[str, str]]] = {
@@ -91,3 +96,18 @@ def _misplaced(words: list[str], depth: int) -> str | None:
     if not re.fullmatch(r"\w+", name):
         return f"Proxmox VE accepts `{{` only after the name of a section, in the same line{_QUOTE}"
     return None if depth or name in _SECTIONS else f"Proxmox VE accepts only the sections {', '.join(_SECTIONS)}"
+
+
+def writable(overrides: str) -> str:
+    """Return overrides that Proxmox VE stores byte for byte, so that an undo recognizes them.
+
+    `pvesh` damages all characters outside ASCII. Comments get similar ones. Raises BadRequest for one in a setting.
+    """
+    for number, line in enumerate(overrides.split("\n"), 1):
+        if (setting := _SETTING.match(line)) and not setting[0].isascii():
+            raise BadRequest(
+                {"content": f"custom configuration, line {number}: Proxmox VE can store only ASCII characters"}
+            )
+    letters = (each for each in unicodedata.normalize("NFKD", overrides) if not unicodedata.combining(each))
+    body = "".join(letters).encode("ascii", errors="replace").decode().rstrip()
+    return f"{body}\n" if body else ""

@@ -6,18 +6,16 @@ lists, because the agent's user can request them.
 
 from __future__ import annotations
 
-import re
-import unicodedata
 from collections.abc import Iterator, Mapping
 from typing import Annotated, Final, Literal
 
 import msgspec
 from msgspec import Meta, Struct
 
+from pathfleet.core.config.proxmox_rules import TEXT_LIMIT
 from pathfleet.core.storage.storagecfg import meaning
 from pathfleet.core.storage.tasks import Done, Task
 from pathfleet.core.storage.volumes import Wwid
-from pathfleet.errors import BadRequest
 
 #: The characters of a notification.
 TITLE_LIMIT: Final = 200
@@ -33,10 +31,6 @@ SETTABLE: Final[Mapping[str, frozenset[str]]] = {
     "overrides": frozenset(("overrides",)),
     "storage": frozenset(("type", "vgname", "content", "nodes", "shared", "saferemove", "disable")),
 }
-#: Longer settings do not fit into a task.
-TEXT_LIMIT: Final = 48 * 1024
-#: A line of multipath.conf up to its comment.
-_SETTING: Final = re.compile(r'(?:[^"#!]|"[^"]*"?)*')
 
 Kind = Literal["wwid", "overrides", "storage"]
 _ID = Annotated[str, Meta(pattern=r"^([a-zA-Z0-9][a-zA-Z0-9._:-]{0,127})?$(?!\n)")]
@@ -157,18 +151,3 @@ def changes(
 
 def _of_storage(values: Mapping[str, str]) -> object:
     return meaning(values.get("type", ""), values)
-
-
-def writable(overrides: str) -> str:
-    """Return overrides that Proxmox VE stores byte for byte, so that an undo recognizes them.
-
-    `pvesh` damages all characters outside ASCII. Comments get similar ones. Raises BadRequest for one in a setting.
-    """
-    for number, line in enumerate(overrides.split("\n"), 1):
-        if (setting := _SETTING.match(line)) and not setting[0].isascii():
-            raise BadRequest(
-                {"content": f"custom configuration, line {number}: Proxmox VE can store only ASCII characters"}
-            )
-    letters = (each for each in unicodedata.normalize("NFKD", overrides) if not unicodedata.combining(each))
-    body = "".join(letters).encode("ascii", errors="replace").decode().rstrip()
-    return f"{body}\n" if body else ""
