@@ -237,6 +237,8 @@ async def test_quiet_luns_take_turns_and_new_io_is_found(monkeypatch):
     for busy in (1, 2, 3):
         await cluster.after(10)
         assert sum(any(path.rates.iops for path in lun.paths) for lun in traffic.luns("pve1", 5)) == busy
+        last = traffic.luns("pve1", 5)[-1]
+        assert traffic.luns("pve1", 5, last.wwid) == (last,)
 
 
 async def test_both_ends_add_up_to_the_io_of_all_paths():

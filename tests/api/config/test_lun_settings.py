@@ -41,6 +41,7 @@ async def test_a_setting_names_its_file(tmp_path, is_previous):
     async with TaskSocket(executor, ()).open(tmp_path / "x"), site(name="a", executor=tmp_path / "x") as a:
         object.__setattr__(a.service, "effective", effective)
         object.__setattr__(a.service, "traffic", NoTraffic())
+        object.__setattr__(a.service, "maps", lambda: asked.append("all rows"))
         said = await a.data("/nodes/a/multipath/settings/3600a")
     (retry,) = (row for row in said["settings"] if row["keyword"] == "no_path_retry")
     assert (retry["value"], retry["source"]) == ("7", "defaults, local multipath.conf")
@@ -48,5 +49,6 @@ async def test_a_setting_names_its_file(tmp_path, is_previous):
 
 
 class NoTraffic:
-    def luns(self, *_):
+    def luns(self, _node, _interval, only):
+        assert only == "3600a"
         return ()

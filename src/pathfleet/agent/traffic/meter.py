@@ -214,8 +214,8 @@ class Traffic:
             tuple(self._found.lossy),
         )
 
-    def luns(self, node: str, polling_interval: int | None) -> tuple[LunIo, ...]:
-        """Return the I/O and the stalls of all LUNs."""
+    def luns(self, node: str, polling_interval: int | None, only: str | None = None) -> tuple[LunIo, ...]:
+        """Return the I/O and the stalls of all LUNs, or `only` of that with this WWID."""
         holds = self.reading.holds(int(self._wall_clock())) if self.reading else {}
         stalls: dict[object, timers.Stall] = {}  # most LUNs share their sessions and settings
 
@@ -232,7 +232,7 @@ class Traffic:
         return tuple(
             LunIo(node, lun.map.uuid, lun.map.name, tuple(map(self._path, lun.paths)), stall_of(lun))
             for lun in self._paths.luns.values()
-            if not lun.is_unknown
+            if only in (None, lun.map.uuid) and not lun.is_unknown
         )
 
     def _path(self, each: SampledPath) -> PathIo:

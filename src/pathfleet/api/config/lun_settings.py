@@ -16,6 +16,7 @@ from pathfleet.cluster.client.node_tasks import asked, if_supported
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.config.lun_settings import LunSettings, SettingsOnNodes, grouped, settings_of
 from pathfleet.core.config.node_setup import Seen
+from pathfleet.core.maps.nvme import is_namespace
 from pathfleet.core.maps.timers import Stall
 from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.core.text.typed_names import in_order
@@ -68,7 +69,7 @@ async def _on_node(call: Call, node: str, wwid: str) -> SettingsOnNodes:
     if node != call.service.node:
         path = "multipath", "settings", wwid
         return await forwarded(call, node, path, SettingsOnNodes, deadline_seconds=_NODE_SECONDS)
-    if any(row.wwid == wwid and row.nvme for row in call.service.maps().maps):
+    if is_namespace(wwid) and any(row.wwid == wwid and row.nvme for row in call.service.maps().maps):
         return SettingsOnNodes([node], (), await _stall(call, wwid, None))
     effective = await Executors(call).effective(node)
     lun = next((lun for lun in effective.luns or () if lun.wwid == wwid), None)
@@ -82,8 +83,8 @@ async def _on_node(call: Call, node: str, wwid: str) -> SettingsOnNodes:
 async def _stall(call: Call, wwid: str, polling_interval: int | None) -> Stall:
     if call.service.traffic is None:
         return Stall(limit="The times are unknown, because the setting io-sampling is off.")
-    luns = await asyncio.to_thread(call.service.traffic.luns, call.service.node, polling_interval)
-    return next((lun.stall for lun in luns if lun.wwid == wwid), Stall())
+    luns = await asyncio.to_thread(call.service.traffic.luns, call.service.node, polling_interval, wwid)
+    return luns[0].stall if luns else Stall()
 
 
 async def _files(call: Call) -> Seen | None:

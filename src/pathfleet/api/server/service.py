@@ -110,8 +110,8 @@ class Sampled(Protocol):
     def document(self) -> NodeIo:
         """Return the I/O of all connections. Raises CannotTell."""
 
-    def luns(self, node: str, polling_interval: int | None) -> tuple[LunIo, ...]:
-        """Return the I/O and the stalls of all LUNs."""
+    def luns(self, node: str, polling_interval: int | None, only: str | None = None) -> tuple[LunIo, ...]:
+        """Return the I/O and the stalls of all LUNs, or `only` of that with this WWID."""
 
 
 class Loads(Protocol):

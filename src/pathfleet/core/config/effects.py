@@ -257,6 +257,8 @@ def _values(setup: Setup, before: Configured, after: Configured, if_unset: str) 
     # the node may not have applied the previous change yet, which had its own consent
     running_later = {key: now[key] for key in merged(setup.names.later) if key in now}
     promised = layered(now, before.settings, running_later)
+    if [*promised.items()] == [*now.items()]:  # the order of device entries counts
+        return found
     own = _compared(setup, promised, then, edited, if_unset)
     alters_queueing = found.alters_queueing and own.alters_queueing
     return replace(found, steered=found.steered & own.steered, alters_queueing=alters_queueing)

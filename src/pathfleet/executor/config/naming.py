@@ -31,7 +31,7 @@ from pathfleet.system.facts import examine_disks
 from pathfleet.system.maps import udev
 from pathfleet.system.maps.dropins import TRIAL, Files
 from pathfleet.system.maps.multipathd import Multipathd
-from pathfleet.system.maps.sysfs import Sysfs
+from pathfleet.system.maps.sysfs import MapDevice, Sysfs
 from pathfleet.system.maps.wwids import Wwids
 from pathfleet.system.traffic.counters import Counters
 
@@ -181,7 +181,8 @@ async def read_setup(
     except (NotRunning, CannotTell):
         pass  # the files show what it will use
     current = await asyncio.to_thread(seen, files, sysfs, version)
-    luns, disks = await asyncio.to_thread(examine_disks.without_maps, root, current.maps)
+    in_kernel = await asyncio.to_thread(sysfs.multipath_maps) or {}
+    luns, disks = await asyncio.to_thread(examine_disks.without_maps, root, in_kernel)
     bare = Disks(NodeFacts("", 0, disks=disks))
     read_timers = _once_per_session(read_timers or Counters(sysfs).timers, sysfs)
     return Setup(
@@ -193,7 +194,7 @@ async def read_setup(
         effective,
         version,
         {map_.uuid: map_.revision for map_ in maps if map_.revision},
-        await asyncio.to_thread(_paths, sysfs, protocols),
+        await asyncio.to_thread(_paths, sysfs, in_kernel, protocols),
         await asyncio.to_thread(stranded_maps.among, maps, sysfs),
         {wwid: bare.candidates(wwid) for wwid in bare.luns},
         await asyncio.to_thread(lambda: {map_.uuid: _timers(map_, read_timers) for map_ in maps}),
@@ -230,10 +231,10 @@ def _timers(map_: Map, read_timers: _ReadTimers) -> list[dict[str, float | None]
     return paths
 
 
-def _paths(sysfs: Sysfs, protocols: Mapping[str, str]) -> tuple[Paths, ...]:
+def _paths(sysfs: Sysfs, maps: Mapping[str, MapDevice], protocols: Mapping[str, str]) -> tuple[Paths, ...]:
     """Return what a blacklist can match in the paths of the kernel's maps."""
     alike: dict[tuple[str | None, tuple[str, ...] | None], dict[str, tuple[str, ...]]] = {}
-    for wwid, map_ in (sysfs.multipath_maps() or {}).items():
+    for wwid, map_ in maps.items():
         for device in map_.slaves or ():
             properties = udev.names(udev.record(sysfs, f"block/{device}"))
             devices = alike.setdefault((protocols.get(device), properties), {})

@@ -60,12 +60,12 @@ def disks_by_lun(sysfs: Sysfs, paths: Container[str] = ()) -> dict[str, tuple[st
     return {wwid: names for wwid, names in kept.items() if names}
 
 
-def without_maps(root: Path, mapped: Container[str]) -> tuple[tuple[str, ...], tuple[Disk, ...]]:
-    """Return the WWIDs of all LUNs with a disk, and the disks of those that are not `mapped`. Reads only these."""
+def without_maps(root: Path, maps: Mapping[str, MapDevice]) -> tuple[tuple[str, ...], tuple[Disk, ...]]:
+    """Return the WWIDs of all LUNs with a disk, and the disks of those without one of `maps`. Reads only these."""
     sysfs = Sysfs(root)
-    luns = disks_by_lun(sysfs) or {}
+    luns = disks_by_lun(sysfs, {name for map_ in maps.values() for name in map_.slaves or ()}) or {}
     reader = DiskReader(sysfs, mounts_below(root.parent)[0], sysfs.names("block") or ())
-    bare = sorted((name, wwid) for wwid, names in luns.items() if wwid not in mapped for name in names)
+    bare = sorted((name, wwid) for wwid, names in luns.items() if wwid not in maps for name in names)
     return tuple(luns), tuple(reader.disk(name, wwid) for name, wwid in bare)
 
 
