@@ -36,7 +36,7 @@ SOURCES = {
     "line of multipath.conf": "core.config.language.tokens.LINE_LIMIT",
     "regular expression, with its repetitions written out": "core.config.language.ere.SIZE_LIMIT",
     "nested groups in a regular expression": "core.config.language.ere._DEPTH_LIMIT",
-    "settings that a canary node of Proxmox VE tries": "core.storage.proxmox_tasks.TEXT_LIMIT",
+    "settings that a canary node of Proxmox VE tries": "core.config.proxmox_rules.TEXT_LIMIT",
     "file in the store, such as `multipath.cfg`": "store.FILE_LIMIT",
     "backup": "cluster.store.backup.SIZE_LIMIT",
     "maps in the report of a node": "core.report.report.MAPS_LIMIT",

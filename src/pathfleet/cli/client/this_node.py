@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 import click
+from click.shell_completion import CompletionItem
 
-from pathfleet.cli.terminal.render import tell
-from pathfleet.errors import Refused, SettingsError
+from pathfleet.cli.terminal.render import completions, tell
+from pathfleet.errors import PathfleetError, Refused, SettingsError
 from pathfleet.settings import Settings, load
 
 if TYPE_CHECKING:
@@ -102,3 +103,21 @@ def refuse_others(file: Path) -> None:
             f"{file.parent} belongs to user {owner.user}, so root writes no files there: run this as that user, as"
             " systemd does, or name another directory in the settings"
         )
+
+
+def complete_wwid(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
+    """Complete the WWIDs and aliases of this node."""
+    import asyncio
+
+    from pathfleet.agent.maps import own_maps
+
+    try:
+        snapshot = asyncio.run(own_maps.collector(settings(ctx)).collect())
+    except PathfleetError:
+        return []
+    names = {
+        name: f"{verdict.health.value} {verdict.active}/{verdict.total}"
+        for verdict in snapshot.luns.verdicts
+        for name in (verdict.map.uuid, verdict.map.name)
+    }
+    return completions(names, incomplete)

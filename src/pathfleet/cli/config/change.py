@@ -13,7 +13,6 @@ from msgspec.structs import replace
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
 from pathfleet.cli.config import rollout
-from pathfleet.cli.maps.maps import complete_wwid
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.arguments import Comment
 from pathfleet.cli.terminal.confirm import Asking
@@ -341,7 +340,7 @@ def remove(ctx: click.Context, wwid: str, how: How) -> None:
 
 
 @click.command()
-@click.argument("wwid", shell_complete=complete_wwid)
+@click.argument("wwid", shell_complete=this_node.complete_wwid)
 @click.argument("alias")
 @change_options
 @click.pass_context

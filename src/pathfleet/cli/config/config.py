@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from pathfleet.cli.maps.maps import complete_wwid
+from pathfleet.cli.client import this_node
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.lazy_group import LazyGroup
 from pathfleet.core.config import properties
@@ -35,7 +35,7 @@ def config() -> None:
 
 
 @config.command("show")
-@click.argument("name", metavar="[LUN]", required=False, shell_complete=complete_wwid)
+@click.argument("name", metavar="[LUN]", required=False, shell_complete=this_node.complete_wwid)
 @click.option("--node", help="Show the settings of the LUN only on this node.")
 @render.output_option()
 @click.pass_context

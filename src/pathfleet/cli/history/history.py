@@ -23,7 +23,6 @@ from pathfleet.cli.incidents import overview
 from pathfleet.cli.incidents import rows as incident_rows
 from pathfleet.cli.incidents.rows import INDENT, timestamp
 from pathfleet.cli.load.past import summary_of
-from pathfleet.cli.maps.maps import complete_wwid
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.render import STYLES, Line
 from pathfleet.core.history.document import ACTION, Entry, History, Outage, Outages
@@ -78,7 +77,7 @@ def _start(text: str, now: int) -> int:
     help="Start at a time, or 90min or 7d ago.",
 )
 @click.option("--until", type=Moment(), help="End at a time, or 90min or 7d ago.")
-@click.option("--lun", shell_complete=complete_wwid, help="Show only this LUN (WWID, name or device).")
+@click.option("--lun", shell_complete=this_node.complete_wwid, help="Show only this LUN (WWID, name or device).")
 @click.option("--node", help="Show only this node.")
 @click.option("--guest", help="Show the incidents and slow times of this guest (name or ID).")
 @click.option("--cause", help="Show this component with its parts, or the incident of an ID.")

@@ -12,7 +12,6 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 import click
-from click.shell_completion import CompletionItem
 from msgspec.structs import replace
 
 from pathfleet.api.client.client import AGENT_SECONDS, Client, settings_mark, sources_mark
@@ -58,26 +57,8 @@ _NO_AGENT = "stalls and I/O errors are not checked, because no agent was found"
 _STOP_IO = frozenset((Flag.SUSPENDED, Flag.STANDBY_ONLY, Flag.READ_ONLY))
 
 
-def complete_wwid(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
-    """Complete the WWIDs and aliases of this node."""
-    import asyncio
-
-    from pathfleet.agent.maps import own_maps
-
-    try:
-        snapshot = asyncio.run(own_maps.collector(this_node.settings(ctx)).collect())
-    except PathfleetError:
-        return []
-    names = {
-        name: f"{verdict.health.value} {verdict.active}/{verdict.total}"
-        for verdict in snapshot.luns.verdicts
-        for name in (verdict.map.uuid, verdict.map.name)
-    }
-    return render.completions(names, incomplete)
-
-
 @click.command()
-@click.argument("wwid", required=False, shell_complete=complete_wwid)
+@click.argument("wwid", required=False, shell_complete=this_node.complete_wwid)
 @render.output_option()
 @click.pass_context
 def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
@@ -92,7 +73,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
 
     Exit code: 0; 3 if multipathd is not responding; 4 if it is not running; 69 if there is no such map.
     """
-    answer, lacks_agent = _current(this_node.settings(ctx))
+    answer, lacks_agent = current_maps(this_node.settings(ctx))
     found = replace(answer, unchecked=(*answer.unchecked, _NO_AGENT)) if lacks_agent else answer
     if wwid and _shows_disk(found, wwid, this_node.settings(ctx), output):
         pass
@@ -118,7 +99,7 @@ def _shows_disk(found: Answer, name: str, current: Settings, output: str) -> boo
     return disk_status.show(current, name, output)
 
 
-def _current(current: Settings) -> tuple[Answer, bool]:
+def current_maps(current: Settings) -> tuple[Answer, bool]:
     """Return the maps of this node, and whether there are any that no agent watches."""
     client = Client(current.api_socket_file, deadline_seconds=AGENT_SECONDS, mark=settings_mark(current))
     with suppress(PathfleetError):

@@ -11,7 +11,6 @@ from msgspec import Struct
 
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
-from pathfleet.cli.maps.maps import complete_wwid
 from pathfleet.cli.storage.changing import Follower, without_option
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
@@ -106,7 +105,7 @@ def _after_scan(done: Scanned) -> Iterator[str]:
 
 
 @click.command()
-@click.argument("lun", metavar="WWID|NAME|STORAGE", shell_complete=complete_wwid)
+@click.argument("lun", metavar="WWID|NAME|STORAGE", shell_complete=this_node.complete_wwid)
 @without_option
 @confirm.changes(force="Grow the LUN despite failed paths, or a left-out node that may still run.")
 @render.output_option()
@@ -141,7 +140,7 @@ def _grown(done: Grown) -> Iterator[str]:
 
 
 @click.command()
-@click.argument("wwid", shell_complete=complete_wwid)
+@click.argument("wwid", shell_complete=this_node.complete_wwid)
 @click.option("--node", "node_lists", multiple=True, metavar="NODE,...", help="Retire the LUN only on these nodes.")
 @without_option
 @confirm.changes(

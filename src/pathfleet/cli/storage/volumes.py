@@ -21,6 +21,7 @@ from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.errors import CannotTell
 from pathfleet.settings import Settings
 from pathfleet.store import Store
+from pathfleet.system.process.deadlines import begun
 
 T = TypeVar("T")
 
@@ -80,9 +81,9 @@ def _status_row(each: Storage, found: StorageStatus | None, node: str) -> Status
 
 async def _maps(current: Settings) -> list[MapRow]:
     """Return this node's maps. Raises CannotTell."""
-    from pathfleet import local_maps  # noqa: PLC0415 - only a multipath storage needs it
+    from pathfleet.cli.maps.maps import current_maps  # noqa: PLC0415 - only a multipath storage needs it
 
-    found = await local_maps.maps_of(current)
+    found, _ = await begun(lambda: current_maps(current))
     if found.answer not in ("maps", "no-maps"):
         raise CannotTell(f"the maps of node {current.node} are unknown: {found.reason or found.answer}")
     return found.maps
