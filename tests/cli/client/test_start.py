@@ -13,6 +13,8 @@ pytestmark = pytest.mark.system
 
 #: The most modules of pathfleet for each command that works without the store and an event loop.
 WITHOUT_STORE = {
+    "config properties": 30,
+    "config show data": 65,
     "causes": 70,
     "node pve2": 135,
     "history": 110,
@@ -30,6 +32,20 @@ WITHOUT_STORE = {
 }
 #: The same for the other commands.
 LIMITS = {
+    "config show": 120,
+    "config overrides show": 120,
+    "config history": 120,
+    "config lint": 120,
+    "config status": 170,
+    "config diff": 170,
+    "config lun list": 170,
+    "storage list": 120,
+    "storage status": 145,
+    "storage content luns": 160,
+    "storage content vm2": 140,
+    "storage path vm2:vm-101-disk-0": 140,
+    "storage activate vm2:vm-101-disk-0": 165,
+    "storage deactivate vm2:vm-100-disk-0": 165,
     "name list": 155,
     "fabric list": 375,
     "maintenance list": 395,
@@ -56,7 +72,8 @@ async def loaded(*arguments):
 
 async def test_each_command_loads_few_modules(tmp_path, monkeypatch):
     async def is_ready():
-        return "all paths return" in (await run_beside("impact", "node:pve2")).out
+        reaches_all = (await run_beside("config", "show", "data")).code == 0
+        return reaches_all and "all paths return" in (await run_beside("impact", "node:pve2")).out
 
     faults = {}
     async with running(tmp_path / "lab") as demo:
