@@ -159,7 +159,11 @@ class Site:
     def _wait_for_reports(self, shape: Shape) -> None:
         def is_complete() -> bool:
             summary = self._read("/cluster/multipath/summary")
-            if summary["unexamined"] or f" online={shape.nodes};" not in summary["performance"]:
+            if (
+                summary["state"] == "UNKNOWN"
+                or summary["unexamined"]
+                or f" online={shape.nodes};" not in summary["performance"]
+            ):
                 return False
             for number in range(1, shape.nodes + 1):  # nodes accept each other after their first reports
                 self._read(f"/nodes/node{number}/multipath/ports")

@@ -22,10 +22,13 @@ from pathfleet.core.storage import storagecfg
 from pathfleet.lab.demo.demo import Demo
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.storage.lvm import Volume
+from pathfleet.store.sqlite.engine import SQLiteStore
+from pathfleet.system.maps.multipathd import Multipathd
 
 _DISK_BYTES = 1 << 30
 _DISK_SECTORS = _DISK_BYTES // 512
 _METADATA_SECTORS = 2048
+_PATIENCE_SECONDS = 300
 
 
 class _FullDemo(Demo):
@@ -96,8 +99,16 @@ async def _serve(demo: Demo) -> None:
             print(sent.total, flush=True)
 
 
+def _lengthen_deadlines() -> None:
+    """Keep a busy node from making the others miss their multipathd or the store, which causes yet more work."""
+    Multipathd.__init__.__kwdefaults__["deadline_seconds"] = _PATIENCE_SECONDS
+    SQLiteStore.__init__.__kwdefaults__.update(deadline_seconds=_PATIENCE_SECONDS, online_seconds=_PATIENCE_SECONDS)
+    sys.setswitchinterval(0.0005)  # a thread with the lock of the store waits this long after each statement
+
+
 def _main(shape: Shape, directory: Path) -> None:
     logging.basicConfig(level=logging.ERROR)
+    _lengthen_deadlines()
     demo = _FullDemo.prepared(san_file.load(_topology(shape)), directory)
     demo.add_guests(shape)
     gc.freeze()
