@@ -10,14 +10,16 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from pathfleet.api.client import exchange, forward
 from pathfleet.api.client.client import Client
+from pathfleet.api.client.relay import Relay
 from pathfleet.cluster.doctor import diagnosis
-from pathfleet.cluster.store.tokens import secret_for
+from pathfleet.cluster.store.tokens import Principal, Role, secret_for
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.maps.listing import Answer
@@ -324,6 +326,22 @@ async def test_only_a_change_waits_for_a_silent_node(identities: list[Identity])
         there.hang_up()
         with pytest.raises(PathfleetError, match="cannot reach node b"):
             await change
+
+
+async def test_a_query_goes_to_the_next_holder_if_one_is_silent(identities: list[Identity]) -> None:
+    async with (
+        peer(hangs, identities[0], None, scheme="http") as (here, silent),
+        peer(says("200 OK", b"status"), identities[0], None, scheme="http") as (other, _),
+    ):
+
+        async def published(name: str, *_: object) -> object:
+            return {"silent": here, "working": other}[name].live.columns["b"].published.info
+
+        holders: Any = SimpleNamespace(node="a", names=["silent", "working"], info=published)
+        relay = Relay(holders, here.service.peers)
+        for _ in range(2):
+            assert await relay.get("/status", Principal("token", Role.AUDITOR)) == b"status"
+        assert silent.heard.count(b"GET /status ") == 1
 
 
 async def test_a_slow_node_is_not_silent(identities: list[Identity]) -> None:
