@@ -9,6 +9,7 @@ import asyncio
 import gc
 import logging
 import sys
+from functools import cache
 from itertools import cycle
 from pathlib import Path
 
@@ -51,7 +52,9 @@ class _FullDemo(Demo):
             volume = Volume(f"vm-{guest}-disk-0", _DISK_BYTES, (f"pve-vm-{guest}",), {host}, guest=True)
             volume.ranges = tuple(Range(wwid, start, _DISK_SECTORS) for wwid in group.disks)
             group.volumes[volume.name] = volume
-        for host, node in self.san.nodes.items():  # no guest moves, so the lab need not list them for each file
+        # nothing moves, so the lab need not search all groups for each LUN and each file
+        self.groups.on = cache(self.groups.on)
+        for host, node in self.san.nodes.items():
             directories = self._volumes[host].directories()
             node.sysfs.volumes = lambda path, directories=directories: directories.get(path, {})
 
