@@ -91,7 +91,9 @@ async def _files(call: Call) -> Seen | None:
     try:
         async with asyncio.timeout(_FILES_SECONDS):
             nodes, node = Executors(call), call.service.node
-            setup = await if_supported(nodes, node, ReadSetup(only_files=True)) or await nodes.do(node, ReadSetup())
+            setup = await if_supported(nodes, node, ReadSetup(only_files=True))
+            if setup is None:
+                setup = await nodes.do(node, ReadSetup())
             return setup.names
     except (PathfleetError, TimeoutError):
         return None

@@ -104,11 +104,15 @@ class Volumes:
     async def statuses(self, places: Collection[Storage], maps: Maps) -> dict[str, StorageStatus]:
         """Return by name the size and the state of storages on this node. An error becomes their `reason`."""
         names = tuple(sorted({place.vgname for place in places if place.kind == "lvm" and place.vgname}))
+        known = await self._groups(names) if len(names) > 1 else tasks.GroupList()
+        return {place.id: await self._status(place, maps, known) for place in places}
+
+    async def _groups(self, names: tuple[str, ...]) -> tasks.GroupList:
         try:
-            known = await if_supported(self.nodes, self.node, tasks.GroupStatuses(names)) if names[1:] else None
+            known = await if_supported(self.nodes, self.node, tasks.GroupStatuses(names))
         except PathfleetError as error:
-            known = tasks.GroupList(errors=dict.fromkeys(names, str(error)))
-        return {place.id: await self._status(place, maps, known or tasks.GroupList()) for place in places}
+            return tasks.GroupList(errors=dict.fromkeys(names, str(error)))
+        return known or tasks.GroupList()
 
     async def _status(self, place: Storage, maps: Maps, known: tasks.GroupList) -> StorageStatus:
         kinds = ",".join(sorted(place.content)) or "none"
@@ -129,7 +133,9 @@ class Volumes:
     async def _group(self, name: str, known: tasks.GroupList) -> Group:
         if name in known.errors:
             raise CannotTell(known.errors[name])
-        return known.groups.get(name) or await self.do(tasks.GroupStatus(name))
+        if name in known.groups:
+            return known.groups[name]
+        return await self.do(tasks.GroupStatus(name))
 
     async def found(self, volid: str) -> tuple[Storage, str]:
         """Return the storage of a volume id, which must be available on this node, and the name of the volume."""
