@@ -311,17 +311,17 @@ async def test_the_next_query_of_a_command_does_not_wait_again() -> None:
                 await here.service.peers.ask("b", ("version",), object, deadline_seconds=0.1, skips_silent=True)
 
 
-async def test_only_a_change_waits_for_a_silent_node(identities: list[Identity]) -> None:
+@pytest.mark.parametrize("task", [tasks.Rescan(LUN1), tasks.Openers(LUN1)], ids=["a change", "its check"])
+async def test_a_task_waits_for_a_silent_node(task: tasks.Task[Any], identities: list[Identity]) -> None:
     async with peer(hangs, identities[0], None, scheme="http") as (here, there):
 
-        def send(task: tasks.Task[Any]) -> None:
+        def send() -> None:
             client = Client(here.settings.api_socket_file)
             client.post(("nodes", "b", "work"), object, messages.request(task))
 
-        change = asyncio.create_task(asyncio.to_thread(send, tasks.Rescan(LUN1)))
+        change = asyncio.create_task(asyncio.to_thread(send))
         await until(lambda: there.connections)
-        with pytest.raises(PathfleetError, match=SILENCE):
-            await asyncio.to_thread(send, tasks.Openers(LUN1))
+        assert SILENCE in (await here.get("/nodes/b/disks/multipath")).text
         assert not change.done()
         there.hang_up()
         with pytest.raises(PathfleetError, match="cannot reach node b"):

@@ -13,9 +13,8 @@ from pathfleet.core.config.node_setup import Effective
 from pathfleet.core.facts.node_facts import Disk, NodeFacts, without_keys
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage import messages
-from pathfleet.core.storage.log_task import ReadMessages
 from pathfleet.core.storage.messages import Reply, TaskRequest
-from pathfleet.core.storage.tasks import GROWING, READING, Task
+from pathfleet.core.storage.tasks import GROWING, Task
 from pathfleet.errors import Forbidden, Malformed
 from pathfleet.system.facts.examine import LIMIT_SECONDS
 from pathfleet.system.services.executor import with_executor
@@ -90,10 +89,7 @@ async def _reply(call: Call, node: str, task: Task[Any]) -> Reply:
     if node == call.service.node:
         return await call.service.executor.ask(task)
     seconds = task.deadline_seconds + _WAY_SECONDS
-    only_reads = isinstance(task, (*READING, ReadMessages))
-    return await forwarded(
-        call, node, ("work",), Reply, content=messages.request(task), only_reads=only_reads, deadline_seconds=seconds
-    )
+    return await forwarded(call, node, ("work",), Reply, content=messages.request(task), deadline_seconds=seconds)
 
 
 OPERATIONS = (run_task,)

@@ -117,13 +117,12 @@ async def forwarded(
     kind: type[T],
     *,
     content: bytes | None = None,
-    only_reads: bool = False,
     deadline_seconds: float | None = None,
     filters: Mapping[str, QueryValue] = {},
 ) -> T:
     """Return the response of another node to the path below it: to GET, or to POST with `content` in JSON.
 
-    GET, and a POST that `only_reads`, do not wait for a silent node. The node may ignore the `filters`.
+    Only POST waits for a silent node: a task that reads can be the check of a change. The node may ignore `filters`.
     Raises NotFound, Unreachable and its kinds, Malformed. A request from a node is never forwarded again.
     """
     if call.principal.is_node:
@@ -139,7 +138,7 @@ async def forwarded(
         content=content,
         role=role,
         deadline_seconds=deadline_seconds,
-        skips_silent=content is None or only_reads,
+        skips_silent=content is None,
         filters=filters,
     )
 
