@@ -113,8 +113,8 @@ class Site:
             certificate = self.settings.api_certificate or Path(self.settings.state_directory) / "api.crt"
             verify = ssl.create_default_context(cafile=str(certificate))
         headers = self.headers(role) if role else {}
-        async with httpx2.AsyncClient(
-            base_url=self.url + BASE, headers=headers, verify=verify, trust_env=False
+        async with httpx2.AsyncClient(  # the check of a route's URL loads all services of Apprise in a new process
+            base_url=self.url + BASE, headers=headers, verify=verify, trust_env=False, timeout=60
         ) as client:
             yield client
 

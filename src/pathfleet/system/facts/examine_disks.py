@@ -96,8 +96,9 @@ def for_multipath(
 def of_luns(sysfs: Path) -> tuple[Disk, ...]:
     """Return all disks that have a WWID. Raises CannotTell."""
     found, trouble = in_sysfs(Sysfs(sysfs), {}, {}, mounts_below(sysfs.parent))
-    # with unknown mounts, a disk in use would look unused
-    if found is None or trouble:
+    if found is None:
+        raise _unlisted(sysfs)
+    if trouble:  # with unknown mounts, a disk in use would look unused
         raise CannotTell(f"cannot read the disks of this node: {'; '.join(trouble)}")
     return found
 
@@ -106,8 +107,12 @@ def one_of_each_lun(sysfs: Path) -> tuple[Disk, ...]:
     """Return one disk of each LUN in `of_luns`, with only its name and its WWID. Raises CannotTell."""
     luns = disks_by_lun(Sysfs(sysfs))
     if luns is None:
-        raise CannotTell(f"cannot read the disks of this node: cannot read {sysfs}/block")
+        raise _unlisted(sysfs)
     return tuple(Disk(names[0], wwid) for wwid, names in luns.items())
+
+
+def _unlisted(sysfs: Path) -> CannotTell:
+    return CannotTell(f"cannot read the disks of this node: cannot read {sysfs}/block")
 
 
 class DiskReader:
