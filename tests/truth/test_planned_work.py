@@ -235,3 +235,22 @@ async def test_neither_earlier_harm_nor_a_planned_reboot_is_an_outage(admin):
     await restarts(admin, "pve2", seconds=100)
     await restarts(admin, "switch-a")
     await ends(admin, "fabric:A")
+
+
+@pytest.mark.parametrize(("seconds", "is_outage"), [(15, False), (120, True)])
+def test_a_logout_of_another_node_is_an_outage_if_it_lasts_longer_than_in_a_shutdown(seconds, is_outage):
+    async def work(admin):
+        await empties(admin, "pve2")
+        await starts(admin, "pve2")
+        for port in ("pve1-hba0", "pve1-hba1"):
+            await admin.breaks(port, "logout", wait=0)
+        await asyncio.sleep(seconds)
+        for port in ("pve1-hba0", "pve1-hba1"):
+            await admin.repairs(port, "logout", wait=0)
+        await asyncio.sleep(70)
+        ended = await admin.reads("maintenance end 1 --no-outage --timeout 0", code=None)
+        lost = [outage for outage in ended.get("outages", ()) if outage["kind"] == "no-path"]
+        assert [outage["nodes"] for outage in lost] == [["pve1"]] * is_outage
+        assert all(outage["end"] - outage["start"] >= seconds - 5 for outage in lost)
+
+    rehearse(site(ISCSI), work)

@@ -38,6 +38,8 @@ from pathfleet.core.wire.wire import STALE
 _MOST_KEPT: Final = 20
 #: Nodes and sources see one event within this time.
 _TOGETHER_SECONDS: Final = 10
+#: A node that closes its connections in a shutdown is silent after this time.
+_SHUTDOWN_SECONDS: Final = 45
 _ONGOING: Final = math.inf
 #: The kinds of parts that can stand for lost connections, the widest first.
 _WIDEST_FIRST: Final = ("fabric", "switch", "array", "controller", "adapter", "host-port", "array-port")
@@ -124,11 +126,14 @@ class _Evidence:
             host = self._hosts.get(node)
             if path_states.passing(group) or host is None or host.is_silent:
                 continue
-            if self._has_window(node, now) or self._was_booting(node, now) or self._has_logged_out(group, host):
+            if self._has_window(node, now) or self._was_booting(node, now):
+                continue
+            logout = self._logout_time(group, host)
+            if logout is not None and now - logout < _SHUTDOWN_SECONDS:
                 continue
             for luns in self._working_at_start(group).values():
                 if mapped := host.maps.keys() & luns:  # a LUN without a map was removed on purpose
-                    yield _Harm("no-path", frozenset([node]), frozenset(mapped), now, _ONGOING)
+                    yield _Harm("no-path", frozenset([node]), frozenset(mapped), logout or now, _ONGOING)
 
     def failed_io(self) -> Iterator[_Harm]:
         """Yield the failures of I/O that began during the window."""
@@ -194,16 +199,17 @@ class _Evidence:
         boot = self._hosts[node].boot if node in self._hosts else None
         return boot is not None and boot.new and boot.start <= time < boot.start + BOOT_SECONDS
 
-    def _has_logged_out(self, group: LunGroup, host: Host) -> bool:
-        """Return whether a node has closed the connections of LUNs, as in a shutdown.
+    def _logout_time(self, group: LunGroup, host: Host) -> int | None:
+        """Return when LUNs lost their last connection, by our clock. None unless their node has closed one itself.
 
         Such an outage is `found`. So is one that the agent sees when it starts, which does count.
         """
-        closed = 0
-        for outage in self._outages_by_node.get(group.node, ()):
-            if outage.found and outage.end == _ONGOING and outage.start > (host.start or 0) + _TOGETHER_SECONDS:
-                closed |= outage.over
-        return bool(group.paths & closed)
+        outages = [outage for outage in self._outages_by_node.get(group.node, ()) if outage.over & group.paths]
+        lasting = [outage for outage in outages if outage.end == _ONGOING]
+        if not any(outage.found and outage.start > (host.start or 0) + _TOGETHER_SECONDS for outage in lasting):
+            return None
+        last_loss = max(outage.start for outage in lasting) - self._graph.clock_offsets.get(group.node, 0)
+        return int(max(last_loss, self._placed.window.start))
 
 
 def _all_down(paths: ConnectionSet, outages: Sequence[Outage]) -> Iterator[tuple[int, float]]:
