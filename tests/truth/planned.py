@@ -142,7 +142,7 @@ class Judge:
     def started(self, work, code):
         """Judge the exit code of `start`."""
         others = [each for each in self._works if each.is_open or not each.is_done]
-        if any(each.is_blamed and each.names == work.names for each in self._works):
+        if any(each.is_blamed and self._repeats(work, each) for each in self._works):
             if code:
                 return
             self._violated("outage repeated", f"start for {work} exits with 0 after an outage")
@@ -158,6 +158,15 @@ class Judge:
                 self._outcome.excuses.add(Excuse.CLOCKS_JUMPED)
             else:
                 self._violated("sound work refused", f"start for {work} exits with {code}")
+
+    def _repeats(self, work, earlier):
+        """Return whether work takes out all that earlier work did, as a switch does with one of its ports."""
+        if work.names == earlier.names:
+            return True
+        if not self._san.nodes.keys().isdisjoint(work.names | earlier.names):
+            return False
+        taken = [*filter(earlier.takes, self._nexuses)]
+        return bool(taken) and all(map(work.takes, taken))
 
     def _is_calm(self, work):
         """Return whether the SAN has been sound since some time before `start`, apart from what the work cured."""
