@@ -35,7 +35,7 @@ class Releases(Stepped):
         host = self.hosts[name]
         await host.publish(examines=examines)
         snapshot = host.agent.snapshot
-        self._watch_unchecked(name, host.collector, snapshot)
+        self._watch_unchecked(name, host.collector, snapshot, host.live if host.version else None)
         report = await self._read_users(name, host.collector, snapshot)
         async with host.store:
             await publisher.publish_last_users(host.store, report)

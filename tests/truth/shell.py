@@ -26,8 +26,10 @@ from pathfleet.errors import PathfleetError
 from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.fakes import MemoryStore
 
+#: The path checkers have seen a change after this time, whatever happens meanwhile.
+_CHECKED_SECONDS = 25
 #: The ticks after a change in the lab: at once, after the path checkers, and after the quiet time of `end`.
-_AFTER_A_CHANGE = (1, 25, 60)
+_AFTER_A_CHANGE = (1, _CHECKED_SECONDS, 60)
 #: The longest pause of a command while nothing changes.
 _IDLE_SECONDS = 1210
 
@@ -108,7 +110,10 @@ class Shell:
     def changed(self):
         """Let the agents follow a change in the lab."""
         now = self._loop.time()
-        self._due = [*(due for due in self._due if due <= now + 1), *(now + each for each in _AFTER_A_CHANGE)]
+        self._due = [
+            *(due for due in self._due if due <= now + _CHECKED_SECONDS),
+            *(now + each for each in _AFTER_A_CHANGE),
+        ]
         self._sooner.set()
 
     async def tick(self):

@@ -133,10 +133,10 @@ class Stepped:
         await last_users.keep()
         return report
 
-    def _watch_unchecked(self, name, collector, snapshot):
-        """Do one round of the agent's task for the users whose I/O failed."""
-        unchecked = collector.failures.unchecked
-        unchecked.see_cluster(name, self.live.view.matrix.columns, self.live.files.mutes, time.time())
+    def _watch_unchecked(self, name, collector, snapshot, live=None):
+        """Do one round of the agent's task for the users whose I/O failed. An earlier release needs its own `live`."""
+        unchecked, live = collector.failures.unchecked, live or self.live
+        unchecked.see_cluster(name, live.view.matrix.columns, live.files.mutes, time.time())
         if unchecked.value and self.users and not snapshot.failing:
             unchecked.see_users(self.users(name, snapshot.devices))
 
