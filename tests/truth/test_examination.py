@@ -196,7 +196,7 @@ async def test_settings_that_differ_name_the_keyword_and_the_silent_node(cluster
     inflict(cluster.san, "agent", "pve3")
     await cluster.after()
     assert (await cluster.command("config", "set", "no-path-retry=30", "--yes")).code == 0
-    await cluster.after(600)
+    await cluster.after(300)
     doctor = (await cluster.command("doctor")).out
     assert "no_path_retry is '30' on pve1, pve2, pve4" in doctor
     assert "no current report of pve3" in doctor

@@ -115,6 +115,8 @@ async def of_cluster(
         with suppress(StoreError):
             await seen.read()
     examined, unread = await _stored(store, seen, now, is_quick=asker is not None)
+    if examined.is_rolling and asker is None:  # only published facts lag behind a rollout that is over
+        examined = replace(examined, is_rolling=any(each.code == "rollout" for each in seen.document().problems))
     # the clock of a node went on while the others were asked
     facts = {node: replace(each, time=each.time + examined.now - arrived[node]) for node, each in facts.items()}
     others = nodes_to_ask.Relied() if asker is None else nodes_to_ask.relied(examined.columns, chosen, examined.now)
