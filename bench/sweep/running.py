@@ -31,6 +31,7 @@ _DEADLINE_SECONDS = 600
 #: Agents read their maps once in this time.
 _IDLE_SECONDS = 10
 _IDLE_ROUNDS = 6
+_WINDOWS = "/cluster/multipath/maintenance"
 _OVERRIDES = 'blacklist {\n\tdevnode "^zram"\n}\n'
 #: The signs of an answer that lacks a part, because a deadline has passed.
 _INCOMPLETE = re.compile(
@@ -111,8 +112,9 @@ class Site:
         if request.after not in self._done:
             self._done.add(request.after)
             self._change(request.after)
-            for window in self._read("/cluster/multipath/maintenance"):
-                self._values["window"] = window["id"]
+            if request.after.startswith("maintenance start"):
+                _wait_until(lambda: bool(self._read(_WINDOWS)))
+                self._values["window"] = self._read(_WINDOWS)[0]["id"]
         if request.kind == "page":
             self._browser.open_tab()
         ask = {"command": self._command, "route": self._route, "page": self._page}[request.kind]
