@@ -216,9 +216,9 @@ class Watcher:
                 yield "no error", text
 
     def _is_known_as_unused(self, lun):
-        """An earlier release, or a silent host that had a path, leaves the use unknown. That counts as use."""
+        """A silent host that had a path leaves the use unknown. That counts as use."""
         silent = {*lun.hosts} - self._cluster.agents.keys()
-        may_hide_user = self.versions or any(self._last_reported_paths.get((host, lun)) for host in silent)
+        may_hide_user = any(self._last_reported_paths.get((host, lun)) for host in silent)
         return lun.wwid in self.unused and not may_hide_user
 
     def _errors_need_harm(self, status):
@@ -226,7 +226,7 @@ class Watcher:
         self._never_used &= self.unused
         lost = {lun.wwid for (_, lun), left in hardware.serving(self._san).items() if not left}
         has_harm = lost - self._never_used or any(live.successor for live in self._san.fabric.luns.values())
-        if self._all_report and not (has_harm or self.versions):
+        if self._all_report and not has_harm:
             # `_dangers` judges that one, which only a working path can end
             errors = (each for each in status.problems if each.severity == "error")
             yield from (("error without harm", each.id) for each in errors if each.code != "path-of-another-lun")
