@@ -168,10 +168,10 @@ def load(file: Path | None = None, environment: Mapping[str, str] = os.environ) 
     Raises SettingsError, which names the file or variable and the setting.
     """
     values = _from_file(file or DEFAULT_FILE, must_exist=file is not None)
-    for field in msgspec.structs.fields(Settings):
-        variable = "PATHFLEET_" + field.name.upper()
+    for field, key in zip(Settings.__struct_fields__, Settings.__struct_encode_fields__, strict=True):
+        variable = "PATHFLEET_" + field.upper()
         if variable in environment:
-            values[field.encode_name] = environment[variable]
+            values[key] = environment[variable]
     try:
         return msgspec.convert(values, Settings, strict=False)  # variables are text, even for a boolean
     except msgspec.ValidationError as error:

@@ -299,7 +299,7 @@ async def test_a_mute_that_ended_meanwhile_is_undone_without_an_error(page: Page
     await mute(here, "single-path", None, "one cable")
     await signed_in(page, here, "#/problems", token=here.tokens[Role.OPERATOR])
     await examine(page)
-    await diagnosis.unmute(here.store, "single-path", None, Consent())
+    await mute_file.unmute(here.store, "single-path", None, Consent())
     await page.get_by_role("button", name="Undo").click()
     await expect(page.get_by_role("dialog")).to_contain_text("No change:")
     await page.get_by_role("button", name="Cancel").click()

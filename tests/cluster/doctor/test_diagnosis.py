@@ -128,7 +128,7 @@ async def test_a_muted_finding_is_listed_with_its_mute(memory: Memory, store: Me
     found = await of_cluster(store, stale)
     assert codes(found) == []
     assert [(each.finding.code, each.mute.reason) for each in found.muted] == [("luns-failed", "known")]
-    await diagnosis.unmute(store, "luns-failed", WWID, Consent())
+    await mute_file.unmute(store, "luns-failed", WWID, Consent())
     assert codes(await of_cluster(store, stale)) == ["luns-failed"]
 
 

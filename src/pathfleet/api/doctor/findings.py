@@ -172,7 +172,7 @@ async def mute(call: Call, body: NewMute) -> None:
 )
 async def unmute(call: Call, code: str, query: MuteQuery) -> None:
     """Remove the mute with this code and subject. Other mutes stay."""
-    await diagnosis.unmute(call.service.store, code, query.subject, call.consent)
+    await mute_file.unmute(call.service.store, code, query.subject, call.consent)
 
 
 class KnownProblem(Struct, frozen=True, rename="kebab", forbid_unknown_fields=True):

@@ -119,11 +119,9 @@ def mute_(
 @click.pass_context
 def unmute_(ctx: click.Context, code: str, subject: str | None, consent: confirm.Asking) -> None:
     """Unmute a problem."""
-    from pathfleet.cluster.doctor import diagnosis as cluster_doctor
+    from pathfleet.cluster.doctor import mute_file
 
-    this_node.in_store(
-        ctx, lambda store: cluster_doctor.unmute(store, code, subject, consent), writing=not consent.dry_run
-    )
+    this_node.in_store(ctx, lambda store: mute_file.unmute(store, code, subject, consent), writing=not consent.dry_run)
 
 
 @doctor.command("mutes")

@@ -1,4 +1,4 @@
-"""`pathfleet storage allocate`, `resize` and `free`: change the volumes of a storage."""
+"""`pathfleet storage allocate` and `resize`: create or enlarge a volume."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from typing import Final
 
 import click
 
-from pathfleet.cli.storage.changing import Follower, without_option
+from pathfleet.cli.storage.changing import without_option
 from pathfleet.cli.storage.volumes import change_here
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.client.node_tasks import Step, Tell
-from pathfleet.cluster.storage import volume_allocation, volume_removal
+from pathfleet.cluster.storage import volume_allocation
 from pathfleet.cluster.storage.volume_allocation import Wanted
 from pathfleet.cluster.storage.volumes import Volume, logical
 from pathfleet.errors import PathfleetError
@@ -80,16 +80,3 @@ def _print_size(row: Volume, output: str, *, dry_run: bool) -> None:
         render.show(row, output, lambda: render.print_line(text))
     except OSError as error:
         raise PathfleetError(f"{text}, but the output cannot be written: {error.strerror}") from error
-
-
-@click.command()
-@click.argument("volume")
-@without_option
-@confirm.changes(force="Free it even if a stopped guest, a mount or a node that was not checked may need it.")
-@render.output_option()
-@click.pass_context
-def free(ctx: click.Context, volume: str, without: tuple[str, ...], output: str, consent: Asking) -> None:
-    """Free a volume that is active on no other node. A storage with saferemove overwrites it with zeros first."""
-    tell = Follower(output).tell
-    steps = change_here(ctx, consent, lambda here: volume_removal.free(here, volume, consent, tell, without=without))
-    render.show(steps, output)

@@ -20,7 +20,7 @@ from pathfleet.core.text import typed_names
         "allocate": "storage.allocation:allocate",
         "content": "storage.volumes:content",
         "deactivate": "storage.activation:deactivate",
-        "free": "storage.allocation:free",
+        "free": "storage.free:free",
         "grow": "storage.luns:grow",
         "path": "storage.volumes:path",
         "remove": "storage.change:remove",

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import time
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
@@ -22,7 +21,7 @@ from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import asked
 from pathfleet.cluster.config.author import author
 from pathfleet.cluster.doctor import actions
-from pathfleet.cluster.doctor.mute_file import change_mutes, muted
+from pathfleet.cluster.doctor.mute_file import change_mutes, mute_text, muted
 from pathfleet.cluster.store import losses, store_files
 from pathfleet.cluster.view import live
 from pathfleet.cluster.view.live import Live
@@ -284,7 +283,7 @@ async def mute(store: Store, new: Mute, now: int, consent: Consent) -> None:
         new = replace(new, affected=examined.affected(new.code, new.subject))
         if not new.affected:
             raise Unfit({"subject": _nothing_to_mute(new.code)})
-    what = _mute_text(new.code, new.subject)
+    what = mute_text(new.code, new.subject)
     plan = ChangePlan(changes=(f"mute {what}",), warnings=(doubt,) if doubt else ())
     if new in await muted(store):
         plan = ChangePlan(no_change=f"{what} is muted until then")
@@ -293,10 +292,6 @@ async def mute(store: Store, new: Mute, now: int, consent: Consent) -> None:
         await actions.add(
             store, AdminAction(now, "muted", new.finding, reason=new.reason, until=new.until, subject=new.subject)
         )
-
-
-def _mute_text(code: str, subject: str | None) -> str:
-    return f"{code!r} for {subject!r}" if subject else repr(code)
 
 
 def _check(new: Mute, now: int) -> None:
@@ -318,21 +313,3 @@ def _nothing_to_mute(code: str) -> str:
             " for planned work, use `pathfleet maintenance start`"
         )
     return f"no LUN has the problem {code} there now, so there is nothing to mute"
-
-
-async def unmute(store: Store, code: str, subject: str | None, consent: Consent) -> None:
-    """Remove a mute. Raises Malformed, StoreError."""
-    stored = [each.subject for each in await muted(store) if each.code == mutes.mute_code(code)]
-    if subject is not None and subject not in stored:
-        seen = await live.look(store)
-        parts = seen.fabric.stored_notes.owners(subject)  # its cause may have ended
-        named = (each for each in stored if each and (each in parts or each.partition(":")[2] in parts))
-        subject = next(named, None) or mute_subjects.meant(subject, code, seen.view.examined(int(time.time())))[0]
-    what = _mute_text(code, subject)
-    plan = ChangePlan(changes=(f"unmute {what}",))
-    if subject not in stored:
-        hint = typed_names.hint(subject, stored) if subject else ""
-        plan = ChangePlan(no_change=f"{what} is not muted{hint}; `pathfleet doctor mutes` lists all mutes")
-    if consent.allows(plan):
-        key = (mutes.mute_code(code), subject)
-        await change_mutes(store, int(time.time()), lambda known: (each for each in known if each.key != key))

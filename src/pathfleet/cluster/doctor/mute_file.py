@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable
 
+from pathfleet.cluster.change.consent import Consent
 from pathfleet.core.doctor import mutes
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.text import typed_names
+from pathfleet.core.text.plan import ChangePlan
 from pathfleet.migrations.store_files import migrated
 from pathfleet.store import Store, change_file
 
@@ -27,6 +31,32 @@ async def change_mutes(store: Store, now: int, edit: Callable[[tuple[Mute, ...]]
         return mutes.encode(changed)
 
     await change_file(store, mutes.FILE, change)
+
+
+async def unmute(store: Store, code: str, subject: str | None, consent: Consent) -> None:
+    """Remove a mute. Raises Malformed, StoreError."""
+    stored = [each.subject for each in await muted(store) if each.code == mutes.mute_code(code)]
+    if subject is not None and subject not in stored:
+        from pathfleet.cluster.view import live  # noqa: PLC0415 - only another name of the subject needs the view
+        from pathfleet.core.doctor import mute_subjects  # noqa: PLC0415
+
+        seen = await live.look(store)
+        parts = seen.fabric.stored_notes.owners(subject)  # its cause may have ended
+        named = (each for each in stored if each and (each in parts or each.partition(":")[2] in parts))
+        subject = next(named, None) or mute_subjects.meant(subject, code, seen.view.examined(int(time.time())))[0]
+    what = mute_text(code, subject)
+    plan = ChangePlan(changes=(f"unmute {what}",))
+    if subject not in stored:
+        hint = typed_names.hint(subject, stored) if subject else ""
+        plan = ChangePlan(no_change=f"{what} is not muted{hint}; `pathfleet doctor mutes` lists all mutes")
+    if consent.allows(plan):
+        key = (mutes.mute_code(code), subject)
+        await change_mutes(store, int(time.time()), lambda known: (each for each in known if each.key != key))
+
+
+def mute_text(code: str, subject: str | None) -> str:
+    """Return a mute in the words of a plan."""
+    return f"{code!r} for {subject!r}" if subject else repr(code)
 
 
 def _decoded_mutes(content: bytes | None) -> tuple[Mute, ...]:

@@ -8,8 +8,6 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.client.node_tasks import REPAIR_NODE, Nodes, asked
 from pathfleet.cluster.platform.platform import platform_of
-from pathfleet.cluster.view import live
-from pathfleet.core.matrix.column import has_shut_down
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.holders import direct_users, is_machine
 from pathfleet.core.storage.storagecfg import Storage
@@ -88,17 +86,25 @@ async def _harm_to_volumes(
             warnings.append(fact)
     silent = [node for node in losing if node not in answers and before.serves(node)]
     silent = [node for node in silent if not isinstance(errors.get(node), NotFound)]  # it lacks the group
-    columns = (await live.look(store)).columns if silent else {}
+    shut_down = await _shut_down(store) if silent else set()
     for node in typed_names.in_order(silent):
         error = errors.get(node) or Unreachable("the node is offline")
         doubt = f"cannot check which volumes of {before.id} are active on {node}: {error}"
-        if knows_guests or has_shut_down(columns.get(node)):
+        if knows_guests or node in shut_down:
             warnings.append(doubt)
         else:
             unchecked.append(f"{doubt}; {REPAIR_NODE}" if isinstance(error, Unreachable) else doubt)
     return ChangePlan(
         affected=tuple(affected), warnings=tuple(warnings), dangers=tuple(dangers), unchecked=tuple(unchecked)
     )
+
+
+async def _shut_down(store: Store) -> set[str]:
+    """Return the nodes that have announced their shutdown."""
+    from pathfleet.cluster.view import live  # noqa: PLC0415 - not needed while all nodes respond
+    from pathfleet.core.matrix.column import has_shut_down  # noqa: PLC0415
+
+    return {node for node, column in (await live.look(store)).columns.items() if has_shut_down(column)}
 
 
 async def _active_volumes(nodes: Nodes, storage: Storage, node: str) -> dict[str, bool]:

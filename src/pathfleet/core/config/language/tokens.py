@@ -33,8 +33,8 @@ class Token(Struct, frozen=True):
 
 
 @cache  # the range of all characters takes milliseconds to compile
-def _token(*, is_ascii: bool) -> re.Pattern[str]:
-    return re.compile(_PATTERN % (r"\x80-\U0010ffff" if is_ascii else ""), re.VERBOSE | re.DOTALL)
+def _token(*, only_ascii: bool) -> re.Pattern[str]:
+    return re.compile(_PATTERN % (r"\x80-\U0010ffff" if only_ascii else ""), re.VERBOSE | re.DOTALL)
 
 
 def tokens(line: str, complain: Complain, *, as_read: bool = False) -> deque[Token]:
@@ -47,7 +47,7 @@ def tokens(line: str, complain: Complain, *, as_read: bool = False) -> deque[Tok
         _check_characters(line, complain)
     found: deque[Token] = deque()
     word_end = -1
-    for match in _token(is_ascii=as_read).finditer(line):
+    for match in _token(only_ascii=as_read and not line.isascii()).finditer(line):
         column = match.start() + 1
         if match["comment"] is not None:
             if match.start() == word_end:
