@@ -36,6 +36,14 @@ _USERS_OF_FILES = (
     "cluster.store.store_files",
     "cluster.store.token_changes",
 )
+_WITHOUT_REPORTS = (
+    "cluster.config.drift",
+    "cluster.doctor.mute_file",
+    "cluster.storage.storage_changes",
+    "cluster.storage.volume_activation",
+    "cluster.storage.volume_allocation",
+    "cluster.store.store_files",
+)
 
 
 @pytest.mark.parametrize(
@@ -43,8 +51,9 @@ _USERS_OF_FILES = (
     [
         (_DOCUMENTS, ("store", "core.matrix.column", "core.fabric.model.graph", "core.config.effects")),
         (_USERS_OF_FILES, ("core.fabric.san", "core.doctor.findings", "system.facts.examine")),
+        (_WITHOUT_REPORTS, ("core.matrix.published",)),
     ],
-    ids=["documents", "files"],
+    ids=["documents", "files", "changes"],
 )
 def test_documents_and_files_are_read_without_the_code_that_judges(modules, unused):
     code = f"import sys, {', '.join(f'pathfleet.{name}' for name in modules)}; print(*sys.modules)"

@@ -24,7 +24,6 @@ from pathfleet.core.config.rollout.applied import Applied, Kept
 from pathfleet.core.config.rollout.leftover_texts import remark
 from pathfleet.core.config.rollout.stages import Roll
 from pathfleet.core.maps.maps import model_of
-from pathfleet.core.matrix import column
 from pathfleet.core.report import proxmox
 from pathfleet.core.text import typed_names
 from pathfleet.core.wire.reasons import NodeDoubt
@@ -175,7 +174,9 @@ def _row_by_proxmox(name: str, member: Member, values: Mapping[str, bytes], now:
 
     `changed` is the time of the last change.
     """
-    ours, theirs = _row(name, member, values, None, now), column.read(values).proxmox
+    from pathfleet.core.matrix import published  # noqa: PLC0415 - it loads all kinds of reports
+
+    ours, theirs = _row(name, member, values, None, now), published.read(values).proxmox
     if ours.state is Standing.PENDING:
         return replace(ours, reason=_OUTRANKS if proxmox.active_on({name: values}) else _TOO_OLD, kept=())
     if theirs is None:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from functools import partial
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -16,8 +18,12 @@ from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.words import listed
 from pathfleet.core.use.guests.configs import Guests
 from pathfleet.core.use.guests.references import stranded
+from pathfleet.core.use.reports import has_shut_down
 from pathfleet.errors import NotFound, Unreachable
 from pathfleet.store import Store
+
+if TYPE_CHECKING:
+    from pathfleet.core.matrix.column import Column
 
 
 async def harm_of(store: Store, nodes: Nodes, before: Storage, after: Storage | None) -> ChangePlan:
@@ -86,25 +92,21 @@ async def _harm_to_volumes(
             warnings.append(fact)
     silent = [node for node in losing if node not in answers and before.serves(node)]
     silent = [node for node in silent if not isinstance(errors.get(node), NotFound)]  # it lacks the group
-    shut_down = await _shut_down(store) if silent else set()
+    columns: Mapping[str, Column] = {}
+    if silent:
+        from pathfleet.cluster.view import live  # noqa: PLC0415 - not needed while all nodes respond
+
+        columns = (await live.look(store)).columns
     for node in typed_names.in_order(silent):
         error = errors.get(node) or Unreachable("the node is offline")
         doubt = f"cannot check which volumes of {before.id} are active on {node}: {error}"
-        if knows_guests or node in shut_down:
+        if knows_guests or has_shut_down(columns.get(node)):
             warnings.append(doubt)
         else:
             unchecked.append(f"{doubt}; {REPAIR_NODE}" if isinstance(error, Unreachable) else doubt)
     return ChangePlan(
         affected=tuple(affected), warnings=tuple(warnings), dangers=tuple(dangers), unchecked=tuple(unchecked)
     )
-
-
-async def _shut_down(store: Store) -> set[str]:
-    """Return the nodes that have announced their shutdown."""
-    from pathfleet.cluster.view import live  # noqa: PLC0415 - not needed while all nodes respond
-    from pathfleet.core.matrix.column import has_shut_down  # noqa: PLC0415
-
-    return {node for node, column in (await live.look(store)).columns.items() if has_shut_down(column)}
 
 
 async def _active_volumes(nodes: Nodes, storage: Storage, node: str) -> dict[str, bool]:

@@ -18,7 +18,7 @@ import asyncio
 import time
 from collections.abc import Collection, Mapping
 from functools import partial
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -29,7 +29,6 @@ from pathfleet.cluster.config import namespaces
 from pathfleet.cluster.storage import storages
 from pathfleet.cluster.storage.volumes import Volumes, no_volume
 from pathfleet.cluster.store import locks
-from pathfleet.core.matrix.column import Column, has_shut_down
 from pathfleet.core.report.users import GUEST, User, number_of
 from pathfleet.core.storage import tasks, volumes
 from pathfleet.core.storage.holders import direct_users
@@ -43,6 +42,9 @@ from pathfleet.core.use.guests import last_known
 from pathfleet.errors import CannotTell, NotFound, PathfleetError, Unreachable
 from pathfleet.store import ONLINE_SECONDS
 from pathfleet.system.process.deadlines import deadline
+
+if TYPE_CHECKING:
+    from pathfleet.core.matrix.column import Column
 
 #: A node that has just failed counts as offline within this time.
 _PATIENCE_SECONDS: Final = ONLINE_SECONDS + 5
@@ -201,7 +203,7 @@ def _lacks_luns(column: Column | None, luns: Collection[str]) -> bool:
 
 def _may_run_on(disk: _Disk, node: str, column: Column | None) -> bool:
     """Return whether a guest on an offline node may still use a disk."""
-    if has_shut_down(column):
+    if reports.has_shut_down(column):
         return False
     has_storage = disk.storage.nodes is None or node in disk.storage.nodes
     return has_storage or column is None or _had_any(column, disk.luns)

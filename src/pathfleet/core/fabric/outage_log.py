@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.measured import Measured
 from pathfleet.core.report.fabric import OUTAGES, Outage, Pair
+
+if TYPE_CHECKING:
+    from pathfleet.core.fabric.measured import Measured
 
 KEPT_SECONDS: Final = 7 * 86400
 #: Connections in all finished outages together. It keeps them below a third of the value.

@@ -284,12 +284,6 @@ class Column(Struct, frozen=True, dict=True):
         return word.time if word else None
 
 
-def has_shut_down(column: Column | None) -> bool:
-    """Return whether the last report of a node announced its shutdown."""
-    info = column.published.info if column else None
-    return info is not None and info.shut_down
-
-
 def judge(name: str, online: bool | None, published: Published, now: int, clock: WrongClock | None = None) -> Column:
     """Return the column of a node at `now` (epoch seconds)."""
     if theirs := _speaks_for(published, now):

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
-from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.report.notes import NO_NOTES, Notes
 from pathfleet.core.report.plugin_disks import PluginDisk, latest
+
+if TYPE_CHECKING:
+    from pathfleet.core.matrix.column import Column
 
 
 def plugin_luns(columns: Iterable[Column], own: Iterable[PluginDisk] = ()) -> dict[str, PluginDisk]:

@@ -16,14 +16,16 @@ an outage, so only `current_users` and `last_reported` have it. Guards use those
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
 from pathfleet.core.maps.health import Health
-from pathfleet.core.matrix.column import Column
 from pathfleet.core.report import users
 from pathfleet.core.report.users import STARTING, User, Users
+
+if TYPE_CHECKING:
+    from pathfleet.core.matrix.column import Column
 
 #: The kind of a user that stands for all those that a report lacks. It has every LUN that they may use.
 UNNAMED: Final = "unnamed"
@@ -35,6 +37,12 @@ def is_current(column: Column) -> bool:
         return False
     # without multipathd, the agent follows the users of the kernel's maps
     return column.doubt is None or column.broken_daemon is not None
+
+
+def has_shut_down(column: Column | None) -> bool:
+    """Return whether the last report of a node announced its shutdown."""
+    info = column.published.info if column else None
+    return info is not None and info.shut_down
 
 
 def is_complete(column: Column) -> bool:

@@ -8,13 +8,12 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.users import GROUP, GUEST, User, Users
 from pathfleet.core.report.users import number_of as number_of  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.use.guests.configs import Guests
@@ -23,6 +22,9 @@ from pathfleet.core.use.reports import current_users, is_complete, last_reported
 from pathfleet.core.wire.wire import Time
 from pathfleet.errors import Malformed
 from pathfleet.stored import Form
+
+if TYPE_CHECKING:
+    from pathfleet.core.matrix.column import Column
 
 FILE: Final = "pathfleet-last-users.json"
 

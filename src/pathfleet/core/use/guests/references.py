@@ -11,12 +11,11 @@ import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cached_property
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 
 from pathfleet.core.maps.dmstatus import unmangled
-from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.leaving import plugin_luns
 from pathfleet.core.report.users import GROUP, GUEST, MOUNT, POOL
 from pathfleet.core.storage import storagecfg
@@ -25,6 +24,9 @@ from pathfleet.core.storage.plugins import WITHOUT_LUNS
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.core.use.guests.configs import Disk, Guest, Guests
+
+if TYPE_CHECKING:
+    from pathfleet.core.matrix.column import Column
 
 #: One of the kinds below, or GROUP, MOUNT or POOL, with a name.
 Mark = tuple[str, str]

@@ -1,0 +1,47 @@
+"""`pathfleet doctor explain ID`: a current problem, or its incidents.
+
+A problem of `status` needs no examination, so that is imported late.
+"""
+# ruff: noqa: PLC0415
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from pathfleet.api.client.ask import Asker
+from pathfleet.cli.doctor.problem_lines import problem_lines
+from pathfleet.cli.incidents import rows as incident_rows
+from pathfleet.cli.terminal import render
+from pathfleet.core.doctor.diagnosis import named
+from pathfleet.core.doctor.problems.outputs import Problem
+from pathfleet.core.view.status import Status
+from pathfleet.errors import NotFound, StoreError
+from pathfleet.settings import Settings
+
+
+def explain_id(current: Settings, name: str, output: str) -> None:
+    """Print a current problem, or else its incidents. Raises NotFound, BadRequest."""
+    try:
+        found = _problem(current, name)
+    except NotFound as error:
+        past = incident_rows.find(Asker(current), name) if output == "table" else None
+        if past is None:
+            raise
+        render.tell(f"note: {error}")
+        incident_rows.print_details(past)
+        return
+    width = render.terminal_width()
+    render.show(found, output, lambda: render.print_lines(problem_lines([found], (), width, details=True)))
+
+
+def _problem(current: Settings, name: str) -> Problem:
+    """Return a problem of `status`, or else of the doctor, which takes longer. Raises NotFound, BadRequest."""
+    asker = Asker(current)
+    with suppress(NotFound, StoreError):
+        status = asker.ask("status", Status, asker.status)
+        return named(name, (*status.problems, *status.advice))
+    import asyncio
+
+    from pathfleet.cli.doctor.examination import find_problem
+
+    return asyncio.run(find_problem(current, name))
