@@ -12,7 +12,7 @@ import sys
 import textwrap
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import groupby, zip_longest
+from itertools import chain, groupby, zip_longest
 from typing import Any, TypeVar
 
 import click
@@ -323,8 +323,9 @@ def print_text(lines: Iterable[str]) -> None:
 def print_lines(lines: Iterable[Line]) -> None:
     """Print lines, with their styles on a terminal."""
     if not sys.stdout.isatty():
-        for line in lines:
-            print_line("".join(text for text, _ in line).rstrip())
+        texts = [clean("".join([text for text, _ in line]).rstrip()) for line in lines]
+        if texts:
+            put("\n".join(texts))
         return
     console = _console()
     with console.capture() as drawn:
@@ -382,18 +383,13 @@ def cut(text: str, room: int) -> str:
 
 def columns(rows: Sequence[Line], right: Collection[int] = ()) -> list[Line]:
     """Return rows with aligned columns. `right` has the numbers of the columns that are aligned to the right."""
-    widths = [
-        max(map(width_of, column), default=0)
-        for column in zip(*[[text for text, _ in row] for row in rows], strict=True)
-    ]
-    return [
-        [
-            each
-            for place, (cell, width) in enumerate(zip(row, widths, strict=True))
-            for each in _padded(cell, width, is_right=place in right)
-        ][:-1]
-        for row in rows
-    ]
+    aligned = []
+    for place, column in enumerate(zip(*rows, strict=True)):
+        distinct = set(column)  # most cells of a long table repeat
+        width = max(width_of(text) for text, _ in distinct)
+        padded = {cell: _padded(cell, width, is_right=place in right) for cell in distinct}
+        aligned.append([padded[cell] for cell in column])
+    return [[*chain.from_iterable(cells)][:-1] for cells in zip(*aligned, strict=True)]
 
 
 def _padded(cell: tuple[str, str], width: int, *, is_right: bool) -> Line:

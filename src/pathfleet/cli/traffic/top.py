@@ -6,7 +6,7 @@ import shutil
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import partial
+from functools import cache, partial
 from typing import TypeVar
 
 import click
@@ -222,12 +222,13 @@ def _name(lun: LunIo) -> str:
 def _paths(found: ClusterIo) -> list[Line]:
     rows = []
     devices = {port.id: port.device for port in found.ports}
+    cell_of_port = cache(port_cell)
     paths = ((lun, path) for lun in found.luns for path in lun.paths)
     for lun, path in sorted(paths, key=lambda each: _urgency(each[1].pace, each[1].rates)):
         device = devices.get(f"host-port:{lun.node}/{path.initiator}")
         ports = (
-            path.initiator_name or port_cell(path.initiator or "", device=device),
-            path.target_name or port_cell(path.target or ""),
+            path.initiator_name or cell_of_port(path.initiator or "", device=device),
+            path.target_name or cell_of_port(path.target or ""),
         )
         names = ((name or "-", "") for name in (lun.node, _name(lun), path.device, *ports))
         rows.append([*names, *_figures(path.rates), _pace(path.pace) if path.usable else ("not usable", "red")])
