@@ -211,7 +211,8 @@ async def accept(call: Call, body: KnownProblem) -> Acceptance:
     async def lower(node: str, wwids: tuple[str, ...]) -> None:
         await record(call, node, await accept_on(call, node, wwids))
 
-    acceptor = Acceptor(call.service.store, look, Executors(call).facts, lower, partial(forget_on, call))
+    diagnose = partial(diagnosis.of_cluster, call.service.store, Executors(call).facts, time.time)
+    acceptor = Acceptor(call.service.store, look, diagnose, lower, partial(forget_on, call))
     if body.undo:
         return await acceptor.withdraw(body.id, call.consent)
     return await acceptor.accept(body.id, body.until, body.reason, body.action or "acknowledge", call.consent)

@@ -11,6 +11,7 @@ from pathfleet.api.client.ask import Asker
 from pathfleet.cli import EXIT_UNAVAILABLE
 from pathfleet.cli.client import this_node
 from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.doctor.examination import diagnose_all
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cluster.doctor.accept import NEEDS_DATE, Acceptance, Acceptor
 from pathfleet.core.doctor.accepting import Action, Plan
@@ -72,7 +73,8 @@ def accept(
     lower = partial(peers.accept_luns, warn=render.warn)
 
     async def work(store: Store) -> Acceptance:
-        acceptor = Acceptor(store, lambda: Asker(current).view(store), peers.facts, lower, peers.forget_ports)
+        diagnose = partial(diagnose_all, current, store)
+        acceptor = Acceptor(store, lambda: Asker(current).view(store), diagnose, lower, peers.forget_ports)
         if undo:
             return await acceptor.withdraw(name, consent)
         action: Action = "decommission" if decommission else "acknowledge"

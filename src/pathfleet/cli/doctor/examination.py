@@ -14,6 +14,7 @@ from pathfleet.cli.view.node_names import unknown_node
 from pathfleet.cluster.doctor import diagnosis as cluster_doctor
 from pathfleet.cluster.doctor.accept import refuse_alert
 from pathfleet.cluster.doctor.diagnosis import Diagnosis
+from pathfleet.cluster.view.live import Live
 from pathfleet.core.doctor.diagnosis import named
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.facts.node_facts import Unexamined
@@ -23,7 +24,6 @@ from pathfleet.core.wire.reasons import Unread
 from pathfleet.errors import NotFound, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
-from pathfleet.system.facts.examine import LIMIT_SECONDS
 
 #: The agent can have to ask every node.
 _AGENT_SECONDS = 120.0
@@ -46,17 +46,16 @@ async def diagnose(current: Settings, *, here: bool, fresh: bool = False) -> Dia
     facts, asker = Peers(current).facts, Asker(current)
     try:
         async with open_store(current.store_url) as store:
-            if not here and await _suits_agent(current, store, fresh=fresh):
-                query = {"fresh": int(fresh)}
-                told = await asyncio.to_thread(asker.of_agent, "doctor", Diagnosis, query, more_seconds=_AGENT_SECONDS)
-                if told:
-                    return told
+            if not here and (told := await _of_agent(current, asker, store, fresh=fresh)):
+                return told
             seen = await asker.view(store)
             if not here:
                 return await cluster_doctor.of_cluster(store, facts, time.time, seen)
             return await cluster_doctor.of_node(store, await facts(current.node), time.time(), seen)
     except StoreError as error:
         trouble = str(error)
+    from pathfleet.system.facts.examine import LIMIT_SECONDS  # noqa: PLC0415 - `accept` seldom examines a node
+
     if not here and (told := await Asker(current).unvouched("doctor", Diagnosis, LIMIT_SECONDS + 5.0)):
         return told  # the agent has the last state of the store
     found = await cluster_doctor.of_node(None, await facts(current.node), time.time(), store_trouble=trouble)
@@ -72,6 +71,20 @@ async def diagnose_named(current: Settings, name: str) -> Diagnosis:
         if node not in seen.columns:
             raise unknown_node(name, seen.columns)
         return await cluster_doctor.of_other_node(store, node, Peers(current).facts, time.time, seen)
+
+
+async def diagnose_all(current: Settings, store: Store, seen: Live) -> Diagnosis:
+    """Return the diagnosis of a cluster that was `seen`, for which every node is asked. Raises StoreError."""
+    told = await _of_agent(current, Asker(current), store, fresh=True)
+    return told or await cluster_doctor.of_cluster(store, Peers(current).facts, time.time, seen)
+
+
+async def _of_agent(current: Settings, asker: Asker, store: Store, *, fresh: bool) -> Diagnosis | None:
+    """Return the diagnosis of the agent, None if the command must make its own. Raises StoreError."""
+    if not await _suits_agent(current, store, fresh=fresh):
+        return None
+    query = {"fresh": int(fresh)}
+    return await asyncio.to_thread(asker.of_agent, "doctor", Diagnosis, query, more_seconds=_AGENT_SECONDS)
 
 
 async def _suits_agent(current: Settings, store: Store, *, fresh: bool) -> bool:

@@ -105,21 +105,21 @@ def _may_undo(found: Acceptance, consent: Consent) -> bool:
 class Acceptor:
     """Accepts one problem. All methods raise PathfleetError.
 
-    `look` returns the current view. `ask` examines a node. `lower` accepts the current paths of LUNs on a node.
-    `forget` has a node stop reporting target ports.
+    `look` returns the current view. `diagnose` examines all nodes of a view. `lower` accepts the current paths of
+    LUNs on a node. `forget` has a node stop reporting target ports.
     """
 
     def __init__(
         self,
         store: Store,
         look: Callable[[], Awaitable[Live]],
-        ask: diagnosis.Ask,
+        diagnose: Callable[[Live], Awaitable[diagnosis.Diagnosis]],
         lower: Callable[[str, tuple[str, ...]], Awaitable[object]],
         forget: Callable[[str, tuple[str, ...]], Awaitable[object]],
     ) -> None:
         self._store = store
         self._look = look
-        self._ask = ask
+        self._diagnose = diagnose
         self._lower = lower
         self._forget = forget
         self._needs_doctor = False
@@ -153,7 +153,8 @@ class Acceptor:
         now = time.time()
         if until is not None and not now < until < FOREVER:
             raise Unfit({"until": "this time has passed" if until <= now else "this time is too far away"})
-        problem, live = await self._find(name)
+        live = await self._look()
+        problem = await self._find(name, live)
         if live.outage:
             raise Unfit({"id": f"nothing can be acknowledged or decommissioned now, because {live.outage}"})
         date = time.strftime("%Y-%m-%d %H:%M %Z", time.localtime(until)) if until else ""
@@ -194,8 +195,8 @@ class Acceptor:
             await actions.add(self._store, action)
         deadline = time.monotonic() + (0 if failed or self._needs_doctor else _EFFECT_SECONDS)
         while True:
-            problems, live = await self._problems()
-            remaining = accepting.remaining(plan, problems, live.view.examined(time.time()))
+            live = await self._look()
+            remaining = accepting.remaining(plan, await self._problems(live), live.view.examined(time.time()))
             if not remaining or time.monotonic() >= deadline:
                 return described(plan, [*failed, *remaining])
             await asyncio.sleep(_LOOK_SECONDS)
@@ -238,7 +239,7 @@ class Acceptor:
 
     async def accepted(self, name: str) -> Problem:
         """Return the accepted problem with this id or short id."""
-        problem, _ = await self._find(name, is_accepted=True)
+        problem = await self._find(name, await self._look(), is_accepted=True)
         if not (problem.mute and problem.mute.accepted):
             how = "; `pathfleet doctor unmute` ends its mute" if problem.mute else ""
             raise NotFound(f"the problem {problem.short_id} is not acknowledged{how}")
@@ -336,24 +337,23 @@ class Acceptor:
 
         await mute_file.change_mutes(self._store, int(time.time()), edit)
 
-    async def _find(self, name: str, *, is_accepted: bool = False) -> tuple[Problem, Live]:
+    async def _find(self, name: str, live: Live, *, is_accepted: bool = False) -> Problem:
         """Return a problem of `status`, or else one that only the doctor finds."""
-        problems, live = await self._problems()
+        problems = await self._problems(live)
         try:
-            return _named(name, problems, is_accepted=is_accepted), live
+            return _named(name, problems, is_accepted=is_accepted)
         except NotFound:
             if self._needs_doctor:
                 await refuse_alert(self._store, name, problems)
                 raise
         self._needs_doctor = True
-        return await self._find(name, is_accepted=is_accepted)
+        return await self._find(name, live, is_accepted=is_accepted)
 
-    async def _problems(self) -> tuple[tuple[Problem, ...], Live]:
-        live = await self._look()
+    async def _problems(self, live: Live) -> tuple[Problem, ...]:
         if self._needs_doctor:
-            return (await diagnosis.of_cluster(self._store, self._ask, time.time, live)).problems, live
+            return (await self._diagnose(live)).problems
         status = live.view.followed or live.document()  # what `status` prints
-        return (*status.problems, *status.advice), live
+        return (*status.problems, *status.advice)
 
 
 async def refuse_alert(store: Store, name: str, problems: Collection[Problem]) -> None:
