@@ -23,3 +23,14 @@ async def test_a_silent_fabric_does_not_take_all_threads(completes_io):
     with pytest.raises(CannotTell, match="do not respond"):
         await may_queue({str(number): ["silent"] for number in range(1000)}, completes_io, 0.05)
     assert threading.active_count() - before < 16
+
+
+async def test_paths_that_reply_at_once_share_a_thread_and_are_asked_once():
+    threads = []
+
+    def completes_io(_):
+        threads.append(threading.current_thread())
+        return True
+
+    assert await may_queue({str(number): ["first", "second"] for number in range(100)}, completes_io) == []
+    assert (len(threads), len(set(threads))) == (100, 1)

@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from contextvars import ContextVar
+from functools import partial
 from threading import Lock, Thread
 from typing import Any, Final, TypeVar
 
@@ -70,6 +71,15 @@ async def waited(where: str, call: Callable[[], T], *, seconds: float) -> T:
 
     Raises CannotTell after `seconds` or if too many calls are blocked, and what the call raises.
     """
+    end = begun(partial(counted, where, call))
+    done, _ = await asyncio.wait((end,), timeout=seconds)
+    if not done:
+        raise CannotTell(f"{where} is blocked: it did not respond within {seconds:g} s; see `pathfleet maps`")
+    return end.result()
+
+
+def counted(where: str, call: Callable[[], T]) -> T:
+    """Make a call of `waited` in this thread, and without a deadline. Raises CannotTell if too many are blocked."""
     with _counting:
         if _running[where] >= _EACH or _running.total() >= _MOST:
             raise CannotTell(
@@ -77,21 +87,13 @@ async def waited(where: str, call: Callable[[], T], *, seconds: float) -> T:
                 " `pathfleet maps` for paths that do not respond"
             )
         _running[where] += 1
-
-    def counted() -> T:
-        try:
-            return call()
-        finally:
-            with _counting:
-                _running.subtract((where,))
-                if not _running[where]:
-                    del _running[where]
-
-    end = begun(counted)
-    done, _ = await asyncio.wait((end,), timeout=seconds)
-    if not done:
-        raise CannotTell(f"{where} is blocked: it did not respond within {seconds:g} s; see `pathfleet maps`")
-    return end.result()
+    try:
+        return call()
+    finally:
+        with _counting:
+            _running.subtract((where,))
+            if not _running[where]:
+                del _running[where]
 
 
 def begun(call: Callable[[], T]) -> asyncio.Future[T]:
