@@ -11,7 +11,7 @@ from pathfleet.core.doctor.diagnosis import run
 from pathfleet.core.doctor.findings import FILLED_BY_NODES, SEVERITIES, Examined, Match, Rule
 from pathfleet.core.doctor.problems.examined import SUBJECT_LIMIT, lacking
 from pathfleet.core.doctor.rules import RULES
-from pathfleet.core.doctor.traits import traits_of, with_paths_still_empty
+from pathfleet.core.doctor.traits import with_paths_still_empty
 from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.report.examination import (
     EMPTY,
@@ -88,7 +88,7 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
 
 def _traits(facts: NodeFacts, examined: Examined) -> Examination:
     """Return the traits of a node. While its disks or maps cannot be read, paths that rejected requests stay so."""
-    current, earlier = traits_of(facts), examined.earlier
+    current, earlier = examined.results[facts.node], examined.earlier
     needs = fstab.traits(facts.boot, earlier) | libvirt.traits(facts.boot, earlier)
     current = replace(current, traits=current.traits | needs)
     if examined.notes.on_demand and facts.physical_volumes:

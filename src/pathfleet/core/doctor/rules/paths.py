@@ -85,6 +85,8 @@ def _all_paths_size_zero(examined: Examined) -> Iterator[Match]:
 )
 def _path_read_only(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
+        if not any(map_.read_only_paths for map_ in facts.maps or ()):
+            continue
         ports = {disk.device: f" at {port_name(portal_of(disk.target))}" for disk in facts.disks or () if disk.target}
         paths = {map_.wwid: [path + ports.get(path, "") for path in map_.read_only_paths] for map_ in facts.maps or ()}
         yield from _matches(node, "read-only", paths)
