@@ -56,8 +56,9 @@ async def _ready_at_once(paths: Mapping[str, Sequence[str]], completes_io: Calla
         for wwid, devices in paths.items():
             if time.monotonic() > end:
                 return
-            if devices and counted(f"LUN {wwid}", partial(completes_io, devices[0])):
-                ready.add(wwid)
+            for first in devices[:1]:
+                if counted(f"LUN {wwid}", partial(completes_io, first)):
+                    ready.add(wwid)
 
     await asyncio.wait((begun(ask_in_turn),), timeout=_IN_TURN_SECONDS)
     return ready.copy()  # a blocked thread can still add to it
