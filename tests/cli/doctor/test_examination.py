@@ -38,6 +38,8 @@ async def test_the_agent_finds_the_same_as_the_command_and_relays_no_facts(tmp_p
         await until(doctor, lambda found: len(found[1]) > 1 and found[4] == ["pve1", "pve2"])
         of_agent = await doctor()
         assert asked == ["version", "doctor"]
+        await run_beside("--config", str(demo.settings_file("pve1")), "accept", "z9z9z9", "--dry-run")
+        assert (asked.count("doctor"), asked.count("facts")) == (2, 0)
         monkeypatch.setattr(Peers, "sees_more_than_agent", sees_more)
         assert await doctor() == of_agent
         assert asked.count("facts") == 2
