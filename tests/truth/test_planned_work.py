@@ -254,3 +254,17 @@ def test_a_logout_of_another_node_is_an_outage_if_it_lasts_longer_than_in_a_shut
         assert all(outage["end"] - outage["start"] >= seconds - 5 for outage in lost)
 
     rehearse(site(ISCSI), work)
+
+
+@on(site(ISCSI))
+async def test_a_logout_before_the_window_does_not_date_an_outage_in_it(admin):
+    await empties(admin, "pve2")
+    await admin.breaks("pve1-hba0", "logout")
+    await starts(admin, "pve2", "--force")
+    await asyncio.sleep(300)
+    await admin.breaks("vm1", "alua", "array1=unavailable", wait=60)
+    await admin.repairs("vm1", "alua", "array1=unavailable", wait=70)
+    ended = await admin.reads("maintenance end 1 --no-outage --timeout 0")
+    (lost,) = [outage for outage in ended["outages"] if outage["kind"] == "no-path"]
+    assert lost["nodes"] == ["pve1", "pve3"]
+    assert lost["end"] - lost["start"] < 120

@@ -129,7 +129,7 @@ class _Evidence:
             if self._has_window(node, now) or self._was_booting(node, now):
                 continue
             logout = self._logout_time(group, host)
-            if logout is not None and now - logout < _SHUTDOWN_SECONDS:
+            if logout is not None and abs(now - logout) < _SHUTDOWN_SECONDS:  # the clock can step back
                 continue
             for luns in self._working_at_start(group).values():
                 if mapped := host.maps.keys() & luns:  # a LUN without a map was removed on purpose
@@ -203,13 +203,14 @@ class _Evidence:
         """Return when LUNs lost their last connection, by our clock. None unless their node has closed one itself.
 
         Such an outage is `found`. So is one that the agent sees when it starts, which does count.
+        A logout before the window is not the reason for a loss in it.
         """
         outages = [outage for outage in self._outages_by_node.get(group.node, ()) if outage.over & group.paths]
         lasting = [outage for outage in outages if outage.end == _ONGOING]
         if not any(outage.found and outage.start > (host.start or 0) + _TOGETHER_SECONDS for outage in lasting):
             return None
         last_loss = max(outage.start for outage in lasting) - self._graph.clock_offsets.get(group.node, 0)
-        return int(max(last_loss, self._placed.window.start))
+        return int(last_loss) if last_loss >= self._placed.window.start else None
 
 
 def _all_down(paths: ConnectionSet, outages: Sequence[Outage]) -> Iterator[tuple[int, float]]:
