@@ -8,13 +8,13 @@ of a node outrank the defaults of the cluster, even if multipathd has read all d
 from __future__ import annotations
 
 from collections.abc import Collection
+from functools import lru_cache
 
 from msgspec import Struct
 
 from pathfleet.core.config import outranking
 from pathfleet.core.config.language import reading
-from pathfleet.core.config.language.effective import LISTED, Settings, merged, of_node, outranked, settings
-from pathfleet.core.config.language.syntax import Tree
+from pathfleet.core.config.language.effective import LISTED, Settings, merged, of_node, of_text, outranked
 from pathfleet.core.config.node_setup import DropIns, Effective
 from pathfleet.core.config.outranking import Layers, Outranked
 from pathfleet.core.config.reservations import HIDDEN
@@ -68,9 +68,9 @@ def differences(drop_ins: DropIns, effective: str) -> list[Difference]:
 
     Ignores LUNs without a map, and `devices`, for which there is `by_devices`.
     """
-    wanted, tree = _as_printed(_wanted(drop_ins), effective), reading.of_output(effective)
-    there = settings(tree)
-    return _not_taken(wanted, there, _maps(tree)) + _outranking(wanted, there)
+    wanted = _as_printed(_wanted(drop_ins), effective)
+    there = of_text(effective)
+    return _not_taken(wanted, there, _maps(effective)) + _outranking(wanted, there)
 
 
 def by_devices(drop_ins: DropIns, effective: Effective) -> list[Outranked] | None:
@@ -85,8 +85,7 @@ def by_devices(drop_ins: DropIns, effective: Effective) -> list[Outranked] | Non
 
 def not_taken(drop_ins: DropIns, effective: str) -> list[Difference]:
     """Return the settings that multipathd has not taken from the drop-ins: the same section has another value."""
-    tree = reading.of_output(effective)
-    return _not_taken(_as_printed(_wanted(drop_ins), effective), settings(tree), _maps(tree))
+    return _not_taken(_as_printed(_wanted(drop_ins), effective), of_text(effective), _maps(effective))
 
 
 def _not_taken(wanted: Settings, there: Settings, maps: Collection[str]) -> list[Difference]:
@@ -125,10 +124,11 @@ def _comparable(key: tuple[str, ...], maps: Collection[str]) -> bool:
     return key[0] != "multipaths" or key[1] in maps
 
 
-def _maps(tree: Tree) -> set[str]:
+@lru_cache(maxsize=8)
+def _maps(effective: str) -> frozenset[str]:
     """Return the WWIDs of all maps: multipathd prints a section for each."""
-    sections = (section for section in tree.sections if section.name == "multipaths")
-    return {multipath.value("wwid") or "" for section in sections for multipath in section.sections}
+    sections = (section for section in reading.of_output(effective).sections if section.name == "multipaths")
+    return frozenset(multipath.value("wwid") or "" for section in sections for multipath in section.sections)
 
 
 def _difference(key: tuple[str, ...], wanted: str, effective: str | None) -> Difference:

@@ -253,7 +253,8 @@ def rows(text: str, kind: str, fields: str) -> tuple[dict[str, str], ...]:
     except (msgspec.DecodeError, UnicodeEncodeError, RecursionError) as error:
         raise CannotTell(f"LVM returned an invalid JSON report: {error}", passing=False) from error
     found = tuple(row for part in parts for row in part.get(kind, ()))
-    if any(missing := {*fields.split(",")} - {*row} for row in found):
+    needed = {*fields.split(",")}
+    if any(missing := needed.difference(row) for row in found):
         raise CannotTell(f"LVM's report lacks {', '.join(sorted(missing))}", passing=False)
     return found
 
