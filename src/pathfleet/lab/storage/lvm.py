@@ -296,13 +296,14 @@ class Tools:
         rows = [
             {
                 "vg_name": group.name, "vg_uuid": group.name, "vg_size": sum(group.disks.values()),
-                "vg_free": group.free, "vg_extent_size": EXTENT, "lv_count": len(group.volumes),
-                "vg_partial": "" if len(self._maps(group)) == len(group.disks) else "partial",
+                "vg_free": free, "vg_extent_size": EXTENT, "lv_count": len(group.volumes),
+                "vg_partial": "" if is_whole else "partial",
                 "vg_autoactivation": 0, "lv_name": volume, "lv_autoactivation": 0,
                 "vg_tags": "", "vg_lock_type": "", "lv_tags": "", "lv_skip_activation": 0,
                 "lv_role": "public", "origin": "",
             }
             for group in self._seen(names)
+            for free, is_whole in [(group.free, len(self._maps(group)) == len(group.disks))]
             for volume in (group.volumes if "lv_name" in options["-o"] else [""])
         ]  # fmt: skip
         return _report("vg", options, rows) if rows or not names else _absent(names[0])
