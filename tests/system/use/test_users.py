@@ -127,6 +127,13 @@ def test_guests_are_kept_when_the_value_is_full():
     assert (found.users[0].name, len(found.users) + found.cut, found.cut > 0) == ("VM 1", 1001, True)
 
 
+def test_a_program_with_too_many_luns_displaces_no_guest():
+    guests = [User("guest", f"VM {number}", frozenset([MAP])) for number in range(100, 600)]
+    program = User("program", "oracle", frozenset(f"{number:033}" for number in range(1500)))
+    found = users.decode(users.encode([program, *guests], 1))
+    assert (list(found.users), found.cut) == (guests, 1)
+
+
 @pytest.mark.parametrize(("name", "title"), [("mail", "CT 104 (mail)"), ("CT104", "CT 104")])
 def test_a_container_has_its_hostname_without_pmxcfs(tmp_path, name, title):
     files = {"var/lib/lxc/104/config": f"lxc.environment = TERM=linux\nlxc.uts.name = {name}\n"}

@@ -237,7 +237,9 @@ def encode_report(report: Users, *, limit: int = wire.VALUE_LIMIT) -> bytes:
         elif ended:
             ended = ended[: len(ended) // 2]
         else:
-            kept = kept[: len(kept) * 9 // 10]
+            guests = sum(user.kind == GUEST for user in kept)
+            spared = guests if guests < len(kept) else 0  # one other user can have too many LUNs for the value
+            kept = kept[: max(len(kept) * 9 // 10, spared)]
 
 
 def _in_order(users: Iterable[User]) -> list[User]:
