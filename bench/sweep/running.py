@@ -33,6 +33,8 @@ _IDLE_SECONDS = 10
 _IDLE_ROUNDS = 6
 _WINDOWS = "/cluster/multipath/maintenance"
 _OVERRIDES = 'blacklist {\n\tdevnode "^zram"\n}\n'
+#: The result of an examination has no room for all facts of 1,500 LUNs, so no wait closes this gap.
+_LASTING_GAP = "the node has too many LUNs"
 #: The signs of an answer that lacks a part, because a deadline has passed.
 _INCOMPLETE = re.compile(
     r"takes more than \d|did not (respond|finish|reply) within \d|no (answer|response) from|file unknown"
@@ -113,7 +115,7 @@ class Site:
             self._done.add(request.after)
             self._change(request.after)
             if request.after.startswith("maintenance start"):
-                _wait_until(lambda: bool(self._read(_WINDOWS)))
+                _wait_for(lambda: "" if self._read(_WINDOWS) else "there is no maintenance window")
                 self._values["window"] = self._read(_WINDOWS)[0]["id"]
         if request.kind == "page":
             self._browser.open_tab()
@@ -159,19 +161,19 @@ class Site:
         return int(self._nodes.stdout.readline())
 
     def _wait_for_reports(self, shape: Shape) -> None:
-        def is_complete() -> bool:
+        def lack() -> str:
             summary = self._read("/cluster/multipath/summary")
-            if (
-                summary["state"] == "UNKNOWN"
-                or summary["unexamined"]
-                or f" online={shape.nodes};" not in summary["performance"]
-            ):
-                return False
+            if summary["state"] == "UNKNOWN" or f" online={shape.nodes};" not in summary["performance"]:
+                return f"the state is {summary['state']}, with {summary['performance']}"
+            for gap in self._read("/cluster/multipath/status")["unexamined"]:
+                if gap["why"] != _LASTING_GAP:
+                    return f"not examined: {gap['what']}: {gap['why']}"
             for number in range(1, shape.nodes + 1):  # nodes accept each other after their first reports
                 self._read(f"/nodes/node{number}/multipath/ports")
-            return self._read("/cluster/multipath/guests/table?limit=1")["total"] >= shape.guests
+            guests = self._read("/cluster/multipath/guests/table?limit=1")["total"]
+            return "" if guests >= shape.guests else f"the nodes report only {guests} guests"
 
-        _wait_until(is_complete)
+        _wait_for(lack)
 
     def _measure_idle_rate(self) -> None:
         """Measure until the rate no longer falls, because the work of the start is over."""
@@ -207,14 +209,16 @@ def _values(facts: Facts, directory: Path) -> dict[str, object]:
     }
 
 
-def _wait_until(holds: Callable[[], bool]) -> None:
+def _wait_for(lack: Callable[[], str]) -> None:
+    """Wait until `lack` names nothing that is missing."""
     deadline = time.monotonic() + _DEADLINE_SECONDS
-    reason = "reports are missing"
+    reason = ""
     while time.monotonic() < deadline:
         try:
-            if holds():
-                return
+            reason = lack()
         except httpx2.HTTPError as error:
-            reason = str(error)
+            reason = repr(error)
+        if not reason:
+            return
         time.sleep(2)
     raise RuntimeError(f"the site did not start: {reason}")
