@@ -151,6 +151,9 @@ class Fabric:
         self.topology = topology
         self.kinds = dict(named(topology))
         self.luns = {lun.name: LiveLun(lun, lun.size, lun.wwid) for lun in topology.luns}
+        self._luns_by_other_name = {
+            name: live for live in reversed(self.luns.values()) for name in (live.lun.wwid, live.lun.alias)
+        }
         self.domains = {switch.name: switch.domain or number for number, switch in enumerate(topology.switches, 1)}
         self.broken: set[str] = set()
         self.marginal: set[str] = set()
@@ -346,8 +349,7 @@ class Fabric:
 
     def lun(self, name: str) -> LiveLun:
         """Return a LUN by its name, WWID or alias."""
-        named = (each for each in self.luns.values() if name in (each.lun.wwid, each.lun.alias))
-        live = self.luns.get(name) or next(named, None)
+        live = self.luns.get(name) or self._luns_by_other_name.get(name)
         if live is None:
             raise SettingsError(f"this lab has no LUN {name!r}; `pathfleet lab show` lists its components")
         return live

@@ -44,6 +44,7 @@ class LabCounters:
         self._fabric = node.kernel.fabric
         #: By device, the time of the last reading, and the requests and their milliseconds until then.
         self._counted: dict[str, tuple[float, float, float]] = {}
+        self._searched: dict[str, tuple[object, list[str]]] = {}
         self._errors = Counter[str]()
         #: The devices with a request that was lost.
         self._open: set[str] = set()
@@ -95,9 +96,19 @@ class LabCounters:
         rate = self._rate_of_lun(lun, now)
         if not below or rate is _NO_LOAD:
             return rate
-        neighbors = [name for name in volumes("block") if below[0] in volumes(f"block/{name}/slaves")]
+        neighbors = self._volumes_on(below[0])
         flood = min(flood_iops(self._fabric, lun, self._node.name), rate.iops)
         return Rate((rate.iops - flood) / len(neighbors) + (flood if device == neighbors[0] else 0), rate.latency_ms)
+
+    def _volumes_on(self, device: str) -> list[str]:
+        """Return the volumes on a device. They are searched once while the host returns the same listing."""
+        volumes = self._node.sysfs.volumes
+        listing = volumes("block")
+        searched, names = self._searched.get(device, (None, []))
+        if searched is not listing:
+            names = [name for name in listing if device in volumes(f"block/{name}/slaves")]
+            self._searched[device] = listing, names
+        return names
 
     def _wwid_of(self, device: str) -> str | None:
         kernel = self._node.kernel
