@@ -361,7 +361,7 @@ class Member:
             peers=self._peers,
             executor=self._executor,
             examine=self._examiner.examine,
-            effective=partial(drift.effective, Multipathd(settings.multipathd_socket)),
+            effective=partial(drift.effective, Multipathd(settings.multipathd_socket), collector.multipathd.maps),
             disks=partial(lun_list.of_this_node, Path(settings.sysfs)),
             expected=self,
             alerts=self._alerts,

@@ -109,7 +109,7 @@ class Stepped:
     async def _publish(self, name, *, examines):
         agent, collector, store, examiner = self._agents[name]
         is_hung = self.san.nodes[name].daemon.hung
-        collector._multipathd.deadline_seconds = _HUNG_SECONDS if is_hung else DEADLINE_SECONDS
+        collector.multipathd.deadline_seconds = _HUNG_SECONDS if is_hung else DEADLINE_SECONDS
         await collector.connections_changed()
         await follow_journal(self.san.nodes[name].journal, self._logs[name], agent, store)
         if store.memory.lost:  # a running agent goes on reading

@@ -83,7 +83,7 @@ class Collector:
         settle_seconds: float = SETTLE_SECONDS,
         traffic: Traffic | None = None,
     ) -> None:
-        self._multipathd = multipathd
+        self.multipathd = multipathd
         self.traffic = traffic
         #: Gets the rates of each sample, and the connections that are down or stalled.
         self.on_sample: Callable[[Mapping[Pair, Rates], Collection[Pair]], None] = lambda _load, _failed: None
@@ -335,7 +335,7 @@ class Collector:
         self._known.begin_reading()
         self.pathless.begin_reading()
         try:
-            maps = await self._multipathd.maps()
+            maps = await self.multipathd.maps()
         except NotRunning as error:
             self._version_until = -math.inf
             daemon = Daemon.NOT_INSTALLED if isinstance(error, NotInstalled) else Daemon.NOT_RUNNING
@@ -510,7 +510,7 @@ class Collector:
         now = asyncio.get_running_loop().time()
         if now > self._version_until:
             try:
-                self._version = await self._multipathd.version()
+                self._version = await self.multipathd.version()
                 self._version_until = now + _KEEP_SECONDS
             except (NotRunning, CannotTell) as error:
                 log.debug("version-unknown reason=%s", error)

@@ -23,7 +23,7 @@ from pathfleet.core.config.rollout import applied
 from pathfleet.core.config.rollout.applied import Applied, Kept
 from pathfleet.core.config.rollout.leftover_texts import remark
 from pathfleet.core.config.rollout.stages import Roll
-from pathfleet.core.maps.maps import model_of
+from pathfleet.core.maps.maps import Map, model_of
 from pathfleet.core.report import proxmox
 from pathfleet.core.text import typed_names
 from pathfleet.core.wire.reasons import NodeDoubt
@@ -134,10 +134,16 @@ async def _compared(current: Current, nodes: Iterable[str], ask: Ask) -> dict[st
     }
 
 
-async def effective(multipathd: Multipathd) -> Effective:
-    """Return the effective values of this node. Raises NotRunning, CannotTell."""
+async def effective(
+    multipathd: Multipathd, read_maps: Callable[[], Awaitable[Iterable[Map]]] | None = None
+) -> Effective:
+    """Return the effective values of this node. Raises NotRunning, CannotTell.
+
+    An agent passes its own `read_maps`, which decodes only what has changed, and keeps no second copy of the maps.
+    """
     text, version = await multipathd.effective(), await multipathd.version()
-    luns = (MappedLun(each.uuid, each.name, model_of(each)) for each in await multipathd.maps())
+    maps = await (read_maps or multipathd.maps)()
+    luns = (MappedLun(each.uuid, each.name, model_of(each)) for each in maps)
     return Effective(text, version, tuple(sorted(luns, key=lambda lun: lun.wwid)))
 
 
