@@ -232,7 +232,7 @@ async def site(
             await asyncio.sleep(examine_seconds)
             return facts or NodeFacts(name, int(time.time()), Daemon.RUNNING)
 
-        async def of_luns(*, brief: bool) -> tuple[Disk, ...]:
+        async def of_luns(*, brief: bool, **_hints: bool) -> tuple[Disk, ...]:
             return tuple(Disk(disk.device, disk.wwid) for disk in disks) if brief else disks
 
         async def effective() -> Effective:

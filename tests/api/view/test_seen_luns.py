@@ -1,5 +1,7 @@
 from __future__ import annotations
 
+import pytest
+
 from pathfleet.api.client.client import Client
 from pathfleet.api.client.forward import Peers
 from pathfleet.cli.client import peers
@@ -61,11 +63,12 @@ async def test_a_new_lun_needs_no_details_of_disks(monkeypatch):
     assert sent == [Disk("sdb", LUN)]
 
 
-async def test_a_command_gets_all_disks_from_an_agent_that_rejects_a_brief_list(monkeypatch):
+@pytest.mark.parametrize("brief", [True, False])
+async def test_a_command_gets_all_disks_from_an_agent_that_rejects_a_shorter_list(monkeypatch, brief):
     def get(_client, _path, _kind, query):
         if query:
             raise PathfleetError("brief: unknown parameter")
         return (Disk("sdb", LUN),)
 
     monkeypatch.setattr(Client, "get", get)
-    assert await peers.Peers(Settings(node="a")).disks("b", brief=True) == (Disk("sdb", LUN),)
+    assert await peers.Peers(Settings(node="a")).disks("b", brief=brief) == (Disk("sdb", LUN),)

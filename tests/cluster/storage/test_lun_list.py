@@ -24,6 +24,7 @@ from tests import proxmox
 from tests.fakes import Memory, MemoryStore
 from tests.patience import BUSY_SECONDS
 from tests.system.san import Node as Kernel
+from tests.system.san import write
 
 ALLOWED = "3600a098038314c6c6e3f4b6f4c6c5a30"
 OTHER = "3600a098038314c6c6e3f4b6f4c6c5a31"
@@ -183,3 +184,21 @@ async def test_a_brief_list_has_all_luns_and_reads_one_file_of_each_disk(tmp_pat
     monkeypatch.setattr(Sysfs, "content", lambda self, path: read.append(path) or content(self, path))
     assert [disk.wwid for disk in await lun_list.of_this_node(kernel.sysfs, brief=True)] == sorted(wwids)
     assert (len(wwids), len(read)) == (3, 6)
+
+
+async def test_lean_disks_give_the_same_list_with_the_users_of_every_path(tmp_path):
+    kernel = Kernel(tmp_path)
+    for number, letter in enumerate("abcd"):
+        kernel.disk(f"sd{letter}", hctl=f"0:0:0:{number}", naa=f"6{0:031}")
+        write(kernel.sysfs, f"block/sd{letter}/device/vendor", "" if letter == "a" else "EXAMPLE")
+        write(kernel.sysfs, f"block/sd{letter}/device/model", "ARRAY")
+    for path, text in {"sdc/sdc1/partition": "1", "sdd/holders/md0": "", "sdd/size": str(1 << 40)}.items():
+        write(kernel.sysfs, f"block/{path}", text)
+    async with MemoryStore("a", Memory()) as store:
+        await store.alive()
+        lean = await lun_list.seen(store, lambda _: lun_list.of_this_node(kernel.sysfs, lean=True))
+        assert lean == await lun_list.seen(store, lambda _: lun_list.of_this_node(kernel.sysfs))
+    (lun,) = lean.luns
+    assert (lun.vendor, lun.size, lun.nodes["a"].holds) == ("EXAMPLE", 512 << 40, ("sdc1", "md0"))
+    disks = await lun_list.of_this_node(kernel.sysfs, lean=True)
+    assert [disk.product for disk in disks] == ["ARRAY", "ARRAY", None, None]

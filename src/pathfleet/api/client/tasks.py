@@ -6,11 +6,11 @@ from typing import Any, Final, TypeVar
 
 from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.view.expected_luns import accept_on
-from pathfleet.api.view.nodes import disks, forwarded
+from pathfleet.api.view.nodes import forwarded
 from pathfleet.cluster.client import node_tasks
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.config.node_setup import Effective
-from pathfleet.core.facts.node_facts import Disk, NodeFacts, without_keys
+from pathfleet.core.facts.node_facts import NodeFacts, without_keys
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage import messages
 from pathfleet.core.storage.messages import Reply, TaskRequest
@@ -72,10 +72,6 @@ class Executors:
             facts = await service.examine()
             return with_executor(facts, service.settings.executor_socket) if service.settings else facts
         return await forwarded(self._call, node, ("doctor", "facts"), NodeFacts, deadline_seconds=PEER_SECONDS)
-
-    async def disks(self, node: str) -> tuple[Disk, ...]:
-        """Return the disks of a node that have a WWID. Raises PathfleetError."""
-        return await disks(self._call, node)
 
     async def effective(self, node: str) -> Effective:
         """Return the effective configuration of a node's multipathd. Raises PathfleetError."""

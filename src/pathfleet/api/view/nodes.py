@@ -31,9 +31,13 @@ T = TypeVar("T")
 
 
 class DiskQuery(Struct, frozen=True):
-    """`brief`: a node may return only one disk of each LUN, with only its name and its WWID."""
+    """`brief`: a node may return only one disk of each LUN, with only its name and its WWID.
+
+    `lean`: it may leave out the vendor, the product and the serial number of all but one disk of each LUN.
+    """
 
     brief: bool = False
+    lean: bool = False
 
 
 class NodeEntry(NodeRow, frozen=True, kw_only=True, rename="kebab"):
@@ -152,7 +156,7 @@ async def forwarded(
 )
 async def luns_of_cluster(call: Call) -> LunsSeen:
     """Query the disks of every node. `silent` has the reasons why those of a node are unknown."""
-    return await lun_list.seen(call.service.store, lambda node: disks(call, node))
+    return await lun_list.seen(call.service.store, lambda node: disks(call, node, lean=True))
 
 
 @operation(
@@ -164,14 +168,15 @@ async def luns_of_cluster(call: Call) -> LunsSeen:
 )
 async def luns_of_node(call: Call, node: str, query: DiskQuery) -> tuple[Disk, ...]:
     """Return the disks of the node, including paths of maps, without those that have no WWID in sysfs."""
-    return await disks(call, node, brief=query.brief)
+    return await disks(call, node, brief=query.brief, lean=query.lean)
 
 
-async def disks(call: Call, node: str, *, brief: bool = False) -> tuple[Disk, ...]:
+async def disks(call: Call, node: str, *, brief: bool = False, lean: bool = False) -> tuple[Disk, ...]:
     """Return the disks of any node. Raises PathfleetError."""
     if node != call.service.node:
-        return await forwarded(call, node, ("disks", "luns"), tuple[Disk, ...], filters={"brief": 1} if brief else {})
-    return await call.service.disks(brief=brief)
+        filters = {name: 1 for name, is_set in {"brief": brief, "lean": lean}.items() if is_set}
+        return await forwarded(call, node, ("disks", "luns"), tuple[Disk, ...], filters=filters)
+    return await call.service.disks(brief=brief, lean=lean)
 
 
 def _entry(row: NodeRow, *, local: bool) -> NodeEntry:

@@ -93,17 +93,18 @@ class Peers:
         return await self._get(node, ("multipath", "effective"), Effective)
 
     async def disks(self, node: str, *, brief: bool = False) -> tuple[Disk, ...]:
-        """Return the disks of a node that have a WWID. `brief`: only their LUNs matter."""
+        """Return the disks of a node that have a WWID, for the list of LUNs. `brief`: only their LUNs matter."""
         if node == self._settings.node:
             from pathfleet.cluster.storage import lun_list
 
-            return await lun_list.of_this_node(Path(self._settings.sysfs), brief=brief)
+            return await lun_list.of_this_node(Path(self._settings.sysfs), brief=brief, lean=True)
         try:
-            return await self._get(node, ("disks", "luns"), tuple[Disk, ...], query={"brief": 1} if brief else {})
+            return await self._get(node, ("disks", "luns"), tuple[Disk, ...], query={"brief" if brief else "lean": 1})
         except PathfleetError as error:
-            if not brief or isinstance(error, Unreachable):
+            if isinstance(error, Unreachable):
                 raise
-        return await self.disks(node)  # during an upgrade, the agent may reject that parameter
+        # during an upgrade, the agent may reject those parameters
+        return await self._get(node, ("disks", "luns"), tuple[Disk, ...])
 
     async def ports(self, node: str) -> NodePorts:
         """Return the HBA ports and NICs of a node."""

@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from pathfleet.cluster.config.progress import step
 from pathfleet.core.config.node_setup import Effective
-from pathfleet.core.facts.node_facts import Disk, NodeFacts
+from pathfleet.core.facts.node_facts import NodeFacts
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage import proxmox_tasks, tasks
 from pathfleet.core.storage.storagecfg import Unfit
@@ -59,9 +59,6 @@ class Nodes(Protocol):
 
     async def facts(self, node: str) -> NodeFacts:
         """Examine a node for the doctor. Raises PathfleetError."""
-
-    async def disks(self, node: str) -> tuple[Disk, ...]:
-        """Return the disks of a node that have a WWID. Raises PathfleetError."""
 
     async def effective(self, node: str) -> Effective:
         """Return the effective configuration of a node's multipathd. Raises PathfleetError."""

@@ -6,6 +6,7 @@ import asyncio
 import time
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -97,11 +98,17 @@ class _Disks(Struct, frozen=True):
 Ask = Callable[[str], Awaitable[tuple[Disk, ...]]]
 
 
-async def of_this_node(sysfs: Path, *, brief: bool = False, seconds: float = _LOOK_SECONDS) -> tuple[Disk, ...]:
-    """Return the disks of this node that have a WWID. `brief`: only enough to list their LUNs. Raises CannotTell."""
+async def of_this_node(
+    sysfs: Path, *, brief: bool = False, lean: bool = False, seconds: float = _LOOK_SECONDS
+) -> tuple[Disk, ...]:
+    """Return the disks of this node that have a WWID. Raises CannotTell.
+
+    `brief`: only enough to list their LUNs. `lean`: only enough for `seen`.
+    """
+    read = examine_disks.one_of_each_lun if brief else partial(examine_disks.of_luns, lean=lean)
     try:
         async with asyncio.timeout(seconds):
-            return await asyncio.to_thread(examine_disks.one_of_each_lun if brief else examine_disks.of_luns, sysfs)
+            return await asyncio.to_thread(read, sysfs)
     except TimeoutError as error:
         raise CannotTell(f"the kernel did not return this node's disks within {seconds:g} s") from error
 

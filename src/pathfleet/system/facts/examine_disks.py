@@ -43,8 +43,7 @@ def in_sysfs(
     reader = DiskReader(sysfs, mounts[0], sysfs.names("block") or ())
     names = sorted({*wwids, *map_of})
     found = tuple(reader.disk(name, wwids.get(name), map_of.get(name), targets.get(name)) for name in names)
-    unreadable = (f"cannot read /sys/{each}" for each in reader.stacks.unreadable[:1])
-    return found, (*filter(None, mounts[1:]), *unreadable)
+    return found, reader.troubles(mounts[1])
 
 
 def disks_by_lun(sysfs: Sysfs, paths: Container[str] = ()) -> dict[str, tuple[str, ...]] | None:
@@ -93,14 +92,25 @@ def for_multipath(
     return tuple(map(completed, named)), tuple(map(completed, others))
 
 
-def of_luns(sysfs: Path) -> tuple[Disk, ...]:
-    """Return all disks that have a WWID. Raises CannotTell."""
-    found, trouble = in_sysfs(Sysfs(sysfs), {}, {}, mounts_below(sysfs.parent))
-    if found is None:
-        raise _unlisted(sysfs)
-    if trouble:  # with unknown mounts, a disk in use would look unused
+def of_luns(root: Path, *, lean: bool = False) -> tuple[Disk, ...]:
+    """Return all disks that have a WWID. `lean`: one vendor and product for each LUN is enough. Raises CannotTell."""
+    sysfs = Sysfs(root)
+    luns = disks_by_lun(sysfs)
+    if luns is None:
+        raise _unlisted(root)
+    mounts, why_no_mounts = mounts_below(root.parent)
+    reader = DiskReader(sysfs, mounts, sysfs.names("block") or ())
+    disks = []
+    for wwid, names in luns.items():
+        with_texts = True
+        for name in names:
+            disk = reader.disk(name, wwid, with_texts=with_texts)
+            disks.append(disk)
+            if lean and disk.vendor and disk.product:
+                with_texts = False
+    if trouble := reader.troubles(why_no_mounts):  # a disk in use would look unused
         raise CannotTell(f"cannot read the disks of this node: {'; '.join(trouble)}")
-    return found
+    return tuple(sorted(disks, key=lambda disk: disk.device))
 
 
 def one_of_each_lun(sysfs: Path) -> tuple[Disk, ...]:
@@ -126,19 +136,29 @@ class DiskReader:
         self._holders: dict[frozenset[Layer], tuple[Holder, ...]] = {}
         self._texts: dict[bytes | None, str | None] = {}
 
-    def disk(self, name: str, wwid: str | None = None, map_: str | None = None, target: str | None = None) -> Disk:
-        """Return a disk with what uses it or its partitions."""
+    def disk(
+        self,
+        name: str,
+        wwid: str | None = None,
+        map_: str | None = None,
+        target: str | None = None,
+        *,
+        with_texts: bool = True,
+    ) -> Disk:
+        """Return a disk with what uses it or its partitions. `with_texts`: also its vendor, product and serial."""
         parts, device = self.stacks.parts(name), f"block/{name}/device"
         above = frozenset(each for part in parts for each in self.stacks.above(part, 1) if not each.is_partition)
         if above not in self._holders:
             ordered = sorted(above, key=lambda each: each.name)
             self._holders[above] = tuple(Holder(each.name, each.mapped, each.uuid) for each in ordered)
-        vendor, product, page = self._sysfs.contents(device, ("vendor", "model", "vpd_pg80"))
+        vendor = product = serial = None
+        if with_texts:
+            vendor, product, page = self._sysfs.contents(device, ("vendor", "model", "vpd_pg80"))
+            serial = self._sysfs.content(f"{device}/serial") if page is None else page[_PAGE_HEADER_BYTES:]
         if wwid and map_ and wwid != map_:
             # of several names of one type, the kernel takes the last and udev the first
             names = designators(self._sysfs.content(f"{device}/vpd_pg83") or b"")
             wwid = map_ if wwid in names and map_ in names and type_of(wwid) == type_of(map_) else wwid
-        serial = self._sysfs.content(f"{device}/serial") if page is None else page[_PAGE_HEADER_BYTES:]
         is_path = map_ or any((layer.uuid or "").startswith("mpath-") for layer in above)
         return Disk(
             name,
@@ -153,6 +173,11 @@ class DiskReader:
             self._holders[above] + (() if is_path else self.pools.holders(parts)),
             tuple(dict.fromkeys(place for part in parts for place in self.stacks.mounts(part))),
         )
+
+    def troubles(self, why_no_mounts: str | None) -> tuple[str, ...]:
+        """Return why the disks that were read can have unknown users."""
+        unreadable = (f"cannot read /sys/{directory}" for directory in self.stacks.unreadable[:1])
+        return tuple(filter(None, (why_no_mounts, *unreadable)))
 
     def _text(self, content: bytes | None) -> str | None:
         if content not in self._texts:
