@@ -32,5 +32,25 @@ async def test_paths_that_reply_at_once_share_a_thread_and_are_asked_once():
         threads.append(threading.current_thread())
         return True
 
-    assert await may_queue({str(number): ["first", "second"] for number in range(100)}, completes_io) == []
+    assert await may_queue({f"quick{number}": ["first", "second"] for number in range(100)}, completes_io) == []
     assert (len(threads), len(set(threads))) == (100, 1)
+
+
+async def test_repeated_checks_leave_one_command_each_in_a_silent_path(completes_io):
+    asked = []
+
+    def noted(device):
+        asked.append(device)
+        return completes_io(device)
+
+    for _ in range(10):
+        assert await may_queue({"twice": ["silent", "ready"]}, noted, 0.2) == []
+    assert asked.count("silent") <= 11
+
+
+async def test_an_error_of_the_probe_is_raised():
+    def fails(device):
+        raise ValueError(device)
+
+    with pytest.raises(ValueError, match="sda"):
+        await may_queue({"a": ["sda"]}, fails)

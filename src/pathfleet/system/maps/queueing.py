@@ -56,9 +56,11 @@ async def _ready_at_once(paths: Mapping[str, Sequence[str]], completes_io: Calla
         for wwid, devices in paths.items():
             if time.monotonic() > end:
                 return
-            for first in devices[:1]:
-                if counted(f"LUN {wwid}", partial(completes_io, first)):
-                    ready.add(wwid)
+            if not devices:
+                continue
+            # `may_queue` asks a silent path again, so without `most` each check would leave two commands in it
+            if counted(f"LUN {wwid}", partial(completes_io, devices[0]), most=1):
+                ready.add(wwid)
 
-    await asyncio.wait((begun(ask_in_turn),), timeout=_IN_TURN_SECONDS)
+    await asyncio.wait((begun(ask_in_turn),), timeout=_IN_TURN_SECONDS)  # an error only ends it early
     return ready.copy()  # a blocked thread can still add to it

@@ -78,10 +78,10 @@ async def waited(where: str, call: Callable[[], T], *, seconds: float) -> T:
     return end.result()
 
 
-def counted(where: str, call: Callable[[], T]) -> T:
-    """Make a call of `waited` in this thread, and without a deadline. Raises CannotTell if too many are blocked."""
+def counted(where: str, call: Callable[[], T], *, most: int = _EACH) -> T:
+    """Make a call of `waited` in this thread, without a deadline. Raises CannotTell if `most` wait there already."""
     with _counting:
-        if _running[where] >= _EACH or _running.total() >= _MOST:
+        if _running[where] >= most or _running.total() >= _MOST:
             raise CannotTell(
                 f"{where} is blocked: {_running[where]} calls wait for it, {_running.total()} in total; see"
                 " `pathfleet maps` for paths that do not respond"
