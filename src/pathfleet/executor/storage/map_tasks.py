@@ -131,7 +131,9 @@ class MapWork:
 
     async def refuse_strays(self, *wwids: str) -> None:
         """Raise Refused if a path of these LUNs may lead to another LUN, which a write to the map would destroy."""
-        for wwid, map_ in ((lun.uuid, judge(lun, Facts()).map) for lun in await self._luns() if lun.uuid in wwids):
+        maps = [judge(lun, Facts()).map for lun in await self._luns() if lun.uuid in wwids]
+        for map_ in maps:
+            wwid = map_.uuid
             for path in (path for group in map_.path_groups for path in group.paths if usable(path)):
                 await waited(f"LUN {wwid}", partial(self._refuse_stray, path.dev, wwid), seconds=_ASK_SECONDS)
 

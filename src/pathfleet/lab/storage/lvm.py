@@ -293,19 +293,19 @@ class Tools:
         return _report("pv", options, rows)
 
     def _vgs(self, options: dict[str, str], names: list[str]) -> Ended:
-        rows = [
-            {
+        rows = []
+        for group in self._seen(names):
+            is_whole = len(self._maps(group)) == len(group.disks)
+            row = {
                 "vg_name": group.name, "vg_uuid": group.name, "vg_size": sum(group.disks.values()),
-                "vg_free": free, "vg_extent_size": EXTENT, "lv_count": len(group.volumes),
+                "vg_free": group.free, "vg_extent_size": EXTENT, "lv_count": len(group.volumes),
                 "vg_partial": "" if is_whole else "partial",
-                "vg_autoactivation": 0, "lv_name": volume, "lv_autoactivation": 0,
+                "vg_autoactivation": 0, "lv_autoactivation": 0,
                 "vg_tags": "", "vg_lock_type": "", "lv_tags": "", "lv_skip_activation": 0,
                 "lv_role": "public", "origin": "",
-            }
-            for group in self._seen(names)
-            for free, is_whole in [(group.free, len(self._maps(group)) == len(group.disks))]
-            for volume in (group.volumes if "lv_name" in options["-o"] else [""])
-        ]  # fmt: skip
+            }  # fmt: skip
+            volume_names = group.volumes if "lv_name" in options["-o"] else [""]
+            rows += [row | {"lv_name": name} for name in volume_names]
         return _report("vg", options, rows) if rows or not names else _absent(names[0])
 
     def _lvs(self, options: dict[str, str], names: list[str]) -> Ended:

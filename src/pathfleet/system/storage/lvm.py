@@ -136,7 +136,8 @@ class LVM:
         A report without names skips foreign and shared groups, and lists both of two groups with one name.
         """
         try:
-            found, disks = volumes.groups(await self._report("vgs", volumes.GROUP_FIELDS)), await self.disks()
+            found = volumes.groups(await self._report("vgs", volumes.GROUP_FIELDS))
+            disks = await self.disks()
             counts = Counter(group.name for group in found)
             if absent := {*names} - counts.keys():
                 report = await self._report("vgs", "vg_name", options=("--foreign", "--shared"))
