@@ -1,11 +1,16 @@
 """Who judges the facts of the nodes: the agent, or the command."""
 
+import asyncio
 import json
+from threading import Event
 
+import pytest
 from msgspec.structs import replace
 
+from pathfleet.api.client.ask import Asker
 from pathfleet.api.client.client import Client
 from pathfleet.cli.client.peers import Peers
+from pathfleet.cli.doctor import examination
 from pathfleet.lab.fabric.faults import inflict
 from pathfleet.settings import load
 from tests.cli.commands import run_beside
@@ -51,3 +56,26 @@ async def test_root_examines_its_node_itself_unless_the_executor_works(tmp_path,
         monkeypatch.setattr(Peers, "_is_root_here", lambda _: True)
         assert not await Peers(current).sees_more_than_agent()
         assert await Peers(replace(current, executor_socket=str(tmp_path / "none"))).sees_more_than_agent()
+
+
+def test_an_interrupted_command_does_not_wait_for_the_diagnosis_of_the_agent(monkeypatch):
+    released, replies = Event(), []
+
+    async def suits(*_, **__):
+        return True
+
+    async def interrupted():
+        loop, command = asyncio.get_running_loop(), asyncio.current_task()
+
+        def of_agent(*_, **__):
+            loop.call_soon_threadsafe(command.cancel)  # as asyncio does at Ctrl-C
+            replies.append(released.wait(10))
+
+        monkeypatch.setattr(Asker, "of_agent", of_agent)
+        await examination.diagnose_all(None, None, None)
+
+    monkeypatch.setattr(examination, "_suits_agent", suits)
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(interrupted())
+    assert replies == []
+    released.set()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from contextlib import suppress
 
@@ -24,6 +23,7 @@ from pathfleet.core.wire.reasons import Unread
 from pathfleet.errors import NotFound, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
+from pathfleet.system.process.deadlines import begun
 
 #: The agent can have to ask every node.
 _AGENT_SECONDS = 120.0
@@ -84,7 +84,7 @@ async def _of_agent(current: Settings, asker: Asker, store: Store, *, fresh: boo
     if not await _suits_agent(current, store, fresh=fresh):
         return None
     query = {"fresh": int(fresh)}
-    return await asyncio.to_thread(asker.of_agent, "doctor", Diagnosis, query, more_seconds=_AGENT_SECONDS)
+    return await begun(lambda: asker.of_agent("doctor", Diagnosis, query, more_seconds=_AGENT_SECONDS))
 
 
 async def _suits_agent(current: Settings, store: Store, *, fresh: bool) -> bool:
