@@ -153,6 +153,14 @@ async def test_the_status_has_the_reason_why_a_storage_is_inactive(cluster: Clus
     ]
 
 
+@pytest.mark.parametrize("limit", ["disable", "nodes b"])
+async def test_a_storage_that_is_not_meant_for_this_node_is_listed_but_no_failure(cluster, limit):
+    async with open_store(cluster.url, node="a") as store:
+        await store.swap("storage.cfg", f"lvm: other\n\tvgname other\n\t{limit}\n".encode(), None)
+    ran = await cluster.run("status", "-o", "json")
+    assert (ran.code, [row["active"] for row in json.loads(ran.out)]) == (0, [False])
+
+
 async def test_a_multipath_storage_has_nothing_to_allocate(cluster: Cluster) -> None:
     await with_storages(cluster)
     ran = await cluster.run("allocate", "san", "1G", "--name", "x")

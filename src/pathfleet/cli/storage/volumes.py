@@ -45,19 +45,19 @@ class StatusRow(Struct, frozen=True, rename="kebab"):
 def status(ctx: click.Context, name: str | None, output: str) -> None:
     """Show the state and free space of storages on this node.
 
-    Exit code: 0; 1 if a storage cannot be used.
+    Exit code: 0; 1 if a storage that is enabled for this node cannot be used.
     """
     current = this_node.settings(ctx)
 
-    async def find(store: Store) -> list[StatusRow]:
+    async def find(store: Store) -> tuple[list[Storage], dict[str, StorageStatus]]:
         known = (await cluster_storage.read(store)).storages.storages
         chosen = [await cluster_storage.on_node(store, name, current.node)] if name else [*known.values()]
         places = [each for each in chosen if each.kind in storagecfg.KINDS]
         usable = [each for each in places if each.serves(current.node)]
-        statuses = await _volumes(store, current).statuses(usable, lambda: _maps(current))
-        return [_status_row(each, statuses.get(each.id), current.node) for each in places]
+        return places, await _volumes(store, current).statuses(usable, lambda: _maps(current))
 
-    rows = this_node.in_store(ctx, find, writing=False)
+    places, statuses = this_node.in_store(ctx, find, writing=False)
+    rows = [_status_row(each, statuses.get(each.id), current.node) for each in places]
     columns = ("STORAGE", "TYPE", "ACTIVE", "TOTAL", "USED", "FREE", "REASON")
     cells = [
         (
@@ -69,7 +69,7 @@ def status(ctx: click.Context, name: str | None, output: str) -> None:
         for row in rows
     ]  # fmt: skip
     render.show(rows, output, lambda: render.print_table(columns, cells))
-    ctx.exit(0 if all(row.active for row in rows) else 1)
+    ctx.exit(0 if all(each.active for each in statuses.values()) else 1)
 
 
 def _status_row(each: Storage, found: StorageStatus | None, node: str) -> StatusRow:
