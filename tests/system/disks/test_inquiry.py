@@ -215,3 +215,23 @@ async def test_a_lun_without_any_answer_is_a_gap_even_at_a_slow_port(host):
     host.slow = {"sda", "sdb"}
     host.pages["sda"] = host.pages["sdc"] = b""
     assert [gap.why for gap in (await host.facts()).unexamined] == ["no usable reply to INQUIRY from sda, sdb, sdc"]
+
+
+async def test_a_turn_follows_the_maps_after_a_uevent(host: Host) -> None:
+    write(host.root, "kernel/uevent_seqnum", "1")
+    await host.check(is_turn=True)
+    for name in ("sda", "sdb"):
+        (host.root / "block/dm-0/slaves" / name).unlink()
+    write(host.root, "kernel/uevent_seqnum", "2")
+    host.asked.clear()
+    for _ in range(3):
+        await host.check(is_turn=True)
+    assert host.asked == ["sdc"] * 3
+
+
+async def test_a_wrong_path_ends_when_it_leaves_its_map_after_the_uevent(host: Host) -> None:
+    write(host.root, "kernel/uevent_seqnum", "1")
+    host.pages["sdb"] = page(binary(OTHER))
+    assert (await host.check("sdb")).strays == (Stray(WWID, "sdb", OTHER),)
+    (host.root / "block/dm-0/slaves/sdb").unlink()
+    assert (await host.check(is_turn=True)).strays == ()

@@ -6,11 +6,12 @@ A disk can block its thread. So each target port has at most one, and no caller 
 from __future__ import annotations
 
 import asyncio
+import sys
 import time
 from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
-from functools import partial
+from functools import cache, partial
 from itertools import takewhile
 from pathlib import Path
 from threading import Event
@@ -64,6 +65,19 @@ async def with_stale(facts: NodeFacts, sysfs: Sysfs) -> NodeFacts:
     return replace(facts, stale=tuple(found))
 
 
+def _maps(sysfs: Sysfs) -> tuple[dict[str, str], dict[str, str]]:
+    """Return the WWID of each SCSI path, and the device of each map by its WWID. Raises CannotTell."""
+    maps = sysfs.multipath_maps()
+    if maps is None:
+        raise CannotTell("cannot read /sys/block")
+    paths = {name: wwid for wwid, map_ in maps.items() for name in map_.slaves or () if name.startswith("sd")}
+    return paths, {wwid: map_.dm for wwid, map_ in maps.items()}
+
+
+def _target(sysfs: Sysfs, device: str) -> str:
+    return sys.intern(sysfs.scsi_target(device) or device)
+
+
 class Inquirer:
     """Asks the paths of a node again and again. `ask` returns the page of a device."""
 
@@ -81,10 +95,14 @@ class Inquirer:
         #: The last wrong answers by device and map. A path that falls silent has not become right.
         self._wrong: dict[tuple[str, str], str] = {}
         self._turns = 0
+        self._last_uevent: str | None = None
+        self._maps: Callable[[], tuple[dict[str, str], dict[str, str]]] = partial(_maps, sysfs)
+        self._target: Callable[[str], str] = partial(_target, sysfs)
 
     async def asked(self, facts: NodeFacts) -> NodeFacts:
         """Return the facts with the answers of all running SCSI paths. Those that gave none are unexamined."""
         paths = {disk.device: disk.map for disk in facts.disks or () if disk.map and disk.device.startswith("sd")}
+        self._renew_layout()
         targets = await asyncio.to_thread(self._running, paths)
         replies = await self._round(targets, paths, {map_.wwid: map_.device or "" for map_ in facts.maps or ()})
         answers = replies | {stray.device: stray.other for stray in self._strays(paths)}
@@ -106,11 +124,8 @@ class Inquirer:
 
     async def check(self, task: CheckIdentities) -> Identities:
         """Ask the paths of a task, and return all paths that are known to be wrong. Raises CannotTell."""
-        maps = await asyncio.to_thread(self._sysfs.multipath_maps)
-        if maps is None:
-            raise CannotTell("cannot read /sys/block")
-        dms = {wwid: map_.dm for wwid, map_ in maps.items()}
-        paths = {name: wwid for wwid, map_ in maps.items() for name in map_.slaves or () if name.startswith("sd")}
+        self._renew_layout()
+        paths, dms = await asyncio.to_thread(self._maps)
         doubted = await asyncio.to_thread(self._doubted, paths, frozenset(task.doubts))
         replies = await self._round(doubted, paths, dms)
         self._turns += task.is_turn
@@ -121,6 +136,15 @@ class Inquirer:
                 break
             replies |= await self._round(targets, paths, dms)
         return Identities(self._strays(paths))
+
+    def _renew_layout(self) -> None:
+        """Forget the maps and ports after a uevent. No disk or map changes without one."""
+        last_uevent = self._sysfs.text("kernel/uevent_seqnum")
+        # the kernel unlinks a path from its map only after the uevent, and a wrong path must not outlast that
+        if last_uevent is None or last_uevent != self._last_uevent or self._wrong:
+            self._last_uevent = last_uevent
+            self._maps = cache(partial(_maps, self._sysfs))
+            self._target = cache(partial(_target, self._sysfs))
 
     def _doubted(self, devices: Iterable[str], doubts: Collection[str]) -> dict[str, list[str]]:
         """Return by target port the running devices that are in doubt."""
@@ -138,7 +162,9 @@ class Inquirer:
         chosen = defaultdict[str, list[str]](list)
         for number, devices in enumerate(unasked.values()):
             devices.rotate(number + self._turns)
-            ordered = sorted(devices, key=lambda name: avoids_slow and self._target(name) in self._stopped_at)
+            ordered: Iterable[str] = devices
+            if avoids_slow and self._stopped_at:
+                ordered = sorted(devices, key=lambda name: self._target(name) in self._stopped_at)
             if running := next(filter(self._is_running, ordered), None):
                 chosen[self._target(running)].append(running)
         return chosen
@@ -156,9 +182,6 @@ class Inquirer:
     def _is_running(self, device: str) -> bool:
         """Return whether a device can be asked. The kernel holds or rejects commands to all others."""
         return self._sysfs.text(f"block/{device}/device/state") == "running"
-
-    def _target(self, device: str) -> str:
-        return self._sysfs.scsi_target(device) or device
 
     def _running(self, devices: Iterable[str]) -> dict[str, list[str]]:
         """Return the running devices by target port."""
