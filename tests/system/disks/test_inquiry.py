@@ -235,3 +235,20 @@ async def test_a_wrong_path_ends_when_it_leaves_its_map_after_the_uevent(host: H
     assert (await host.check("sdb")).strays == (Stray(WWID, "sdb", OTHER),)
     (host.root / "block/dm-0/slaves/sdb").unlink()
     assert (await host.check(is_turn=True)).strays == ()
+
+
+async def test_a_map_whose_paths_all_refuse_gets_one_command_in_each_turn(host: Host) -> None:
+    host.pages = dict.fromkeys(host.pages, b"")
+    await host.check(is_turn=True)
+    assert sorted(host.asked) == ["sda", "sdb", "sdc"]
+    host.asked.clear()
+    for _ in range(3):
+        await host.check(is_turn=True)
+    assert sorted(host.asked) == ["sda", "sdb", "sdc"]
+    host.pages["sdb"] = page(binary(OTHER))
+    results = [await host.check(is_turn=True) for _ in range(3)]
+    assert results[-1].strays == (Stray(WWID, "sdb", OTHER),)
+    host.asked.clear()
+    for _ in range(3):
+        await host.check(is_turn=True)
+    assert host.asked.count("sdb") == 3

@@ -12,10 +12,10 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cache, partial
-from itertools import takewhile
+from itertools import filterfalse, takewhile
 from pathlib import Path
 from threading import Event
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -65,13 +65,23 @@ async def with_stale(facts: NodeFacts, sysfs: Sysfs) -> NodeFacts:
     return replace(facts, stale=tuple(found))
 
 
-def _maps(sysfs: Sysfs) -> tuple[dict[str, str], dict[str, str]]:
-    """Return the WWID of each SCSI path, and the device of each map by its WWID. Raises CannotTell."""
+class _Maps(NamedTuple):
+    """The WWID of each SCSI path, the device of each map by its WWID, and the SCSI paths of each map."""
+
+    paths: dict[str, str]
+    dms: dict[str, str]
+    groups: list[list[str]]
+
+
+def _maps(sysfs: Sysfs) -> _Maps:
     maps = sysfs.multipath_maps()
     if maps is None:
         raise CannotTell("cannot read /sys/block")
     paths = {name: wwid for wwid, map_ in maps.items() for name in map_.slaves or () if name.startswith("sd")}
-    return paths, {wwid: map_.dm for wwid, map_ in maps.items()}
+    groups = defaultdict[str, list[str]](list)
+    for device, wwid in paths.items():
+        groups[wwid].append(device)
+    return _Maps(paths, {wwid: map_.dm for wwid, map_ in maps.items()}, list(groups.values()))
 
 
 def _target(sysfs: Sysfs, device: str) -> str:
@@ -94,9 +104,11 @@ class Inquirer:
         self._stopped_at: dict[str, str] = {}
         #: The last wrong answers by device and map. A path that falls silent has not become right.
         self._wrong: dict[tuple[str, str], str] = {}
+        #: The devices whose last reply was unusable.
+        self._refusing: set[str] = set()
         self._turns = 0
         self._last_uevent: str | None = None
-        self._maps: Callable[[], tuple[dict[str, str], dict[str, str]]] = partial(_maps, sysfs)
+        self._maps: Callable[[], _Maps] = partial(_maps, sysfs)
         self._target: Callable[[str], str] = partial(_target, sysfs)
 
     async def asked(self, facts: NodeFacts) -> NodeFacts:
@@ -125,15 +137,19 @@ class Inquirer:
     async def check(self, task: CheckIdentities) -> Identities:
         """Ask the paths of a task, and return all paths that are known to be wrong. Raises CannotTell."""
         self._renew_layout()
-        paths, dms = await asyncio.to_thread(self._maps)
+        paths, dms, groups = await asyncio.to_thread(self._maps)
         doubted = await asyncio.to_thread(self._doubted, paths, frozenset(task.doubts))
         replies = await self._round(doubted, paths, dms)
         self._turns += task.is_turn
         # a slow or hung port must not keep a LUN from its check
-        for number in range(_ROUNDS if task.is_turn else 0):
-            targets = await asyncio.to_thread(self._in_turn, paths, replies, avoids_slow=number > 0)
-            if not targets:
+        pending = groups if task.is_turn else []
+        for number in range(_ROUNDS):
+            pending = [devices for devices in pending if not any(map(replies.get, devices))]
+            if number > 0:  # a map whose paths have all refused is left to the next turn, which asks another one
+                pending = [devices for devices in pending if not self._refusing.issuperset(devices)]
+            if not pending:
                 break
+            targets = await asyncio.to_thread(self._in_turn, pending, replies, avoids_slow=number > 0)
             replies |= await self._round(targets, paths, dms)
         return Identities(self._strays(paths))
 
@@ -152,20 +168,15 @@ class Inquirer:
             devices = (device for device in devices if device in doubts or self._target(device) in doubts)
         return self._running(devices) if doubts else {}
 
-    def _in_turn(self, paths: Mapping[str, str], replies: _Replies, *, avoids_slow: bool) -> dict[str, list[str]]:
-        """Return by target port one further path of each map without an answer. Each turn begins one path later."""
-        identified = {paths[device] for device, answer in replies.items() if answer}
-        unasked = defaultdict[str, deque[str]](deque)
-        for device, wwid in paths.items():
-            if wwid not in identified and device not in replies:
-                unasked[wwid].append(device)
+    def _in_turn(self, maps: Iterable[list[str]], replies: _Replies, *, avoids_slow: bool) -> dict[str, list[str]]:
+        """Return by target port one further path of each map. Each turn begins one path later."""
         chosen = defaultdict[str, list[str]](list)
-        for number, devices in enumerate(unasked.values()):
+        for number, paths in enumerate(maps):
+            devices = deque(filterfalse(replies.__contains__, paths))
             devices.rotate(number + self._turns)
-            ordered: Iterable[str] = devices
-            if avoids_slow and self._stopped_at:
-                ordered = sorted(devices, key=lambda name: self._target(name) in self._stopped_at)
-            if running := next(filter(self._is_running, ordered), None):
+            if avoids_slow:
+                devices = deque(sorted(devices, key=lambda name: self._target(name) in self._stopped_at))
+            if running := next(filter(self._is_running, devices), None):
                 chosen[self._target(running)].append(running)
         return chosen
 
@@ -205,6 +216,10 @@ class Inquirer:
                 self._busy[target] = time.monotonic()
                 wwid = paths[device]
                 answer = replies[device] = self._answer(device, wwid, maps.get(wwid, ""))
+                if answer:
+                    self._refusing.discard(device)
+                else:
+                    self._refusing.add(device)
                 if answer == wwid:
                     self._wrong.pop((device, wwid), None)
                 elif answer:  # it counts even after the end of its round
