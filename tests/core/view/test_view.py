@@ -284,3 +284,17 @@ def test_an_executor_has_time_to_start_after_a_reboot(is_reboot, codes):
     assert told(view)[0] == codes
     view.take({"a": values(start=NOW - 5, time=NOW + STALE) | kept})
     assert told(view, NOW + STALE)[0] == ["executor-not-running"]
+
+
+def test_advice_about_many_luns_stays_while_only_time_passes_and_follows_a_change():
+    def with_paths(count):
+        maps = {f"w{number}": MapReport("optimal", count, count) for number in range(200)}
+        return {"a": {node.KEY: values()[node.KEY], report.KEY: report.plain(maps, NOW)}}
+
+    view = view_of(with_paths(1), NOW)
+    (advice,) = view.status(NOW).advice
+    view.update(NOW + 20)
+    assert view.status(NOW + 20).advice[0].cells is advice.cells
+    view.take(with_paths(2))
+    view.update(NOW + 21)
+    assert view.status(NOW + 21).advice == ()

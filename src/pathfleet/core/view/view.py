@@ -45,6 +45,7 @@ ROLLOUT_SECONDS: Final = 600
 #: Without a change, the rules run again after this time, because some depend on the time.
 _EXAMINED_SECONDS: Final = 10
 #: Advice about many cells is renewed less often: one second later for each this many of them.
+#: While only the time changes, it stays for at least `REFRESH`.
 _ADVISED_CELLS: Final = 100
 _ADVISED_SECONDS: Final = 600
 #: Messages that go on are news once in this time, and when their count doubles. The history writes all news.
@@ -127,6 +128,7 @@ class View:
         self._for_alerts: Mapping[str, ForAlerts] = {}
         #: The last results of the rules for advice, what they were for, and the times at which they may stay.
         self._advice: tuple[tuple[Problem, ...], object, range] = (), None, range(0)
+        self._advised_on = Examined(0)
         self._problems_for: object = None
         self._told = ProblemsChange(())
         self._pinned: Examined | None = None
@@ -389,7 +391,11 @@ class View:
 
     def _advised(self, examined: Examined) -> tuple[Problem, ...]:
         found, before, valid_times = self._advice
-        if _advice_inputs(examined, found) != before or examined.now not in valid_times:
+        is_due = examined.now not in valid_times
+        if is_due and valid_times and examined.now - valid_times.start in range(REFRESH):
+            is_due = replace(examined, now=valid_times.start) != self._advised_on
+        if is_due or _advice_inputs(examined, found) != before:
+            self._advised_on = replace(examined)  # without its cached properties
             found = judged(examined, is_advice=True)
             cells = sum(len(each.nodes) * len(each.luns) for problem in found for each in problem.cells)
             seconds = min(cells // _ADVISED_CELLS, _ADVISED_SECONDS)
