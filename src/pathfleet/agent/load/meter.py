@@ -130,6 +130,8 @@ class LoadMeter:
         self.sampled_at = -math.inf
         self._sampled: Mapping[str, SampledLun] = {}
         self._luns: dict[str, _Lun] = {}
+        #: The LUNs that are suspended or have no usable path.
+        self._holding: set[str] = set()
         #: Each disk with its volume, None if it has the figures of its LUNs.
         self._volumes: dict[GuestDisk, _Device | None] = {}
         self._arranged_disks: object = None
@@ -153,6 +155,7 @@ class LoadMeter:
         """Take the current LUNs and disks, and keep the samples of those that stay."""
         self._sampled, disks = luns, self.disks
         self._luns = {wwid: self._luns.get(wwid) or _Lun(now) for wwid in luns}
+        self._holding = {wwid for wwid, sampled in luns.items() if _holds_io(sampled)}
         for wwid, lun in self._luns.items():
             device = None if isinstance(luns[wwid].map, Namespace) else luns[wwid].map.sysfs
             if device != (lun.map.name if lun.map else None):
@@ -188,7 +191,7 @@ class LoadMeter:
     def holds_io(self) -> bool:
         """Return whether the requests of a volume hang, or a LUN is suspended or has no usable path."""
         is_volume_stalled = any(volume.stands_still(self._stat) for volume in self._volumes.values() if volume)
-        return is_volume_stalled or any(map(_holds_io, self._sampled.values()))
+        return is_volume_stalled or bool(self._holding)
 
     def load(self, slow: Collection[Pair], stalled: Collection[str]) -> NodeLoad:
         """Return the last figures. `slow`: the connections with that verdict. `stalled`: likewise, the LUNs."""
@@ -201,9 +204,7 @@ class LoadMeter:
             paths = tuple(lun.path_loads(slow))
             io = lun.map.io if lun.map else io_sum(path.io for path in paths) if lun.since < lun.at else None
             volumes = io_sum(volumes_by_lun[wwid]) if wwid in volumes_by_lun and not lun.map else None
-            luns[wwid] = LunLoad(
-                wwid, io, paths, volumes, is_stalled=wwid in stalled or _holds_io(self._sampled[wwid])
-            )
+            luns[wwid] = LunLoad(wwid, io, paths, volumes, is_stalled=wwid in stalled or wwid in self._holding)
         return NodeLoad(tuple(luns.values()), tuple(self._guests(luns)))
 
     def _guests(self, luns: Mapping[str, LunLoad]) -> Iterator[GuestLoad]:
