@@ -35,6 +35,8 @@ _DEADLINE_SECONDS: Final = 3.0
 _STALE_SECONDS: Final = 1.0
 _SAN: Final = ("fc", "iscsi", "sas", "srp")
 _THREADS: Final = 16
+#: Threads that contend for the interpreter double the CPU time. So one works alone for this share of the deadline.
+_HEAD_START: Final = 0.1
 #: The most rounds of a turn.
 _ROUNDS: Final = 3
 #: By device the WWID that it gave, None for an unusable reply.
@@ -231,9 +233,12 @@ class Inquirer:
             # those that ran out of time come last, so that they cannot take all threads first
             waiting = deque(sorted(targets.keys() - self._busy.copy().keys(), key=self._stopped_at.__contains__))
             count = min(len(waiting), _THREADS - len(self._busy))
-            threads = [begun(partial(self._work, waiting, ask_all)) for _ in range(count)]
+            work = partial(self._work, waiting, ask_all)
             try:
-                if threads:
+                if count > 0:
+                    threads = [begun(work)]
+                    await asyncio.wait(threads, timeout=_HEAD_START * self._seconds)
+                    threads += [begun(work) for _ in range(min(count - 1, len(waiting)))]
                     await asyncio.wait(threads, timeout=self._seconds)
             finally:
                 is_over.set()
