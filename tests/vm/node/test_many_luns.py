@@ -36,7 +36,7 @@ def guest():
         guest.put(RARE_CHECKS, "/etc/multipath/conf.d/rare.conf")
         guest.run(f"multipathd reconfigure && san target {LUNS} 16", deadline=SECONDS)
         for portal in PORTALS:
-            guest.run(f"san login {portal}", deadline=SECONDS, check=False)  # it waits for udev only briefly
+            guest.run(f"until san login {portal}; do :; done", deadline=SECONDS)  # a step gives up on a busy guest
         guest.run(f"san healthy {SECONDS}", deadline=2 * SECONDS)
         for number, group in enumerate(GROUPS):
             guest.run(f"vgcreate --devices {device(number)} {group} {device(number)}", deadline=SECONDS)
