@@ -252,3 +252,13 @@ async def test_a_map_whose_paths_all_refuse_gets_one_command_in_each_turn(host: 
     for _ in range(3):
         await host.check(is_turn=True)
     assert host.asked.count("sdb") == 3
+
+
+async def test_a_hung_port_does_not_delay_a_map_whose_paths_have_all_refused(host: Host) -> None:
+    host.pages = dict.fromkeys(host.pages, b"")
+    await host.check(EVERY_PATH)
+    host.hung = {"sda", "sdb"}
+    host.asked.clear()
+    for turns in range(1, 4):
+        await host.check(is_turn=True)
+        assert host.asked.count("sdc") == turns

@@ -147,13 +147,17 @@ class Inquirer:
         pending = groups if task.is_turn else []
         for number in range(_ROUNDS):
             pending = [devices for devices in pending if not any(map(replies.get, devices))]
-            if number > 0:  # a map whose paths have all refused is left to the next turn, which asks another one
-                pending = [devices for devices in pending if not self._refusing.issuperset(devices)]
+            if number > 0:
+                pending = [devices for devices in pending if not self._still_refuses(devices, replies)]
             if not pending:
                 break
             targets = await asyncio.to_thread(self._in_turn, pending, replies, avoids_slow=number > 0)
             replies |= await self._round(targets, paths, dms)
         return Identities(self._strays(paths))
+
+    def _still_refuses(self, devices: Collection[str], replies: _Replies) -> bool:
+        """Return whether all paths of a map have refused, one of them in this turn. The next turn asks another."""
+        return self._refusing.issuperset(devices) and not replies.keys().isdisjoint(devices)
 
     def _renew_layout(self) -> None:
         """Forget the maps and ports after a uevent. No disk or map changes without one."""
