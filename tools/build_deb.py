@@ -12,7 +12,7 @@ from pathfleet import __version__
 from pathfleet.system.alerts.proxmox import TEMPLATES
 
 PYTHON = "/usr/bin/python3"
-NEWER_PYTHON = "3.15"
+NEWER_PYTHON = "3.16"
 #: The names of an architecture in Debian and in `uname -m`.
 MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 

@@ -25,7 +25,7 @@ REPOSITORY = Path(__file__).parents[1]
 PACKAGING = REPOSITORY / "packaging"
 UV = shutil.which("uv") or REPOSITORY / ".uv/bin/uv"
 #: Debian 12 and SLES 15; Ubuntu 24.04 and RHEL 9 and 10; Debian 13, Proxmox VE 9 and SLES 16; Ubuntu 26.04.
-PYTHONS = ("3.11", "3.12", "3.13", "3.14")
+PYTHONS = ("3.11", "3.12", "3.13", "3.14", "3.15")
 LIBRARY = "usr/lib/pathfleet"
 DOCUMENTS = "usr/share/doc/pathfleet"
 #: Target and source of files that the package contains unchanged.
