@@ -127,7 +127,7 @@ fault: .venv/ready
 	PATHFLEET_FAULT_SECONDS=$(FAULT_SECONDS) $(RUN)pytest -s tests/fault
 
 mutations: .venv/ready
-	$(UV) run --no-sync --with cosmic-ray==8.9.0 python tools/mutations.py $(MUTATIONS) --seed $(SEED)
+	$(UV) run --no-sync --with cosmic-ray==8.10.0 python tools/mutations.py $(MUTATIONS) --seed $(SEED)
 
 bench: .venv/ready
 	tools/system_deps

@@ -7,7 +7,6 @@ built web UI, so it needs neither Node.js nor a network.
 from __future__ import annotations
 
 import hashlib
-import os
 import shutil
 import subprocess
 from collections.abc import Iterator

@@ -20,7 +20,6 @@ PROJECT_PROGRAMS = [PROGRAMS / f"{name}.py" for name in ("values", "latency", "i
 STEP_SECONDS = 600
 #: What the two units allow for their starts.
 START_SECONDS = 600
-OWN_PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 # The oldest C library among the suites that a supported Python comes from is Debian 12's 2.36.
 PLATFORM = "x86_64-manylinux_2_28"
 LAUNCHER = """#!/usr/bin/python3
@@ -72,22 +71,27 @@ def start_package(machine: Guest) -> None:
 def replace_package(machine: Guest, package: Path) -> None:
     """Install another version of the Debian package, with all of its scripts. Raises InstallationError.
 
-    They find its modules compiled, if the guest has our Python. Compiling would starve an emulated agent for minutes.
+    They find its modules compiled, if we have the guest's Python. Compiling starves an emulated agent for minutes.
     """
     machine.put(package, "/run/pathfleet.deb")
     machine.run("dpkg --unpack /run/pathfleet.deb && rm /run/pathfleet.deb", deadline=STEP_SECONDS)
-    if python_version(machine) == sys.version_info[:2]:
-        _put_bytecode(machine, package)
+    if compiler := _compiler(".".join(map(str, python_version(machine)))):
+        _put_bytecode(machine, package, compiler)
     machine.run("dpkg --configure pathfleet", deadline=STEP_SECONDS + START_SECONDS)
     machine.run(PRELOAD, deadline=STEP_SECONDS)
 
 
-def _put_bytecode(machine: Guest, package: Path) -> None:
+def _compiler(version: str) -> str | None:
+    """Return a program of this machine that is the same Python as that of a guest, such as 3.11."""
+    return shutil.which(f"python{version}", path=f"{Path(sys.executable).parent}:/usr/bin")
+
+
+def _put_bytecode(machine: Guest, package: Path, compiler: str) -> None:
     with tempfile.TemporaryDirectory() as directory:
         modules = Path(directory, f".{PACKAGED}")
         _run("dpkg-deb", "--extract", package, directory)
         # Each file names the time of its source, which dpkg keeps.
-        _run(sys.executable, "-m", "compileall", "-q", "--invalidation-mode", "timestamp", "-d", PACKAGED, modules)
+        _run(compiler, "-m", "compileall", "-q", "--invalidation-mode", "timestamp", "-d", PACKAGED, modules)
         for file in [*modules.rglob("*")]:
             if file.is_file() and file.suffix != ".pyc":
                 file.unlink()
@@ -115,7 +119,7 @@ def install(machine: Guest, *programs: Path) -> None:
         _add_programs(tree, *programs)
         _add_units(tree)
         machine.put_tree(tree, "/")
-    if python != OWN_PYTHON:  # services cannot write compiled modules, and would compile them at every start
+    if not _compiler(python):  # services cannot write compiled modules, and would compile them at every start
         machine.run(f"python3 -m compileall -q {HOME}")
     machine.run(f"systemd-sysusers && systemctl daemon-reload; {PRELOAD}")
 
@@ -190,8 +194,8 @@ def _add_project(python: str, work: Path, target: Path) -> None:
 def _pip_install(python: str, target: Path, *what: str | Path) -> None:
     options = ("--python-version", python, "--python-platform", PLATFORM, "--only-binary", ":all:")
     _uv("pip", "install", "--python", sys.executable, "--target", target, *options, *what)
-    if python == OWN_PYTHON:
-        _run(sys.executable, "-m", "compileall", "-q", "--invalidation-mode", "unchecked-hash", target)
+    if compiler := _compiler(python):
+        _run(compiler, "-m", "compileall", "-q", "--invalidation-mode", "unchecked-hash", target)
 
 
 def _uv(*arguments: str | Path) -> None:

@@ -187,12 +187,12 @@ async def test_a_removal_has_a_dry_run_and_is_recorded_with_its_token(tmp_path: 
     san = San(volumes={"old": 1 << 30, "running": 1 << 30})
     san.hosts["b"].active.add("running")
     async with served(tmp_path, san) as here:
-        for path, effect in (
+        for route, effect in (
             ("/nodes/a/storage/vms/content/old", "data is lost"),
             ("/storage/vms", "running is active"),
         ):
-            assert effect in (await here.client.delete(path, params={"dry-run": 1})).json()["data"][-1]["what"]
-            assert (await here.client.delete(path, params={"force": 1})).status_code == 200
+            assert effect in (await here.client.delete(route, params={"dry-run": 1})).json()["data"][-1]["what"]
+            assert (await here.client.delete(route, params={"force": 1})).status_code == 200
         changes = await here.data("/cluster/multipath/changes")
     assert [each["summary"].split()[0] for each in changes] == ["removed", "freed"]
     assert all("admin" in each["author"] for each in changes)

@@ -136,8 +136,10 @@ def lun_status(view: View, name: str, now: float, *, only: str | None = None) ->
     )
     ids = {part for node in nodes for each in node.paths for part in (each.fabric, each.controller, *each.switches)}
     total = harm(problems, examined, lun.wwid)
+    fields = asdict(lun)
+    fields["nodes"] = nodes
     return LunStatus(
-        **asdict(lun) | {"nodes": nodes},
+        **fields,
         problems=problems,
         advice=advice,
         harm=total,

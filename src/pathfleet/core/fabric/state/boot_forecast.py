@@ -146,7 +146,9 @@ def forecast(
     bare = [each.place for each in boot.mounts if not each.needs_map and not luns.unmapped.isdisjoint(each.luns)]
     lost = sorted((place for place in mounts if mounts[place].faults), key=lambda place: place not in stops)
     for_older = (f"{place} is not mounted, because {mounts[place].why}" for place in lost[:1])
-    alike = luns.alike | {Outcome("", 0, doubt=shortened(text, TEXT_LIMIT)): [] for text in for_older}
+    alike = dict(luns.alike)
+    for text in for_older:
+        alike[Outcome("", 0, doubt=shortened(text, TEXT_LIMIT))] = []
     return NextBoot(
         tuple(sorted((replace(each, luns=marks(of)) for each, of in alike.items()), key=lambda each: each.luns)),
         tuple(faults),
