@@ -27,7 +27,8 @@ NVME = {"kato": 5, "io_timeout": 30, "reconnect_delay": 2, "ctrl_loss_tmo": inf,
 )
 def test_predictions_fit_the_measurements(lun, timers, pause, fails_after):
     found = stall(lun, [timers, timers], 5)
-    assert (found.pause, found.fails_after) == pytest.approx((pause, fails_after), rel=0.1)
+    assert found.pause == pytest.approx(pause, rel=0.1)
+    assert found.fails_after == (fails_after and pytest.approx(fails_after, rel=0.1))
     assert found.queues == (fails_after is None)
 
 

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, TypeVar
+from urllib.parse import quote
 
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store.sqlite import rights
@@ -180,9 +181,8 @@ class SQLiteFile:
         return self._connection
 
     def _connected(self, real: Path) -> sqlite3.Connection:
-        connection = sqlite3.connect(
-            f"{real.as_uri()}?mode=rw", uri=True, isolation_level=None, timeout=self.patience_seconds
-        )
+        uri = f"file://{quote(bytes(real))}?mode=rw"  # `as_uri` loads the HTTP client from Python 3.14 on
+        connection = sqlite3.connect(uri, uri=True, isolation_level=None, timeout=self.patience_seconds)
         try:
             # Another user may have replaced a table by a view that never ends, or fills the memory.
             connection.set_progress_handler(lambda: time.monotonic() > self._end, _STEPS)
