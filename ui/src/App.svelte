@@ -45,7 +45,7 @@
 
 {#if session.state === "in"}
   {#key session.who?.name}
-    <div class="frame" class:old={feed.state === "lost"}>
+    <div class={["frame", { old: feed.state === "lost" }]}>
       <Header />
       {#if feed.isLost || status.warnings.length}
         <div class="notices">

@@ -17,7 +17,7 @@
 {#if title && of.why && feed.state !== "lost"}<Notice kind="error" {title} why={of.why} />{/if}
 {#if of.found}
   {#if isOld()}<p class="dim">{texts.feed.old(time(of.time))}</p>{/if}
-  <div class:old={isOld()}>{@render children(of.found)}</div>
+  <div class={{ old: isOld() }}>{@render children(of.found)}</div>
 {:else if title && !of.why}
   <p class="dim">{texts.loading}</p>
 {:else if title && feed.state === "lost"}

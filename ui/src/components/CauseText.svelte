@@ -23,7 +23,7 @@
   {#if titled}<strong>{cause.title}{status.flapping.has(cause.id) ? texts.problems.flapping : ""}</strong>{:else}<span>
       {cause.effect}
     </span>{/if}
-  <span class="remedy" class:dim={titled}>
+  <span class={["remedy", { dim: titled }]}>
     <Commands text={(titled && problem?.action) || cause.remedy} />
     {#if !cause.settled && !titled}<em>{texts.fabric.settling}</em>{/if}
   </span>

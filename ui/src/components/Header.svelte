@@ -33,7 +33,7 @@
     <span class="who dim" title={session.who.node}>{texts.session.as(session.who.name, session.who.role)}</span>
   {/if}
   <span class="menu"><Button aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}>{texts.menu}</Button></span>
-  <div class="folding" class:isOpen>
+  <div class={["folding", { isOpen }]}>
     <SearchBox onsearch={closeMenu} />
     <Button kind="quiet" onclick={() => choice.next()} title={texts.theme[choice.theme]} aria-label={texts.theme[choice.theme]}>
       <span aria-hidden="true">{SIGNS[choice.theme]}</span>

@@ -10,7 +10,7 @@
 
 {#each incident.harm as harm (harm.kind)}
   <p>
-    <b class:error={incident.severity === "error" && harm.severity === "error"}>{harmText(harm)}</b>
+    <b class={{ error: incident.severity === "error" && harm.severity === "error" }}>{harmText(harm)}</b>
     <span class="dim">{t.guests(guestsOf(harm).slice(0, NAMED), harm["guest-count"])}</span>
   </p>
   {#if harm["lun-count"]}<p class="dim">{t.lunNames((harm["lun-names"] ?? []).slice(0, NAMED), harm["lun-count"])}</p>{/if}

@@ -24,7 +24,7 @@
       </th>
       <td>
         {#each lun.users as user, at (at)}
-          {@const label = texts.search.userOn(user.kind === "stopped-guest" ? t.stopped(user.name) : user.name, user.node)}
+          {const label = $derived(texts.search.userOn(user.kind === "stopped-guest" ? t.stopped(user.name) : user.name, user.node))}
           <p>
             {#if user.kind.endsWith("guest")}<a href={guestLink(user)}>{label}</a>{:else}{label}{/if}
           </p>

@@ -18,7 +18,7 @@
 
 <div class="page">
   <div class="sections">
-    <header class:hidden={bare}>
+    <header class={{ hidden: bare }}>
       <h1>{title}</h1>
       {#if tabs}
         <nav aria-label={tabs.label}>

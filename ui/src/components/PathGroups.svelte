@@ -65,7 +65,7 @@
               <td class="mono">{@render port(path.target, path["target-name"])}</td>
             {/if}
             {#each io ? ALL_MEASURES : [] as measure (measure)}
-              {@const rates = io?.paths.find(({ device }) => device === path.path)?.rates}
+              {const rates = $derived(io?.paths.find(({ device }) => device === path.path)?.rates)}
               <td class="number">{texts.io.value(measure, rates && MEASURES[measure](rates))}</td>
             {/each}
           </tr>

@@ -27,16 +27,16 @@
 {#if rows.length}
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (it may scroll sideways) -->
   <div class="scroll" tabindex="0">
-    <table aria-label={label} class:flows>
+    <table aria-label={label} class={{ flows }}>
       <thead>
         <tr>
           {#each heads as { title, end, wide, hidden, width }, at (at)}
-            <th scope="col" class:end class:wide style:width><span class:hidden>{title}</span></th>
+            <th scope="col" class={{ end, wide }} style:width><span class={{ hidden }}>{title}</span></th>
           {/each}
         </tr>
       </thead>
       <tbody>
-        {#each shown as item (key(item))}<tr class:chosen={chosen?.(item)}>{@render row(item)}</tr>{/each}
+        {#each shown as item (key(item))}<tr class={{ chosen: chosen?.(item) }}>{@render row(item)}</tr>{/each}
       </tbody>
     </table>
   </div>

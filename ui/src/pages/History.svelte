@@ -79,7 +79,9 @@
       </Notice>
     {/if}
     {#if found && !unknown.length}
-      {@const none = found.gaps.length || found["only-causes"].length || found.unseen.length || answer.doubt ? t.noneRecorded : t.calm}
+      {const none = $derived(
+        found.gaps.length || found["only-causes"].length || found.unseen.length || answer.doubt ? t.noneRecorded : t.calm,
+      )}
       <Section
         title={t.incidents}
         about={found.incidents.length

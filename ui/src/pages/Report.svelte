@@ -50,7 +50,7 @@
   {/snippet}
   <form class="controls" {onsubmit}>
     {#each FIELDS as name (name)}
-      {@const list = name === "component" ? id : undefined}
+      {const list = $derived(name === "component" ? id : undefined)}
       <Input {name} {list} label={t.labels[name]} placeholder={t.examples[name]} value={query[name] ?? ""} />
     {/each}
     <Button type="submit" disabled={report.asking}>{t.show}</Button>

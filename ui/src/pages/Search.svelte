@@ -31,7 +31,7 @@
         {/each}
         {#if answer.unasked.length}<Notice kind="warning">{t.unasked(answer.unasked.length, answer.asked)}</Notice>{/if}
         {#if answer.storage && !(lookup.doubt && answer.storage.plugin === "OK")}
-          {@const { plugin, text } = answer.storage}
+          {const { plugin, text } = $derived(answer.storage)}
           <Notice kind={plugin === "OK" ? "info" : plugin === "CRITICAL" ? "error" : "warning"}>{text}</Notice>
         {/if}
         {#if answer.logged}<Incidents {answer} />{/if}

@@ -22,7 +22,7 @@
     </thead>
     <tbody>
       {#each lines as alike}
-        {@const row = alike[0]!}
+        {const row = $derived(alike[0]!)}
         <tr>
           <th scope="row">
             {#if alike.length > 1}
@@ -32,9 +32,9 @@
             {:else}{row.name === row.wwid ? "" : row.name} <code>{row.wwid}</code>{/if}
           </th>
           {#each groups as group}
-            {@const found = group.cell(row)}
+            {const found = $derived(group.cell(row))}
             {#if found}
-              {@const { cell, nodes } = found}
+              {const { cell, nodes } = $derived(found)}
               <td
                 style:color="var(--{lookOf(cell)})"
                 style:background="var(--{lookOf(cell)}-soft, none)"

@@ -19,7 +19,7 @@
   {/if}
 {/snippet}
 
-<div class="plan" class:isStale>
+<div class={["plan", { isStale }]}>
   {@render notice("error", t.dangers, plan.dangers)}
   {@render notice("error", t.unchecked, plan.unchecked)}
   {@render notice("warning", t.warnings, plan.warnings)}
@@ -29,7 +29,7 @@
       <h3>{t.changes}</h3>
       <!-- A step can contain names that users typed, so it is plain text. -->
       <ul aria-label={t.changes}>
-        {#each plan.changes as step, at (at)}<li class:inner={step.startsWith(" ")}>{step}</li>{/each}
+        {#each plan.changes as step, at (at)}<li class={{ inner: step.startsWith(" ") }}>{step}</li>{/each}
       </ul>
     </div>
   {/if}

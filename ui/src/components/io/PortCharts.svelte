@@ -36,7 +36,7 @@
     {#if ports.length > 1}<Choice label={t.shown} value={shown} {options} onchoose={(value) => (picked = value)} />{/if}
   {/snippet}
   {#each drawn as port (port.id)}
-    {@const outage = lastOutage(port)}
+    {const outage = $derived(lastOutage(port))}
     {#if outage}
       <p>
         {t.outage(port.label, outage.first ? when(times[outage.first]!) : null)}

@@ -26,7 +26,7 @@
 
 <div role="group" aria-label={t.harm}>
   {#each lines as { severity, kind, text, brief }, place (place)}
-    <p class:error={severity === "error"}>
+    <p class={{ error: severity === "error" }}>
       {full ? text : brief || text}{#if kind === "no-path" && queue}. <span class="number" role="timer">{queue}</span>{/if}
     </p>
     {#if kind === "no-path" && partners.length}

@@ -30,7 +30,7 @@
 </script>
 
 <li>
-  <div class="line" class:folds={!printed} class:error={problem.severity === "error" && !problem.mute}>
+  <div class={["line", { folds: !printed, error: problem.severity === "error" && !problem.mute }]}>
     <span class="sign" role="img" aria-label={problem.severity} title={problem.severity}>
       <Glyph state={planned ? "maintenance" : signOf(problem)} />
     </span>

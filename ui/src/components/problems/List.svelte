@@ -28,7 +28,7 @@
 {#if problems.length}
   <ul aria-label={label}>
     {#each shown as problem (`${problem.advice} ${problem.id} ${problem.mute?.subject}`)}
-      {@const place = stated.findIndex((own) => own.problem === problem.id)}
+      {const place = $derived(stated.findIndex((own) => own.problem === problem.id))}
       <Line {problem} impact={stated[place]} above={stated.slice(0, place)} {printed} {actions} {more} {below} />
     {/each}
   </ul>

@@ -30,7 +30,7 @@
       {@render extra?.(problem)}
       {#if isWindow(problem)}<a href={link(["fabric"])}>{t.job}</a>{/if}
       {#if session.may("operator") && (problem.mute || problem.code !== "maintenance")}
-        {@const mute = problem.mute}
+        {const mute = $derived(problem.mute)}
         {#if mute}
           <Button
             kind="quiet"
@@ -47,7 +47,7 @@
       {/if}
     {/snippet}
     {#snippet more(problem)}
-      {@const cause = status.causeOf(problem)}
+      {const cause = $derived(status.causeOf(problem))}
       <dt>{t.terms.alert}</dt>
       <dd><AlertState {problem} /></dd>
       {#if cause}<FabricLink {cause} term={t.terms.part} />{/if}

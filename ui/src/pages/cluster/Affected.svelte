@@ -16,8 +16,8 @@
   <Section title={t.guests}>
     <Facts>
       {#each lines as { severity, kind, guests, more }, place (place)}
-        {@const shown = guests.slice(0, Math.ceil(NAMES / lines.length))}
-        {@const rest = guests.length - shown.length + more}
+        {const shown = $derived(guests.slice(0, Math.ceil(NAMES / lines.length)))}
+        {const rest = $derived(guests.length - shown.length + more)}
         <dt class="signed"><Glyph state={kind === "unknown" ? kind : signOf({ severity })} />{t.harms[kind] ?? kind}</dt>
         <dd>
           {#each shown as name, at (at)}<a href={guestLink({ name })}>{name}</a>{/each}

@@ -28,7 +28,7 @@
   <section aria-label={t.guests}>
     <Answer of={question}>
       {#if found.guests.length === 1}
-        {@const guest = found.guests[0]!}
+        {const guest = $derived(found.guests[0]!)}
         <p><GuestTitle {guest} /> <a href={guestLink(guest)}>{texts.load.show}</a></p>
         {#each guest.problems as problem (problem.id)}<p>{problem.title}</p>{/each}
         <p class="dim">{[...guest.unknown, ...(question.doubt ? [] : guest.elsewhere)].join(" ")}</p>

@@ -51,7 +51,7 @@
       {#if known.faults.length}
         <ul aria-label={texts.lab.wrong}>
           {#each known.faults as fault (`${fault.component} ${fault.fault} ${fault.value}`)}
-            {@const name = [fault.fault, fault.value].filter(Boolean).join(" ")}
+            {const name = $derived([fault.fault, fault.value].filter(Boolean).join(" "))}
             <li>
               <span class="name">{fault.component} <span class="dim">{name}</span></span>
               <Button onclick={() => repair(fault)} aria-label={texts.lab.repairOf(name, fault.component)}>{texts.lab.repair}</Button>

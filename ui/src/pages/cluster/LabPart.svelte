@@ -47,7 +47,7 @@
 
 <li>
   <div class="line" bind:this={line}>
-    <span class="name" class:wrong={faults.length} title={faults.map((each) => each.fault).join(", ")}>
+    <span class={["name", { wrong: faults.length }]} title={faults.map((each) => each.fault).join(", ")}>
       {name}
       {#if alias !== name}<span class="dim" title={wwid}>{alias}</span>{/if}
     </span>
@@ -60,7 +60,7 @@
       />
     {/if}
     {#if plain}
-      {@const isOwn = !plainly && own && plain.name === "break"}
+      {const isOwn = $derived(!plainly && own && plain.name === "break")}
       <!-- One button, so that it keeps the focus. -->
       <Button
         disabled={isOwn}

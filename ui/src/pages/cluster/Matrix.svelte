@@ -93,8 +93,7 @@
 
 <!-- svelte-ignore a11y_no_noninteractive_tabindex, a11y_no_noninteractive_element_interactions (it scrolls, and its cells take the keys) -->
 <div
-  class="box"
-  class:old
+  class={["box", { old }]}
   bind:this={box}
   bind:clientWidth={width}
   bind:clientHeight={height}

@@ -33,10 +33,10 @@
     {/if}
     <td aria-hidden="true"></td>
     {#each columns as group, place (group.first.node)}
-      {@const column = group.first}
-      {@const { state, word } = healthOf(column)}
-      {@const many = group.nodes.length > 1}
-      {@const ofDaemon = column.lacksDaemon && !many && !group.opens && !column.head.apply?.error}
+      {const column = $derived(group.first)}
+      {const { state, word } = $derived(healthOf(column))}
+      {const many = $derived(group.nodes.length > 1)}
+      {const ofDaemon = $derived(column.lacksDaemon && !many && !group.opens && !column.head.apply?.error)}
       <th scope="col" class="node" aria-colindex={from + place + 2} data-column={from + place}>
         {#if many}
           <button type="button" aria-expanded="false">{group.title} <span aria-hidden="true">›</span></button>

@@ -16,7 +16,7 @@
     <strong class="name">{texts.cluster.luns(line.alike.length, row.array)}</strong>
     <span class="dim" aria-hidden="true">{line.open ? "⌄" : "›"}</span>
   {:else}
-    <span class="name" class:mono={row.name === row.wwid}><bdi>{row.name}</bdi></span>
+    <span class={["name", { mono: row.name === row.wwid }]}><bdi>{row.name}</bdi></span>
   {/if}
   {#if row.flags.size}<span class="hidden">{texts.cluster.flagsOn(row.flags)}</span>{/if}
   {#if row.errors.length}<b class="errors" aria-hidden="true">{row.errors.join(", ")}</b>{/if}

@@ -23,13 +23,12 @@
 </script>
 
 {#if line.row}
-  {@const { head } = line.row}
-  {@const many = line.alike.length > 1}
+  {const { head } = $derived(line.row)}
+  {const many = $derived(line.alike.length > 1)}
   <tr data-line={index} aria-rowindex={index + 2}>
     <th
       scope="row"
-      class="lead"
-      class:member={line.member}
+      class={["lead", { member: line.member }]}
       aria-colindex="1"
       data-column="-1"
       tabindex={active === -1 ? 0 : -1}
@@ -44,7 +43,7 @@
       <td class="meta">{head.transport ?? ""}</td>
       <td class="meta">{head.storages.join(", ")}</td>
       {#if wide}
-        {@const guests = lunGuests.found?.get(head.wwid) ?? []}
+        {const guests = $derived(lunGuests.found?.get(head.wwid) ?? [])}
         <td class="meta" title={head.array}>{head["array-label"] ?? head.array ?? ""}</td>
         <td class="meta" title={texts.some(guests)}>
           {lunGuests.doubt || (!guests.length && mayHaveGuests(line.row)) ? "?" : texts.cluster.lunGuests(guests)}
@@ -53,8 +52,8 @@
     {/if}
     <td aria-hidden="true"></td>
     {#each columns as group, place (group.first.node)}
-      {@const found = group.cell(line.row)}
-      {@const number = from + place}
+      {const found = $derived(group.cell(line.row))}
+      {const number = $derived(from + place)}
       <td
         class="cell {found ? lookOf(found.cell) : 'absent'}"
         data-column={number}

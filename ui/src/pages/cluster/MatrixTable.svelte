@@ -46,7 +46,7 @@
   <tbody>
     <tr aria-hidden="true" style:height="{first * sizes.row}px"></tr>
     {#each lines.slice(first, last) as line, place (line.key)}
-      {@const index = first + place}
+      {const index = $derived(first + place)}
       <MatrixRow {line} {index} columns={seen} {from} {narrow} {wide} active={at.line === index ? at.column : null} />
     {/each}
     <tr aria-hidden="true" style:height="{(lines.length - last) * sizes.row}px"></tr>

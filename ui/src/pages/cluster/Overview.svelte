@@ -8,7 +8,7 @@
   let { chosen, cramped }: { chosen: string | null; cramped: boolean } = $props();
 </script>
 
-<div class="overview" class:cramped>
+<div class={["overview", { cramped }]}>
   <Summary {chosen} />
   <div class="side"><Affected /><History level={2} /></div>
 </div>

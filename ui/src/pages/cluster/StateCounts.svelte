@@ -19,8 +19,7 @@
   {#each WORST_FIRST as state (state)}
     <button
       type="button"
-      class={state}
-      class:none={counts[state] === 0}
+      class={[state, { none: counts[state] === 0 }]}
       aria-pressed={chosen === state}
       title={texts.meanings[state]}
       onclick={() => route.set({ state: chosen === state ? undefined : state })}

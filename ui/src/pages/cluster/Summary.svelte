@@ -46,7 +46,7 @@
     {#snippet list(some)}
       <LiveList problems={some} label={t.title}>
         {#snippet extra(problem)}
-          {@const cause = status.causeOf(problem)}
+          {const cause = $derived(status.causeOf(problem))}
           {#if cause?.luns.length}
             <Button
               kind="quiet"

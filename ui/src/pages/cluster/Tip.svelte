@@ -27,7 +27,7 @@
   const ago = $derived(column?.spoke == null ? null : age((clock.now - column.spoke) / 1000));
 </script>
 
-<div class="tip" class:above={place.above} role="tooltip" style:left="{place.x}px" style:top="{place.y}px" style:width="{WIDTH}px">
+<div class={["tip", { above: place.above }]} role="tooltip" style:left="{place.x}px" style:top="{place.y}px" style:width="{WIDTH}px">
   {#if row}
     <strong>{luns > 1 ? texts.cluster.luns(luns, row.array) : row.name}</strong>
     {#if group}<span class="dim">{range((found?.nodes ?? group.nodes).map((each) => each.node))}</span>{/if}
@@ -53,7 +53,7 @@
   {:else if many}
     <p class="dim">{texts.cluster.openGroup}</p>
   {:else if column}
-    {@const { online, daemon, reason, apply, versions, warnings } = column.head}
+    {const { online, daemon, reason, apply, versions, warnings } = $derived(column.head)}
     {#if column.head.state === "optimal"}<p class="cause">{healthOf(column).text}</p>{/if}
     <p>
       {online === null ? texts.node.unknown : online ? texts.node.online : texts.node.offline}, {ago

@@ -32,6 +32,11 @@
       wish: () => wish("post", "/cluster/multipath/import", { node: source, digest: current.index?.["combined-digest"] ?? "", without }),
     };
   }
+
+  function leaveOut(wwid: string, isLeftOut: boolean) {
+    const others = without.filter((other) => other !== wwid);
+    without = isLeftOut ? [...others, wwid].sort() : others;
+  }
 </script>
 
 {#if current.isUnmanaged && status.known}
@@ -64,7 +69,7 @@
     {#snippet more(preview)}
       {#each new Set([...Object.keys(preview?.review["on-one-node"] ?? {}), ...without].sort()) as wwid (wwid)}
         <label>
-          <input type="checkbox" value={wwid} bind:group={without} />
+          <input type="checkbox" value={wwid} bind:checked={() => without.includes(wwid), (isLeftOut) => leaveOut(wwid, isLeftOut)} />
           {t.leaveOut(status.nameOf(wwid), preview?.review["on-one-node"][wwid])}
         </label>
       {/each}

@@ -45,7 +45,7 @@
   }
 </script>
 
-<div class="property" class:changed={draft.changed(row.name)} bind:this={place}>
+<div class={["property", { changed: draft.changed(row.name) }]} bind:this={place}>
   {#if value !== null}
     <Field label={name} hint={about} error={error ?? refusal(row, value)}>
       {#snippet children(control)}

@@ -43,7 +43,7 @@
   {#snippet children(found)}
     <ul aria-label={t.title}>
       {#each found as { id, time, author, node, comment, summary, before, after } (id)}
-        {@const isAction = before === after}
+        {const isAction = $derived(before === after)}
         <li>
           <span class="dim number">{moment(time)}</span>
           <p>

@@ -9,7 +9,7 @@
   const others = $derived(context.model.arrayPorts(id, null));
 </script>
 
-<li class="box" class:on={context.connected.has(id)}>
+<li class={["box", { on: context.connected.has(id) }]}>
   <PartButton ids={[id]} {context}><strong>{name}</strong></PartButton>
   {#each controllers as controller (controller.id)}
     <div class="controller inner">

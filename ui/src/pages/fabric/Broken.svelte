@@ -25,7 +25,7 @@
 <Section title={t.causes(causes.length + others.length, !silent.length && feed.state === "live")}>
   {#if causes.length}<Harm problems={status.problems.filter(({ cause }) => cause)} />{/if}
   {#each causes as cause (cause.id)}
-    {@const impact = stated.find(({ problem }) => problem === cause.id)}
+    {const impact = $derived(stated.find(({ problem }) => problem === cause.id))}
     <div>
       {#if model.parts.has(partOf(cause))}
         <button type="button" onclick={() => onchoose(partOf(cause))}><CauseText {cause} titled /></button>

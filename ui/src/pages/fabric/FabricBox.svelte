@@ -9,7 +9,7 @@
   const switches = $derived(context.model.fabric.switches.filter((each) => each.fabric === id));
 </script>
 
-<li class="box" class:on={context.connected.has(id)} data-anchor={id}>
+<li class={["box", { on: context.connected.has(id) }]} data-anchor={id}>
   <PartButton ids={[id]} {context}><strong>{t.fabric(context.model.fabric.names[id] ?? name)}</strong></PartButton>
   {#each context.model.parts.get(id)?.["known-as"] ?? [] as known (known)}<p class="dim mono">{portName(known)}</p>{/each}
   {#each switches as each (each.id)}

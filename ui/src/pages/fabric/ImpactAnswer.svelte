@@ -59,7 +59,7 @@
       <p>
         {t.repairFirst}
         {#each found["repair-first"] as id, at (id)}
-          {@const part = partOf({ id })}
+          {const part = $derived(partOf({ id }))}
           {at ? " · " : ""}
           {#if model.parts.has(part)}
             <button type="button" class="link" onclick={() => onchoose(part)}>{partName(part)}</button>
@@ -75,7 +75,7 @@
   {/if}
   <!-- A failed request must not close the dialog. -->
   {#if question.found}
-    {@const impact = found ?? { ...question.found, answer: "cannot-tell" as const, summary: t.cannotTell(why) }}
+    {const impact = $derived(found ?? { ...question.found, answer: "cannot-tell" as const, summary: t.cannotTell(why) })}
     {#each session.may("operator") ? (impact["past-outages"] ?? []) : [] as { window } (window)}
       <div><ClearOutage {window} ondone={question.ask} /></div>
     {/each}

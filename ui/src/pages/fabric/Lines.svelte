@@ -7,8 +7,8 @@
   const t = texts.fabric.legend;
 </script>
 
-<svg aria-hidden="true" class:focused>
-  {#each drawn as line, place (place)}<path d={line.path} class={line.look} class:on={line.on} stroke-width={line.width} />{/each}
+<svg aria-hidden="true" class={{ focused }}>
+  {#each drawn as line, place (place)}<path d={line.path} class={[line.look, { on: line.on }]} stroke-width={line.width} />{/each}
 </svg>
 <p class="dim" aria-hidden="true"><i class="behind"></i>{t.behind}<i class="cause"></i>{t.down}<i class="unsteady"></i>{t.unsteady}</p>
 

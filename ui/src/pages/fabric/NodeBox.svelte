@@ -11,7 +11,7 @@
   const ids = $derived(box.nodes.map((node) => `node:${node}`));
 </script>
 
-<li class="box" class:on={ids.some((id) => context.connected.has(id))}>
+<li class={["box", { on: ids.some((id) => context.connected.has(id)) }]}>
   <PartButton {ids} {context}>
     <strong>{range(box.nodes)}</strong>
     <span class="health">

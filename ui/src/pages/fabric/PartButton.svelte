@@ -27,10 +27,10 @@
 
 <button
   type="button"
-  class={look === "cause" ? part.state : look}
-  class:on={ids.some((id) => context.connected.has(id))}
-  class:planned
-  class:cause={look === "cause" || refusesIo}
+  class={[
+    look === "cause" ? part.state : look,
+    { on: ids.some((id) => context.connected.has(id)), planned, cause: look === "cause" || refusesIo },
+  ]}
   data-ids={ids.join("|")}
   aria-pressed={ids.every((id) => context.chosen.includes(id))}
   aria-label={held ? `${said}, ${texts.maintenance.held}` : said}

@@ -19,7 +19,7 @@
 {:else}
   <Answer of={question}>
     {#each ports as port, at (at)}
-      {@const { model, firmware, driver } = port.hardware}
+      {const { model, firmware, driver } = $derived(port.hardware)}
       <Section title={t.hardware(portTitle(port))} level={3}>
         <Facts
           facts={[

@@ -20,7 +20,7 @@
   <PortCharts components={chosen} />
   <Answer of={traffic} title={t.unread}>
     {#if found?.series.length}
-      {@const rates = found.series.at(-1)}
+      {const rates = $derived(found.series.at(-1))}
       <b>{t.current}</b>
       <Facts>
         {#each ALL_MEASURES as measure (measure)}

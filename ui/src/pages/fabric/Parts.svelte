@@ -50,10 +50,10 @@
   limit={100}
 >
   {#snippet row({ part, look, name })}
-    {@const answer = answerFor(part)}
+    {const answer = $derived(answerFor(part))}
     <th scope="row"><button type="button" class="link" onclick={() => onchoose(part.id)}>{name}</button></th>
     <td class="dim wide">{t.kinds[part.kind]}</td>
-    <td class:dim={look === "behind"}>
+    <td class={{ dim: look === "behind" }}>
       <span class="signed">
         {#if look !== "behind"}<PartSign state={part.state} />{/if}
         {model.stateText(part)}

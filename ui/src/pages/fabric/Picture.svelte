@@ -55,7 +55,14 @@
 </script>
 
 <!-- svelte-ignore a11y_click_events_have_key_events, a11y_no_noninteractive_element_interactions: the buttons in it have both -->
-<div class="picture" class:focus={chosen.length > 0} role="group" aria-label={t.about} bind:this={picture} onkeydown={move} onclick={click}>
+<div
+  class={["picture", { focus: chosen.length > 0 }]}
+  role="group"
+  aria-label={t.about}
+  bind:this={picture}
+  onkeydown={move}
+  onclick={click}
+>
   <Lines {drawn} focused={chosen.length > 0} />
   <section>
     <h2>{t.nodes}</h2>

@@ -8,7 +8,7 @@
 
 <ul>
   {#each rows as row (row.ids.join())}
-    {@const state = context.model.parts.get(row.ids[0]!)?.state}
+    {const state = $derived(context.model.parts.get(row.ids[0]!)?.state)}
     <li
       data-leads-to={row.anchor}
       data-look={row.look === "cause" && state === "unsteady" ? "unsteady" : row.look}

@@ -21,7 +21,7 @@
   {#if guest.luns.length}
     <ul aria-label={texts.detail.paths}>
       {#each guest.luns as { wwid, label, nodes } (wwid)}
-        {@const here = nodes.find(({ node }) => node === guest.node)}
+        {const here = $derived(nodes.find(({ node }) => node === guest.node))}
         <li>
           <a href={lunLink(wwid, guest.node)}>{texts.cluster.lun} {label}</a>
           {#if here}

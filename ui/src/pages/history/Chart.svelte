@@ -34,7 +34,7 @@
         <th scope="col" class="line">
           <span class="hidden">{t.columns.line}</span>
           <div aria-hidden="true" bind:clientWidth={width}>
-            {#each marks as { at, label, isDay }, number (number)}<span class:isDay style:left="{at}%">{label}</span>{/each}
+            {#each marks as { at, label, isDay }, number (number)}<span class={{ isDay }} style:left="{at}%">{label}</span>{/each}
           </div>
         </th>
         <th scope="col">{t.columns.harm}</th>
@@ -47,7 +47,7 @@
         <tr><th scope="row" class="dim">{t.incidents}</th><td class="line"><Track {...axis} /></td></tr>
       {/if}
       {#each Object.entries(t.lanes) as [kind, title] (kind)}
-        {@const own = others.filter((other) => other.kind === kind)}
+        {const own = $derived(others.filter((other) => other.kind === kind))}
         {#if own.length}
           <tr>
             <th scope="row" class="dim">{title}</th>

@@ -19,7 +19,7 @@
       <td class="dim number">{when(start)}</td>
       <td class="wide">{t.kinds[kind]}</td>
       <td>{text}</td>
-      <td class:isBad>{outcome}</td>
+      <td class={{ isBad }}>{outcome}</td>
     {/snippet}
   </Table>
 </Section>

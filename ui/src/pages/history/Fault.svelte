@@ -43,7 +43,7 @@
   {#each fault.deliveries.map((at) => found.deliveries[at]!) as sent, number (number)}
     <div>
       <p class="pair">
-        <strong class:bad={sent.outcome !== "sent"}>{t.told[sent.outcome]}: {t.route(sent.route, sent.targets)}</strong><span
+        <strong class={{ bad: sent.outcome !== "sent" }}>{t.told[sent.outcome]}: {t.route(sent.route, sent.targets)}</strong><span
           class="dim number"
         >
           {exactly(sent.time)}

@@ -49,7 +49,7 @@
 </script>
 
 {#if !isNarrow}<p><Button aria-expanded={isShown} onclick={() => (isShown = !isShown)}>{t.filter}</Button></p>{/if}
-<div role="search" aria-label={t.filter} class:folded={!isShown && !isNarrow} onfocusout={() => (focused = "")}>
+<div role="search" aria-label={t.filter} class={{ folded: !isShown && !isNarrow }} onfocusout={() => (focused = "")}>
   {#each ENDS as end (end)}
     <Field label={t.filters[end]}>
       {#snippet children(control)}

@@ -24,7 +24,7 @@
   ]);
 </script>
 
-<tr class:chosen={incident === chosen} onclick={() => route.set({ outage: undefined, ...selection(incident) })}>
+<tr class={{ chosen: incident === chosen }} onclick={() => route.set({ outage: undefined, ...selection(incident) })}>
   <th scope="row">
     <button type="button" aria-expanded={incident === chosen}>
       <Glyph state={sortOf(incident)} /><span class="hidden">{t.sorts[sortOf(incident)]}</span>{incident.title}
@@ -37,8 +37,8 @@
   <td class="line">
     <Track {...axis}>
       {#each faults as fault, number (number)}
-        {@const { start, end } = fault}
-        {@const grave = fault.severity === "error" ? (fault.harm ?? []).filter(({ severity }) => severity === "error") : []}
+        {const { start, end } = $derived(fault)}
+        {const grave = $derived(fault.severity === "error" ? (fault.harm ?? []).filter(({ severity }) => severity === "error") : [])}
         <Bar
           {found}
           {start}

@@ -20,7 +20,7 @@
 </script>
 
 {#each firsts as { outcome, route, time }, place (place)}
-  <p class:error={outcome !== "sent"}>
+  <p class={{ error: outcome !== "sent" }}>
     {t.told[outcome]}: {route}
     {#if outcome === "sent"}<span class="dim number">{day(time) === day(main.start) ? second(time) : when(time)}</span>{/if}
   </p>

@@ -63,7 +63,7 @@
       ]}
     />
     <div class="controls">
-      <a use:enter href={address({ range: "", since: `${zoomed.start}`, until: `${zoomed.end ?? ""}` })}>{t.zoom}</a>
+      <a {@attach enter} href={address({ range: "", since: `${zoomed.start}`, until: `${zoomed.end ?? ""}` })}>{t.zoom}</a>
       <CopyReport {incident} />
     </div>
     {#if whole.gaps.some(([start, end]) => overlap({ start, end }, incident))}<p class="dim">{t.inGap}</p>{/if}

@@ -1,5 +1,6 @@
 <!-- The form that adds a LUN to the allowlist. -->
 <script lang="ts">
+  import { untrack } from "svelte";
   import Button from "../../components/Button.svelte";
   import { keep } from "../../components/change/keep.svelte";
   import Dialog from "../../components/Dialog.svelte";
@@ -17,13 +18,14 @@
   }
   let { wanted = $bindable(), isReviewing = $bindable(), onadded }: Props = $props();
   const t = texts.configuration.luns;
-  let wwid = $state(wanted?.wwid ?? "");
-  let alias = $state(wanted?.alias === wanted?.wwid ? "" : (wanted?.alias ?? ""));
+  const initial = untrack(() => wanted);
+  let wwid = $state(initial?.wwid ?? "");
+  let alias = $state(initial?.alias === initial?.wwid ? "" : (initial?.alias ?? ""));
   let open = $state(true);
   let errors = $state.raw<Record<string, string>>({});
   let write = $state.raw<Write | null>(null);
 
-  const forget = keep([`allow ${wanted?.wwid}`, () => ({ wwid, alias }), (kept) => ({ wwid, alias } = kept)]);
+  const forget = keep([`allow ${initial?.wwid}`, () => ({ wwid, alias }), (kept) => ({ wwid, alias } = kept)]);
 
   $effect(() => {
     isReviewing = write !== null;

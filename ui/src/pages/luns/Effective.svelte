@@ -58,7 +58,7 @@
         <h3>{texts.storage.on(range(nodes))}</h3>
         <Facts facts={times(stall)} />
         {#if stall.limit}<p class="dim">{stall.limit}</p>{/if}
-        {@const alike = found.groups.slice(0, at).find((group) => JSON.stringify(group.settings) === JSON.stringify(settings))}
+        {const alike = $derived(found.groups.slice(0, at).find((group) => JSON.stringify(group.settings) === JSON.stringify(settings)))}
         <Table
           flows
           label={t.table(range(nodes))}

@@ -30,7 +30,7 @@
 </script>
 
 {#snippet port(part: string, id: string, name: string | null)}
-  <td><a href={link(["fabric"], { part })} title={portName(id)} class:mono={!name}>{name ?? shortened(id)}</a></td>
+  <td><a href={link(["fabric"], { part })} title={portName(id)} class={{ mono: !name }}>{name ?? shortened(id)}</a></td>
 {/snippet}
 
 {#if here.use !== "needed" && here.use !== "unused"}

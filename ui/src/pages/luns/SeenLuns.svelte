@@ -101,10 +101,10 @@
   {#if found?.unreported.length}<Notice kind="warning" title={t.unreported(found.unreported)}>{t.unreportedWhy}</Notice>{/if}
   <Table flows label={t.seen} {columns} {rows} key={({ wwid }) => wwid} limit={20}>
     {#snippet row(lun)}
-      {@const reported = status.rows.get(lun.wwid)}
-      {@const head = reported?.head}
-      {@const place = scanned?.luns.find(({ wwid }) => wwid === lun.wwid)}
-      <th scope="row" class:mono={lun.name === lun.wwid}>
+      {const reported = $derived(status.rows.get(lun.wwid))}
+      {const head = $derived(reported?.head)}
+      {const place = $derived(scanned?.luns.find(({ wwid }) => wwid === lun.wwid))}
+      <th scope="row" class={{ mono: lun.name === lun.wwid }}>
         {#if head}<a href={lunLink(lun.wwid)} title={lun.wwid}>{lun.name}</a>{:else}{lun.name}{/if}
       </th>
       <td>

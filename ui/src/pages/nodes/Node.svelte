@@ -49,8 +49,8 @@
     </Notice>
   {/if}
   {#if column}
-    {@const { daemon, versions, apply } = column.head}
-    {@const { usable, expected } = healthOf(column).paths}
+    {const { daemon, versions, apply } = $derived(column.head)}
+    {const { usable, expected } = $derived(healthOf(column).paths)}
     <Section title={t.summary}>
       <div class="side-by-side">
         <Facts>
@@ -85,7 +85,7 @@
         key={({ wwid }) => wwid}
       >
         {#snippet row(lun)}
-          {@const cell = lun.cells[node]!}
+          {const cell = $derived(lun.cells[node]!)}
           <th scope="row"><a href={lunLink(lun.wwid, node)}>{lun.name}</a></th>
           <td><StateWord state={cell.state} /></td>
           <td class="number">

@@ -28,12 +28,12 @@
     {#if ports.length}<h3>{t.current}</h3>{/if}
     <Table label={t.current} {columns} rows={ports} key={({ id }) => id} limit={12}>
       {#snippet row(port)}
-        {@const rates = port.series.at(-1)}
+        {const rates = $derived(port.series.at(-1))}
         <td class="port">
           <span class="dim">{t.sides[sideOf(port.id)]}</span> <a href={link(["fabric"], { part: port.id })}>{port.label}</a>
         </td>
         {#each ALL_MEASURES as measure (measure)}<td class="end">{t.value(measure, rates && MEASURES[measure](rates))}</td>{/each}
-        <td class:bad={port.pace !== "even" && port.pace !== "not-measured"}>{t.paces[port.pace]}</td>
+        <td class={{ bad: port.pace !== "even" && port.pace !== "not-measured" }}>{t.paces[port.pace]}</td>
         {#if hasErrors}<td>{t.growth(port.errors)}</td>{/if}
       {/snippet}
     </Table>

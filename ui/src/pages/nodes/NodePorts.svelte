@@ -27,7 +27,7 @@
       empty={reason ? undefined : t.empty}
     >
       {#snippet row(port)}
-        {@const { model, driver, firmware, above } = port.hardware}
+        {const { model, driver, firmware, above } = $derived(port.hardware)}
         <th scope="row">
           {#if port.components[0]}<a href={link(["fabric"], { part: port.components[0] })}>{portTitle(port)}</a>{:else}{portTitle(
               port,

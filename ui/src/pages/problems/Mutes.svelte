@@ -58,7 +58,7 @@
         <td><MuteText {mute} subject={mute.subject} /></td>
         <td class="end">
           {#if may}
-            {@const title = `${titleOf(mute)}, ${where(mute)}`}
+            {const title = $derived(`${titleOf(mute)}, ${where(mute)}`)}
             <Button aria-label={texts.problems.verbOf(texts.problems.undo, title)} onclick={() => (accepting.undoing = { title, mute })}>
               {texts.problems.undo}
             </Button>

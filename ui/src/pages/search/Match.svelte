@@ -37,7 +37,7 @@
         <dt>{t.users}</dt>
         <dd>
           {#each match.users as user, at (at)}
-            {@const label = match.node ? user.name : t.userOn(user.name, user.node)}
+            {const label = $derived(match.node ? user.name : t.userOn(user.name, user.node))}
             {#if user.kind === "guest"}<a href={guestLink(user)}>{label}</a>{:else}<span>{label}</span>{/if}
           {:else}{t.noUser(match.node)}{/each}
           {#if match["more-users"]}<span>{t.more(match["more-users"])}</span>{/if}

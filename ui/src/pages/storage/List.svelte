@@ -44,11 +44,11 @@
     limit={12}
   >
     {#snippet row(storage)}
-      {@const name = nameOf(storage)}
-      {@const room = known.rooms.fresh?.get(name)}
-      {@const sizes = typeof room === "object" ? room : null}
-      {@const space = storage["type"] === "lvm" ? sizes : null}
-      {@const lun = status.rows.get(known.lunOf(storage)?.wwid ?? "")}
+      {const name = $derived(nameOf(storage))}
+      {const room = $derived(known.rooms.fresh?.get(name))}
+      {const sizes = $derived(typeof room === "object" ? room : null)}
+      {const space = $derived(storage["type"] === "lvm" ? sizes : null)}
+      {const lun = $derived(status.rows.get(known.lunOf(storage)?.wwid ?? ""))}
       <th scope="row"><a href={link(["storage", name], { node })} aria-current={name === chosen ? "true" : undefined}>{name}</a></th>
       <td class="wide">{storage["type"]}</td>
       <td title={typeof room === "string" ? room : (room?.reason ?? undefined)}>{word(storage, room)}</td>
@@ -62,7 +62,7 @@
       <td class="end">{bytes(space?.avail)}</td>
       <td class="wide">
         {#if space?.total && space.used !== null}
-          {@const share = `${Math.round((100 * space.used) / space.total)}%`}
+          {const share = $derived(`${Math.round((100 * space.used) / space.total)}%`)}
           <span class="bar"><span style:width={share}></span></span> <span class="number">{share}</span>
         {/if}
       </td>

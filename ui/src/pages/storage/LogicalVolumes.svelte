@@ -36,7 +36,7 @@
 
 <Table label={t.volumes} {columns} rows={volumes} key={(volume) => volumes.indexOf(volume)} empty={t.noVolumes}>
   {#snippet row(volume)}
-    {@const form = volume.kind && volume.kind !== "plain" ? volume.kind : volume.format}
+    {const form = $derived(volume.kind && volume.kind !== "plain" ? volume.kind : volume.format)}
     <th scope="row">
       {volume.name}{#if form !== "raw"}{" "}<span class="dim">({form})</span>{/if}
     </th>

@@ -21,6 +21,11 @@
   $effect(() => {
     if (without.some(isOnline)) without = without.filter((node) => !isOnline(node));
   });
+
+  function leaveOut(node: string, isLeftOut: boolean) {
+    const others = without.filter((other) => other !== node);
+    without = isLeftOut ? [...others, node].sort(natural) : others;
+  }
 </script>
 
 {#each Object.entries(shown).sort(([a], [b]) => natural(a, b)) as [node, why], at (node)}
@@ -28,7 +33,15 @@
     {#if isOnline(node)}
       <p>{t.online(node)}</p>
     {:else}
-      <label><input type="checkbox" value={node} bind:group={without} aria-describedby="{id}-{at}" /> {t.leaveOut(node)}</label>
+      <label>
+        <input
+          type="checkbox"
+          value={node}
+          bind:checked={() => without.includes(node), (isLeftOut) => leaveOut(node, isLeftOut)}
+          aria-describedby="{id}-{at}"
+        />
+        {t.leaveOut(node)}
+      </label>
     {/if}
     <p class="dim" id="{id}-{at}">{why}</p>
   </div>
