@@ -146,6 +146,8 @@ class Cluster:
             others = (node for other, node in self.nodes.items() if other != name and not node.nerves.is_dead)
             return Elsewhere.of([Elsewhere(not self.is_store_lost, each.alerts.outage.accepted) for each in others])
 
+        if earlier := self.nodes.get(name):
+            await earlier.store.__aexit__(None, None, None)
         await store.__aenter__()
         (self.directory / name).mkdir(exist_ok=True)
         self.nodes[name] = Node(
