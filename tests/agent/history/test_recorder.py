@@ -213,7 +213,7 @@ async def test_a_file_that_cannot_be_written_is_reported_once_and_loses_only_the
     await cluster.reports(4)
     async with cluster.recording() as recorder:
         await recorded(recorder, lambda found: found.entries)
-        with closing(sqlite3.connect(cluster.directory / NAME)) as db:  # like a full disk: no write succeeds
+        with sqlite3.connect(cluster.directory / NAME) as db:  # like a full disk: no write succeeds
             db.execute("CREATE TRIGGER full BEFORE INSERT ON entry BEGIN SELECT RAISE(ABORT, 'no space'); END")
         await cluster.reports(2)
         found = await recorded(recorder, lambda found: found.trouble)
