@@ -48,9 +48,14 @@ async def test_ports_of_a_silent_node_do_not_look_healthy(page: Page) -> None:
             await store.put(key, value)
     async with site(name="pve1", memory=memory) as served:
         await signed_in(page, served, "#/fabric")
-        ports = page.get_by_role("listitem").filter(has=page.get_by_role("button", name="pve3, unknown", exact=True))
+        ports = page.get_by_role("listitem").filter(
+            has=page.get_by_role("button", name="pve3, no report, unknown", exact=True)
+        )
         await expect(ports.get_by_role("listitem").locator("svg")).to_have_count(2)
-        healthy = page.get_by_role("listitem").filter(has=page.get_by_role("button", name="pve2, healthy", exact=True))
+        healthy = page.get_by_role("listitem").filter(
+            has=page.get_by_role("button", name="pve2, 4/4 paths, healthy", exact=True)
+        )
+        await expect(healthy).to_be_visible()
         await expect(healthy.get_by_role("listitem").locator("svg")).to_have_count(0)
         await picture(page, "fabric-silent")
 
@@ -88,7 +93,7 @@ async def test_equal_nodes_share_one_box(page: Page) -> None:
 
 async def test_arrow_keys_lead_through_the_parts(broken: Site, page: Page) -> None:
     await signed_in(page, broken, "#/fabric")
-    await page.get_by_role("button", name="pve1, degraded").focus()
+    await page.get_by_role("button", name="pve1, 2/4 paths, degraded").focus()
     for key in ("ArrowDown", "ArrowRight", "ArrowRight"):
         await page.keyboard.press(key)
     await expect(page.get_by_role("button", name="Switch 1 of fabric A, down")).to_be_focused()

@@ -759,6 +759,7 @@ export const texts = {
   cluster: {
     title: "Cluster",
     matrix: "LUNs by node",
+    filters: "Filters",
     lun: "LUN",
     loading: "Reading the cluster…",
     empty: "No node reports a LUN, and no storage needs one.",

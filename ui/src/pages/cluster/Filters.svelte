@@ -31,7 +31,7 @@
   }
 </script>
 
-<form class="controls filters" role="search" onsubmit={(event) => event.preventDefault()}>
+<form class="controls filters" role="search" aria-label={texts.cluster.filters} onsubmit={(event) => event.preventDefault()}>
   <StateCounts chosen={chosen.state} />
   <label class="check">
     <input

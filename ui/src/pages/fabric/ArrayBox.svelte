@@ -10,7 +10,7 @@
 </script>
 
 <li class={["box", { on: context.connected.has(id) }]}>
-  <PartButton ids={[id]} {context}><strong>{name}</strong></PartButton>
+  <PartButton ids={[id]} {context} label={texts.fabric.names.array(name)}><strong>{name}</strong></PartButton>
   {#each controllers as controller (controller.id)}
     <div class="controller inner">
       <PortList rows={context.model.arrayPorts(id, controller.id)} {context} />

@@ -9,13 +9,15 @@
 
   let { box, context }: { box: NodeBox; context: Context } = $props();
   const ids = $derived(box.nodes.map((node) => `node:${node}`));
+  const count = $derived(box.nodes.length > 1 ? texts.fabric.nodeCount(box.nodes.length) : "");
+  const label = $derived([range(box.nodes), count, box.health.text].filter(Boolean).join(", "));
 </script>
 
 <li class={["box", { on: ids.some((id) => context.connected.has(id)) }]}>
-  <PartButton {ids} {context}>
+  <PartButton {ids} {context} {label}>
     <strong>{range(box.nodes)}</strong>
     <span class="health">
-      {#if box.nodes.length > 1}<span class="dim">{texts.fabric.nodeCount(box.nodes.length)}</span>{/if}
+      {#if count}<span class="dim">{count}</span>{/if}
       {#if box.health.state !== "up"}<PartSign state={box.health.state} />{/if}
       <span class={box.health.state}>{box.health.text}</span>
     </span>

@@ -11,7 +11,14 @@
     chosen: string[];
     connected: ReadonlySet<string>;
   }
-  let { ids, context, children }: { ids: string[]; context: Context; children: Snippet } = $props();
+  interface Props {
+    ids: string[];
+    context: Context;
+    /** The accessible name, if the title of the part lacks the visible text. Speech input needs that text. */
+    label?: string;
+    children: Snippet;
+  }
+  let { ids, context, label, children }: Props = $props();
 
   const part = $derived(context.model.parts.get(ids[0]!)!);
   const look = $derived(context.model.look(part));
@@ -20,9 +27,8 @@
   const refusesIo = $derived(context.model.refusesIo(part.id));
   const held = $derived(ids.some((id) => context.model.held.includes(id)));
   const planned = $derived(look === "cause" ? context.model.planned.has(part.id) : held);
-  const said = $derived(
-    `${ids.length > 1 ? texts.fabric.ports(ids.length) : title(part, context.model.parts)}, ${context.model.stateText(part)}`,
-  );
+  const name = $derived(label ?? (ids.length > 1 ? texts.fabric.ports(ids.length) : title(part, context.model.parts)));
+  const said = $derived(`${name}, ${context.model.stateText(part)}`);
 </script>
 
 <button
