@@ -19,7 +19,6 @@ from pathfleet.core.config.properties import PROPERTIES
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric.guards import with_conditions
 from pathfleet.core.logs.hints import KINDS_AND_HINTS
-from pathfleet.core.logs.kinds import Kind
 
 REFERENCE = Path(__file__).parents[1] / "docs/reference"
 BEGIN = "<!-- tools/write_reference.py generates the text from here to the next mark. -->\n"
@@ -117,16 +116,14 @@ def problems() -> Iterator[str]:
 
 
 def messages() -> Iterator[str]:
-    """Yield a table of the known messages for each role."""
+    """Yield a table of the known messages for each role, and the names of its hints."""
     for role, title in _ROLES.items():
         yield f"## {title}"
-        rows = (_message(kind) for kind in KINDS_AND_HINTS if kind.role == role)
-        yield "\n".join(["| kind | meaning | first step |", "|---|---|---|", *rows])
-
-
-def _message(kind: Kind) -> str:
-    step = f"{kind.step} In a loop: {kind.in_loop}" if kind.in_loop else kind.step
-    return f"| `{kind.name}`{' (hint)' * bool(kind.pasted)} | {kind.meaning} | {step} |"
+        kinds = [kind for kind in KINDS_AND_HINTS if kind.role == role]
+        rows = (f"| `{kind.name}` | {kind.meaning} |" for kind in kinds if not kind.pasted)
+        yield "\n".join(["| kind | meaning |", "|---|---|", *rows])
+        if hints := [f"`{kind.name}`" for kind in kinds if kind.pasted]:
+            yield _filled(f"Hints: {', '.join(hints)}.")
 
 
 def routes() -> Iterator[str]:
