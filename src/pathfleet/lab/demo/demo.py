@@ -358,7 +358,7 @@ def _empty(directory: Path) -> None:
 
 
 #: Held by this process, so that another demo that starts meanwhile takes other ports.
-_claims: dict[int, socket.socket] = {}
+_claims: set[int] = set()
 
 
 def _is_claimed(port: int) -> bool:
@@ -370,7 +370,8 @@ def _is_claimed(port: int) -> bool:
         except OSError:
             claim.close()
             return True
-        _claims[port] = claim
+        claim.detach()  # it stays open
+        _claims.add(port)
     return False
 
 
