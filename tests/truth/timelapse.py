@@ -76,6 +76,10 @@ class Loop(asyncio.SelectorEventLoop):
     def time(self) -> float:
         return self.now
 
+    async def shutdown_default_executor(self, *_deadline: float | None) -> None:
+        """Wait for the threads without a deadline, which would pass at once."""
+        await super().shutdown_default_executor()
+
     @contextmanager
     def holding_timers(self) -> Iterator[None]:
         """Let no call that is scheduled now run before the body ends."""

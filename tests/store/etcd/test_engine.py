@@ -480,6 +480,7 @@ class TestSizes:
 async def slow(servers: EtcdServers, seconds: float) -> AsyncIterator[str]:
     """Give an endpoint of etcd that responds late to each request."""
     host, port = servers.endpoints[0].split(":")
+    is_over = asyncio.Event()
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         behind, ahead = await asyncio.open_connection(host, int(port))
@@ -487,11 +488,15 @@ async def slow(servers: EtcdServers, seconds: float) -> AsyncIterator[str]:
             while question := await reader.read(2**20):
                 ahead.write(question)
                 answer = await behind.read(2**20)
-                await asyncio.sleep(seconds)
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(is_over.wait(), seconds)
                 writer.write(answer)
 
     async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
-        yield f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        try:
+            yield f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        finally:
+            is_over.set()  # the server waits for its connections
 
 
 @asynccontextmanager
