@@ -50,6 +50,7 @@ PARTS = {
     "proofs": Part(0.8, "tests/vm/node", "-m real --ignore tests/vm/node/test_nvme.py"),
     "rpm": Part(0.9, "tests/packaging/test_rpm.py", "-s", ("rpm",)),
     "nvme": Part(0.6, "tests/vm/node/test_nvme.py", "-s"),
+    "zabbix": Part(0.4, "tests/zabbix", "-s -v"),  # it unpacks its packages, whose installation would enable services
 }
 
 

@@ -14,7 +14,7 @@ FILES = {
     "/etc/pathfleet/pathfleet.toml": "The settings of this node.",
     "/usr/share/doc/pathfleet/guide.md": "The guide. The other pages of the documentation are beside it.",
     "/usr/share/doc/pathfleet/examples/": "Example settings, and a drop-in that turns storage tasks off.",
-    "/usr/share/pathfleet/monitoring/": "Alert rules for Prometheus and a dashboard for Grafana.",
+    "/usr/share/pathfleet/monitoring/": "Alert rules for Prometheus, a dashboard for Grafana and a Zabbix template.",
 }
 
 

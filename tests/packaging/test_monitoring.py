@@ -1,4 +1,4 @@
-"""The rules for Prometheus and the dashboard for Grafana use metrics that exist."""
+"""The rules for Prometheus, the dashboard for Grafana and the template for Zabbix use metrics that exist."""
 
 from __future__ import annotations
 
@@ -14,9 +14,17 @@ import pytest
 import yaml
 from prometheus_client.openmetrics.parser import text_string_to_metric_families
 
+from pathfleet.api.metrics.metrics import LIMITS
+from pathfleet.api.server.openapi import PREFIX
+from pathfleet.api.server.server import OPERATIONS
+from pathfleet.cluster.store.tokens import Role
+from pathfleet.errors import StoreError
+from tests.api.site import site
+
 ROOT = Path(__file__).parents[2]
 MONITORING = ROOT / "packaging/monitoring"
 RULES = (MONITORING / "pathfleet.rules.yml", MONITORING / "latency-alerts.yml")
+ZABBIX = MONITORING / "zabbix-template.yaml"
 PROMTOOL = shutil.which("promtool", path=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
 
 needs_promtool = pytest.mark.skipif(PROMTOOL is None, reason="needs promtool (package prometheus)")
@@ -33,13 +41,13 @@ def queries() -> list[str]:
     return [target["expr"] for panel in panels for target in panel["targets"]]
 
 
-def metrics() -> dict[str, set[str]]:
-    """Return the labels of all metrics that the agent has, and of those that the rules record."""
+def metrics(*scrapes: str) -> dict[str, set[str]]:
+    """Return the labels of the agent's recorded metrics, of further scrapes, and of those that the rules record."""
     found: dict[str, set[str]] = {"up": {"job", "instance"}}
-    text = (ROOT / "tests/api/metrics/metrics.txt").read_text()
-    for family in text_string_to_metric_families(text):  # type: ignore[no-untyped-call]
-        for sample in family.samples:
-            found.setdefault(sample.name, {"job", "instance"}).update(sample.labels)
+    for text in ((ROOT / "tests/api/metrics/metrics.txt").read_text(), *scrapes):
+        for family in text_string_to_metric_families(text):  # type: ignore[no-untyped-call]
+            for sample in family.samples:
+                found.setdefault(sample.name, {"job", "instance"}).update(sample.labels)
     for rule in rules():
         if "record" in rule:
             (source,) = re.findall(r"\((pathfleet_\w+)[){]", rule["expr"])
@@ -135,3 +143,38 @@ def test_the_panels_of_guests_and_luns_show_their_figures(tmp_path: Path) -> Non
     command = [PROMTOOL or "", "test", "rules", str(tmp_path / "test.yml")]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.quick
+def test_the_template_for_zabbix_reads_routes_that_an_auditor_may_use() -> None:
+    template = yaml.safe_load(ZABBIX.read_text())["zabbix_export"]["templates"][0]
+    queried = [item for item in template["items"] if "url" in item]
+    allowed = {each.path for each in OPERATIONS if each.method == "GET" and each.needs is Role.AUDITOR}
+    assert queried
+    for item in queried:
+        assert item["url"].partition(PREFIX)[2] in allowed
+        assert (item["verify_peer"], item["verify_host"], item["follow_redirects"]) == ("YES", "YES", "NO")
+    macros = {macro["macro"]: macro for macro in template["macros"]}
+    assert macros["{$PATHFLEET.TOKEN}"]["type"] == "SECRET_TEXT"
+    assert macros["{$PATHFLEET.SCHEME}"]["value"] == "https"
+
+
+@pytest.mark.quick
+async def test_the_template_for_zabbix_reads_metrics_and_fields_that_exist() -> None:
+    async with site() as here, here.connected(Role.AUDITOR) as auditor:
+        here.live.heartbeat(StoreError("full"))  # so that there is a problem
+        known = metrics((await auditor.get("/metrics", headers={"Accept": "application/openmetrics-text"})).text)
+        summary = await here.data("/cluster/multipath/summary")
+    text = ZABBIX.read_text()
+    names = set(re.findall(r"\bpathfleet_\w+", text))
+    labels = set(re.findall(r"\.labels\.(\w+)", text))
+    selected = re.findall(r"select\('(\w+)', '(\w+)'", text)
+    (field,) = re.findall(r"\.data\.(\w+)", text)
+
+    assert names <= known.keys()
+    assert labels <= set().union(*(known[name] for name in names))
+    assert selected
+    assert [(name, label) for name, label in selected if label not in known[name]] == []
+    assert "'alert-reported'" in text
+    assert "alert-reported" in LIMITS
+    assert field in summary
