@@ -3,6 +3,7 @@
 import asyncio
 import hashlib
 import itertools
+import operator
 import shutil
 import subprocess
 import sys
@@ -54,8 +55,8 @@ def wait_for_problems(host, *expected):
 def wait_for_queries(host, count=3):
     """Wait until Zabbix has had further responses, which it could have taken for the end of a problem."""
     for _ in range(count):
-        before = host.items("connection")
-        wait(lambda: host.items("connection"), before.__ne__)
+        before = host.items("connection")  # with the time of its last value
+        wait(lambda: host.items("connection"), partial(operator.ne, before))
 
 
 def wait_for_discovery(zabbix, host, luns):
