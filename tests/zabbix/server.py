@@ -21,6 +21,8 @@ PACKAGES = ("zabbix-server-pgsql", "zabbix-frontend-php", "postgresql", "php-cli
 PHP_EXTENSIONS = ("bcmath", "ctype", "mbstring", "pgsql", "xml")
 IMPORTED = ("groups", "templates", "items", "discoveryRules", "triggers")
 WARNING, HIGH = 2, 4
+#: PostgreSQL and Zabbix refuse to run as root.
+USER = "nobody" if os.getuid() == 0 else None
 
 
 class Zabbix:
@@ -54,9 +56,9 @@ class Zabbix:
     @contextmanager
     def running(self):
         self.authorities.mkdir()
+        if USER:
+            shutil.chown(self.directory, USER)
         self._unpack()
-        if os.getuid() == 0:
-            shutil.chown(self.directory, "nobody")
         with ExitStack() as stack:
             stack.enter_context(self._database())
             stack.enter_context(self._frontend())
@@ -70,7 +72,7 @@ class Zabbix:
             ["apt-get", "install", "--simulate", "--no-install-recommends", *PACKAGES], text=True
         )
         missing = {"zabbix-frontend-php", *re.findall(r"(?m)^Inst (\S+)", plan)}
-        subprocess.run(["apt-get", "download", "-qq", *missing], cwd=self.directory, check=True)
+        subprocess.run(["apt-get", "download", "-qq", *missing], cwd=self.directory, user=USER, check=True)
         for package in self.directory.glob("*.deb"):
             subprocess.run(["dpkg-deb", "--extract", package, self._root], check=True)
             package.unlink()
@@ -81,8 +83,7 @@ class Zabbix:
     def _options(self):
         libraries = [*self._root.glob("usr/lib/*-linux-gnu"), *self._root.glob("lib/*-linux-gnu")]
         environment = {"PATH": os.defpath, "LD_LIBRARY_PATH": ":".join(map(str, libraries))}
-        user = "nobody" if os.getuid() == 0 else None  # PostgreSQL and Zabbix refuse root
-        return {"cwd": self.directory, "env": environment, "user": user}
+        return {"cwd": self.directory, "env": environment, "user": USER}
 
     def _run(self, *command, text=b""):
         done = subprocess.run(command, input=text, capture_output=True, check=False, **self._options())
