@@ -91,6 +91,21 @@ def test_the_loss_of_a_last_path_alerts_unless_nothing_uses_it(part, fields, is_
 
 
 @cases(
+    ("part", "failed", "is_in_window"),
+    {
+        "the switch": ("switch:A/1", "switch:A/1", True),
+        "a switch of the fabric": ("fabric:A", "switch:A/1", True),
+        "a switch of the other fabric": ("fabric:A", "switch:B/1", False),
+        "a port in the fabric": ("fabric:A", "array-port:array-a1", False),
+    },
+)
+def test_an_outage_says_to_stop_the_work_on_a_part_in_maintenance(part, failed, is_in_window):
+    entry = marked(started([n1()], part), build([n1(down=(0, 1, 2, 3))]), failed, NO_PATH)
+    assert entry.severity == "error"
+    assert entry.in_window == entry.action.startswith("stop its maintenance") == is_in_window
+
+
+@cases(
     ("failed", "down", "were_down", "not_back"),
     {
         "before the outage": ("array-port:array-a1", (0,), (), False),

@@ -103,8 +103,14 @@ def mark_cause(entry: CauseEntry, cause: Cause, placement: Placement, parts_seen
 
 
 def _window_for_part(cause: Cause, placement: Placement) -> Window | None:
-    """Return the first active window that was started for the failed part itself."""
-    return next((placed.window for placed in placement.active if cause.part in placed.parts), None)
+    """Return the first active window that was started for the failed part itself, or for the fabric of a switch."""
+    for placed in placement.active:
+        if cause.part in placed.parts:
+            return placed.window
+        fabrics = [part.name for part in placed.parts if part.kind == "fabric"]
+        if cause.part and cause.part.kind == "switch" and cause.part.of in fabrics:
+            return placed.window
+    return None
 
 
 def _explaining_window(cause: Cause, placement: Placement) -> PlacedWindow | None:
