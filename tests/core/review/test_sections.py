@@ -61,6 +61,13 @@ def test_planned_time_is_apart_and_is_not_available():
     ]
 
 
+def test_failed_io_is_not_ruled_out_for_a_time_in_an_unknown_state():
+    unseen = replace(uptime("VM 3", 0), unknown_seconds=90)
+    guests = unseen, replace(unseen, name="VM 4", failed_io_count=1)
+    failed_io = [row[4] for row in rows("Availability", availability=replace(RECORD, guests=guests))]
+    assert failed_io == ["none seen", "once", "never"]
+
+
 def test_other_guests_are_unknown_if_an_outage_did_not_have_all_guests():
     (row,) = rows("Availability", availability=replace(RECORD, incomplete_nodes=("pve2",)))
     assert row[1] == "unknown"

@@ -136,11 +136,12 @@ def _figures(uptime: Uptime) -> tuple[str, ...]:
             return "0"
         return f"up to {_time(seconds)}" if uptime.is_upper_bound else _time(seconds)
 
+    no_failure = "none seen" if uptime.unknown_seconds else "never"
     return (
         percent(uptime.available_seconds, uptime.counted_seconds),
         time(uptime.without_io_seconds - uptime.planned_seconds),
         time(uptime.planned_seconds),
-        {0: "never", 1: "once"}.get(uptime.failed_io_count, f"{uptime.failed_io_count} times"),
+        {0: no_failure, 1: "once"}.get(uptime.failed_io_count, f"{uptime.failed_io_count} times"),
         time(uptime.last_path_seconds),
         time(uptime.unknown_seconds),
     )
