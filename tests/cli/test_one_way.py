@@ -22,7 +22,7 @@ KEPT = {
     ("cluster/doctor/accept.py", "doctor unmute"): "`doctor mute` has made the mute",
     ("cluster/doctor/diagnosis.py", "doctor explain"): "an error of `doctor mute`",
     ("cluster/doctor/mute_file.py", "doctor unmute"): "an error of `doctor mute`",
-    ("cluster/storage/retire_plan.py", "baseline"): "it names one LUN, which has no problem with an id yet",
+    ("cluster/storage/retire.py", "baseline"): "it names one LUN, which has no problem with an id yet",
     ("cluster/storage/new_lvm.py", "storage add multipath"): "a node lacks the base for `storage add lvm`",
     ("core/config/retired.py", "config lun add"): "the head of a file that nodes already have",
     ("core/doctor/rules/nodes.py", "baseline"): "`accept` does not write a new state file",

@@ -343,12 +343,12 @@ async def test_a_restore_names_the_active_volumes_of_a_storage_that_it_removes(c
     assert (shown.code, "node a: vm-100-disk-0 is active" in shown.err) == (69, True)
 
 
-@pytest.mark.parametrize(("command", "code"), [("grow", 69), ("retire", 0)])
-async def test_an_unknown_lun_gets_a_hint(cluster, command, code):
+@pytest.mark.parametrize("command", ["grow", "retire"])
+async def test_an_unknown_lun_gets_a_hint(cluster, command):
     cluster.san.hosts["a"] = Host(paths={}, map=None)
     for option in ("--dry-run", "--yes"):
         unknown = await cluster.run(command, "dbb", option)
-        assert (unknown.code, "(did you mean db?)" in unknown.err) == (code, True)
+        assert (unknown.code, "(did you mean db?)" in unknown.err) == (69, True)
 
 
 @pytest.mark.parametrize("output", ["table", "json"])

@@ -286,6 +286,35 @@ def test_the_question_follows_the_checks_and_names_the_lun():
     rehearse(SAN, work)
 
 
+def test_a_name_of_a_lun_in_use_is_no_finished_retirement():
+    async def work(admin):
+        lun = admin.wwid("spare")
+        admin.demo.workload.add_disk(200, "spare", "pve1")
+        await asyncio.sleep(45)
+        label = next(row["label"] for row in (await admin.reads("status"))["luns"] if row["wwid"] == lun)
+        assert f"did you mean {lun}" in (await admin.types(f"storage retire '{label}' --yes", code=69)).err
+        for name in ("vm1", "sdc", "dm-2"):
+            await admin.types(f"storage retire {name} --yes", code=69)
+        for gone in ("eui.0025385b71b07e2f", "SQEMU_QEMU_HARDDISK_disk1", "1IET_1"):
+            assert "no change" in (await admin.types(f"storage retire {gone} --yes")).err
+
+    rehearse(SAN, work)
+
+
+def test_the_refusal_of_a_namespace_leads_to_its_retirement():
+    async def work(admin):
+        retire = f"storage retire {admin.wwid('spare')} --yes"
+        admin.demo.workload.add_disk(200, "spare", "pve1")
+        await asyncio.sleep(45)
+        assert "detach it on the array, then retire it" in (await admin.types(retire, code=69)).err
+        admin.demo.workload.stop(200)
+        await admin.breaks("spare", "unmap", wait=45)
+        await admin.types(retire)
+        await is_ok(admin)
+
+    rehearse(site(NVME, hosts=2), work)
+
+
 def test_a_node_that_missed_a_retirement_is_told_to_finish_it():
     async def work(admin):
         lun = admin.wwid("spare")

@@ -21,7 +21,6 @@ from pathfleet.cluster.config.record import noted, recorded
 from pathfleet.cluster.platform import proxmox
 from pathfleet.cluster.storage.outlook import Foresee
 from pathfleet.cluster.storage.retire_plan import (
-    ACCEPT,
     Scope,
     entry_change,
     interrupted,
@@ -221,7 +220,7 @@ async def _expect_no_more(nodes: Nodes, wwid: str, where: list[str], tell: Tell)
     for node in [node for node, expected in answers.items() if expected]:
         tell(Step(node, "no longer expects the LUN"))
     remarks = [
-        f"node {node}: it may still expect the LUN: {error}; {ACCEPT.format(quote(wwid))} there"
+        f"node {node}: it may still expect the LUN: {error}; run `pathfleet baseline accept {quote(wwid)}` there"
         for node, error in errors.items()
     ]
     return any(answers.values()), remarks

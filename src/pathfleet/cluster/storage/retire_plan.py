@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from shlex import quote
-from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -26,10 +25,8 @@ from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.words import count
 from pathfleet.core.use.guests.usage import Target, Usage
-from pathfleet.errors import PathfleetError, Refused, StoreError
+from pathfleet.errors import NotFound, PathfleetError, Refused, StoreError
 from pathfleet.store import Store
-
-ACCEPT: Final = "run `pathfleet baseline accept {}`"
 
 
 class Scope(Struct, frozen=True):
@@ -85,7 +82,7 @@ async def plan_retirement(
 ) -> tuple[Usage, ChangePlan]:
     """Return the possible users of a LUN, and the plan. `force` only decides what the outlook counts as an obstacle.
 
-    Raises InUse, Refused or CannotTell for what no consent overrides, Stopped for a silent node, StoreError.
+    Raises InUse, Refused or CannotTell for what no consent overrides, Stopped for a silent node, NotFound, StoreError.
     """
     usage = await _users(store, nodes, wwid, scope)
     plan = ChangePlan()
@@ -114,6 +111,8 @@ async def plan_retirement(
     )
     if not (refusals or silence or plan.dangers or await _has_trace(store, usage)):
         hint = await lun_names.hint(store, wwid)
+        if not typed_names.is_wwid(wwid):  # a name is no repeat: its LUN may be in use, and must not be unmapped
+            raise NotFound(f"no LUN has the WWID {wwid!r}{hint}")
         plan = ChangePlan(no_change=f"LUN {wwid} is not on the allowlist, and no node has it or misses it{hint}")
         steps = []
     if foresee:
@@ -171,7 +170,7 @@ async def _refuse_state(store: Store, usage: Usage, scope: Scope) -> None:
     if any(use.native for use in uses.values()):
         raise Refused(
             f"LUN {wwid} is an NVMe namespace, which a node cannot remove, nothing was changed; stop its guests and "
-            f"mounts, unmap it on the array, then {ACCEPT.format(wwid)} on each node"
+            "mounts, detach it on the array, then retire it"
         )
     if usage.holders:
         return

@@ -176,6 +176,11 @@ def in_order(names: Iterable[str]) -> list[str]:
     return sorted(names, key=natural)
 
 
+def is_wwid(text: str) -> bool:
+    """Return whether a text can be a WWID: it has a long number, or begins with the type that scsi_id writes."""
+    return "#" not in text and bool(re.search(r"[0-9a-fA-F]{8}|\A(?:[0-3]|S.{8})", text.strip()))
+
+
 def is_disk(text: str) -> bool:
     """Return whether a text can name a disk or partition, such as `sdc` or a link in /dev/disk."""
     return bool(re.fullmatch(r"(?i)(/dev/)?((sd|x?vd|dasd)[a-z]+[0-9]*|nvme[0-9np]+)|/dev/disk/[^\0]+", text.strip()))
