@@ -12,6 +12,7 @@ from pathfleet.core.alerts import record
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.api import AsyncClient
+from tests.patience import until
 from tests.truth.admin import rehearse, site
 from tests.truth.receivers import CHAT, PAGER, add_pager
 
@@ -289,6 +290,25 @@ def test_an_acknowledged_outage_lends_its_age_to_no_later_one(receivers):
         assert receivers.pages() == [page]
 
     rehearse(site(hosts=2), work)
+
+
+@pytest.mark.parametrize("failed", [["array1"], ["switch-a", "switch-b"]], ids=["array", "switches"])
+def test_an_acknowledged_outage_that_returns_after_its_end_was_sent_pages_again(receivers, failed):
+    async def work(admin):
+        await add_pager(admin)
+        for component in failed:
+            await admin.breaks(component, wait=0)
+        await asyncio.sleep(40)
+        for alert in receivers.pages()[-1].alerts:
+            await admin.types(f"accept {alert.id} --acknowledge --days 1 --yes")
+        await admin.repairs(failed[-1], wait=0)
+        await until(lambda: not receivers.open_incidents(), seconds=300)
+        earlier = len(receivers.pages())
+        await admin.breaks(failed[-1], wait=60)
+        assert len(receivers.pages()) > earlier
+        assert await admin.verdict() == "CRITICAL"
+
+    rehearse(site(hosts=2) + '[defaults]\nno_path_retry = "queue"', work)
 
 
 def test_a_further_outage_that_hits_only_a_program_is_sent_without_the_store(receivers):

@@ -22,6 +22,7 @@ from pathfleet.cluster.fabric import maintenance, notes
 from pathfleet.cluster.storage import unfinished_work
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts.overview import without_problem
+from pathfleet.core.alerts.state import OVER_SECONDS
 from pathfleet.core.doctor import accepting, mutes
 from pathfleet.core.doctor.accepting import Action, How, Plan
 from pathfleet.core.doctor.baseline_plan import FOLLOWS
@@ -57,6 +58,8 @@ _LOOK_SECONDS: Final = 0.5
 _REVIEW_SECONDS: Final = 15.0
 #: An acceptance ends after its problem has been absent for this time. Some need I/O or a new loss to show again.
 _ABSENT_SECONDS: Final = 120
+#: That of an error ends before its alert says "Resolved", or else a relapse after this message would be silent.
+_ERROR_ABSENT_SECONDS: Final = OVER_SECONDS - 2 * _REVIEW_SECONDS
 #: The doctor can find a problem this long before the node examines itself.
 _EXAMINED_SECONDS: Final = 1200
 _INTERMITTENT: Final = {"part-slow": 900, "part-unsteady": 900, "luns-marginal": 900, "journal-unread": 900}
@@ -434,7 +437,8 @@ async def _review(
         still = {node: both for node, luns in places.items() if (both := luns.intersection(earlier.get(node, ())))}
         is_unseen = mute not in before and mute.code in BY_CODE and BY_CODE[mute.code].is_local
         absent[mute] = (since, still) if still else (now + (_EXAMINED_SECONDS if is_unseen else 0), places)
-        if still and now - since >= _INTERMITTENT.get(mute.code, _ABSENT_SECONDS):
+        usual_seconds = _ERROR_ABSENT_SECONDS if mute.accepted == "error" else _ABSENT_SECONDS
+        if still and now - since >= _INTERMITTENT.get(mute.code, usual_seconds):
             over[mute] = still
 
     def ended(mute: Mute) -> Mute | None:
