@@ -119,6 +119,9 @@ async def test_a_volume_is_allocated_grown_and_freed_on_either_node(tmp_path: Pa
             )
             freed = await here.client.delete(f"{content}/vm-100-disk-0")
             assert freed.status_code == 200, freed.text
+            again = await here.client.post(content, json={"size": "1G", "vmid": 100})
+            freed = await here.client.delete(f"{content}/{again.json()['data']}")
+            assert freed.status_code == 200, freed.text
     assert san.volumes == {}
 
 

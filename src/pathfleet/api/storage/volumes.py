@@ -187,7 +187,7 @@ async def resize(call: Call, node: str, storage: str, volume: str, body: NewSize
     Outside Proxmox VE, the added space reads as zeros. That can take minutes, and continues if the client disconnects.
     """
     found = await volume_allocation.resize(
-        _volumes(call, node), f"{storage}:{volume}", body.size, call.consent, _ignore, without=body.without or ()
+        _volumes(call, node), _volid(storage, volume), body.size, call.consent, _ignore, without=body.without or ()
     )
     plan = call.consent.plan
     return Resized(**asdict(found), warnings=plan.warnings if plan else ())
@@ -203,10 +203,15 @@ async def resize(call: Call, node: str, storage: str, volume: str, body: NewSize
 async def free(call: Call, node: str, storage: str, volume: str, query: FreeQuery) -> list[Step]:
     """Free a volume. Refuses a storage with `saferemove`, because overwriting takes longer than a request may."""
     known = (await storages_.read(call.service.store)).storages.storages
-    volid = f"{storage}:{volume}"
+    volid = _volid(storage, volume)
     if storage in known and known[storage].properties.get("saferemove") == "1":
         raise Unfit({"storage": f"{storage} overwrites volumes; use `pathfleet storage free {quote(volid)}`"})
     return await volume_removal.free(_volumes(call, node), volid, call.consent, _ignore, without=query.without)
+
+
+def _volid(storage: str, volume: str) -> str:
+    """Return the id of a volume that a path gives by its name or, as its creation returns it, by its id."""
+    return f"{storage}:{volume.removeprefix(f'{storage}:')}"
 
 
 def _ignore(_: Step) -> None:
