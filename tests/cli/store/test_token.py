@@ -110,6 +110,13 @@ def test_a_repeated_change_succeeds_and_prints_no_secret(place):
     assert (missed.code, "no change" in missed.err, "page" in missed.err) == (0, True, True)
 
 
+@pytest.mark.parametrize("typed", ["PAGE", "page\r"])
+def test_a_token_in_another_spelling_does_not_count_as_removed(place: dict[str, Any], typed: str) -> None:
+    add(place, "page", "--role", "auditor")
+    missed = run("token", "remove", typed, "--yes", **place)
+    assert (missed.code, "did you mean page?" in missed.err, len(rows(place))) == (69, True, 1)
+
+
 def test_token_names_are_unique(place: dict[str, Any]) -> None:
     add(place, "page", "--role", "auditor")
     ran = add(place, "page", "--role", "admin")

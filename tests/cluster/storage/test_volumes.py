@@ -398,6 +398,15 @@ async def test_freeing_a_missing_volume_names_a_similar_one() -> None:
     assert f"did you mean {DISK}?" in consent.plan.no_change
 
 
+@pytest.mark.parametrize("typed", [DISK.upper(), f"{DISK}\r"])
+async def test_a_volume_in_another_spelling_does_not_count_as_gone(typed: str) -> None:
+    san = San(volumes={DISK: GIB})
+    async with opened(san) as store:
+        with pytest.raises(NotFound, match=f"did you mean {DISK}"):
+            await free(Volumes(store, san, "a"), f"vms:{typed}", Consent(), Told())
+    assert DISK in san.volumes
+
+
 @pytest.mark.parametrize(
     ("change", "reason"),
     [

@@ -151,7 +151,8 @@ async def remove(store: Store, name: str, consent: Consent) -> bool:
 
 def _plan_removal(known: Mapping[str, Route], name: str) -> ChangePlan:
     if name not in known:
-        return ChangePlan(no_change=f"there is no notification target {name[:64]!r}{typed_names.hint(name, known)}")
+        hint = typed_names.hint_for_gone(name, known)
+        return ChangePlan(no_change=f"there is no notification target {name[:64]!r}{hint}")
     question = f"Remove notification target {name}?"
     if len(known) == 1:
         question = f"Remove the last notification target, {name}? pathfleet then sends no alert, even for an outage."

@@ -91,7 +91,8 @@ async def remove(store: Store, nodes: Nodes, name: str, consent: Consent, *, dig
     async def plan(current: Current) -> ChangePlan:
         known = current.storages.storages
         if name not in known:
-            return ChangePlan(no_change=f"storage {name[:63]!r} does not exist{typed_names.hint(name, known)}")
+            hint = typed_names.hint_for_gone(name, known)
+            return ChangePlan(no_change=f"storage {name[:63]!r} does not exist{hint}")
         edit(current.text)
         what = f"remove storage {name}{' and its permissions' if await proxmox.configures(store) else ''}"
         return replace(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Iterable
+from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass
 from typing import Literal, TypeVar
 
@@ -162,9 +162,9 @@ async def volume_named(store: Store, volid: str) -> str:
     return f"{place.id}:{await lun_names.wwid_of(store, name)}"
 
 
-def no_volume(group: str, name: str, listed: Iterable[str]) -> str:
-    """Return the sentence that a group lacks a volume, with a similar name."""
-    return f"group {group} has no volume {name[:100]!r}{typed_names.hint(name, listed)}"
+def no_volume(group: str, name: str, listed: Collection[str]) -> str:
+    """Return the sentence that a group lacks a volume. Raises NotFound if the name is only spelled differently."""
+    return f"group {group} has no volume {name[:100]!r}{typed_names.hint_for_gone(name, listed)}"
 
 
 def all_luns(group: Group, node: str) -> list[str]:

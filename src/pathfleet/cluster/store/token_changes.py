@@ -56,7 +56,7 @@ async def remove(store: Store, name: str, consent: Consent) -> None:
             question=f"Remove token {name}? Its clients lose their access.",
         )
     else:
-        plan = ChangePlan(no_change=f"there is no token {name[:64]!r}{typed_names.hint(name, known)}")
+        plan = ChangePlan(no_change=f"there is no token {name[:64]!r}{typed_names.hint_for_gone(name, known)}")
     if consent.allows(plan):
         async with noted(store, f"removed token {name}"):
             await access.remove(name)

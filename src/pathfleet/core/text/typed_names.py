@@ -10,7 +10,7 @@ import ipaddress
 import re
 import unicodedata
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import lru_cache
 from heapq import nlargest
 from typing import Final
@@ -154,6 +154,16 @@ def hint(text: str, known: Iterable[str | None], key: Callable[[str], str] = par
     return f" (did you mean {names[found[0]]}?)" if found else ""
 
 
+def hint_for_gone(text: str, known: Collection[str]) -> str:
+    """Return the `hint` for something to remove that does not exist.
+
+    Raises NotFound if it exists in another letter case or without blanks, because success would say that it is gone.
+    """
+    if (existing := name(text, known)) != text:
+        raise NotFound(f"cannot use {text[:100]!r}, nothing was changed (did you mean {existing}?)")
+    return hint(text, known)
+
+
 def part_hint(text: str, known: Iterable[str | None]) -> str:
     """Return the `hint` for an unknown part. It has the same numbers and letters, so that it is not the partner."""
     marks = _MARKS.findall(part_key(text))
@@ -184,3 +194,8 @@ def is_wwid(text: str) -> bool:
 def is_disk(text: str) -> bool:
     """Return whether a text can name a disk or partition, such as `sdc` or a link in /dev/disk."""
     return bool(re.fullmatch(r"(?i)(/dev/)?((sd|x?vd|dasd)[a-z]+[0-9]*|nvme[0-9np]+)|/dev/disk/[^\0]+", text.strip()))
+
+
+def is_device(text: str) -> bool:
+    """Return whether a text can name a device of one node: a disk, `dm-2` or `1:0:0:1`."""
+    return is_disk(text) or bool(re.fullmatch(r"(/dev/)?dm-[0-9]+|[0-9]+(:[0-9]+){3}", text.strip()))
