@@ -111,8 +111,6 @@ async def test_a_change_refuses_a_label_and_names_the_wwid(site):
     assert await lun_names.wwid_of(site.store, lun.label) != lun.wwid
     assert hint in await lun_names.hint(site.store, lun.label)
     with pytest.raises(NotFound, match=hint):
-        await lun_names.spelled(site.store, lun.label)
-    with pytest.raises(NotFound, match=hint):
         await config_files.plan_removal(site.store, lun.label)
     with pytest.raises(NotFound, match=hint):
         await named(site, lun.label, "fast")

@@ -8,12 +8,11 @@ from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client import node_tasks
 from pathfleet.cluster.client.node_tasks import InUse, Stopped
 from pathfleet.cluster.config import config_files
-from pathfleet.cluster.storage import lun_names
 from pathfleet.cluster.storage.retire import retire
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.storage.tasks import Holder
 from pathfleet.core.text.plan import Dangerous
-from pathfleet.errors import CannotTell, Malformed, NotFound, Refused, Unreachable
+from pathfleet.errors import CannotTell, Malformed, Refused, Unreachable
 from pathfleet.store import Member, Members
 from tests.cluster.hosts import GIB, STORAGES, WWID, Host, San, Told, goes_down, opened
 from tests.proxmox.pvesh import Pvesh
@@ -213,13 +212,6 @@ async def test_an_unknown_lun_is_no_change_and_is_not_blacklisted() -> None:
         assert await retire(store, san, "3600b", consent, Told()) is None
     assert consent.plan.no_change.endswith("no node has it or misses it (did you mean 3600a?)")
     assert san.told == [("a", "Holders")]
-
-
-@pytest.mark.parametrize("typed", ["vms", "VMS", "vms:vm-100-disk-0", "dm-2", "sdc", "1:0:0:1"])
-async def test_a_storage_or_device_is_not_taken_for_the_wwid_of_a_lun_that_is_gone(typed: str) -> None:
-    async with opened(San()) as store:
-        with pytest.raises(NotFound, match="is not a WWID"):
-            await lun_names.spelled(store, typed)
 
 
 async def test_a_user_that_comes_during_the_question_stops_it() -> None:

@@ -293,9 +293,9 @@ def test_a_name_of_a_lun_in_use_is_no_finished_retirement():
         await asyncio.sleep(45)
         label = next(row["label"] for row in (await admin.reads("status"))["luns"] if row["wwid"] == lun)
         assert f"did you mean {lun}" in (await admin.types(f"storage retire '{label}' --yes", code=69)).err
-        for name in ("vm1", "sdc", "dm-2"):
+        for name in ("vm1", "SSD-20270101", "sdc", "dm-2", "1:0:0:1", f"luns:{lun}"):
             await admin.types(f"storage retire {name} --yes", code=69)
-        for gone in ("eui.0025385b71b07e2f", "SQEMU_QEMU_HARDDISK_disk1", "1IET_1"):
+        for gone in ("eui.0025385b71b07e2f", "0QEMU_QEMU_HARDDISK_disk1", "1IET_1"):
             assert "no change" in (await admin.types(f"storage retire {gone} --yes")).err
 
     rehearse(SAN, work)

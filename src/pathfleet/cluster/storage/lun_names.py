@@ -11,11 +11,11 @@ from pathfleet.cluster.config import config_files
 from pathfleet.cluster.storage.lun_list import Ask, given_names, seen
 from pathfleet.cluster.storage.storages import luns_below, read
 from pathfleet.cluster.view import live
-from pathfleet.core.fabric.answers.lookup import find_lun, label_hint, refuse_label
+from pathfleet.core.fabric.answers.lookup import find_lun, label_hint
 from pathfleet.core.report import notes
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.words import listed
-from pathfleet.errors import NotFound, Refused
+from pathfleet.errors import Refused
 from pathfleet.store import Store
 
 _PIECE_OF_WWID: Final = re.compile(r"[0-9a-fA-F]{6}")
@@ -30,27 +30,13 @@ async def wwid_of(store: Store, name: str) -> str:
 
 
 async def spelled(store: Store, wwid: str) -> str:
-    """Return a WWID as the cluster spells it.
-
-    Raises Refused for the name of a LUN, which is too easy to confuse, and NotFound for its label or device.
-    """
+    """Return a WWID as the cluster spells it. Raises Refused for the name of a LUN, which is too easy to confuse."""
     known = await wwid_of(store, wwid)
-    is_unknown = known not in dict(await known_names(store))
-    if is_unknown:
+    if known not in dict(await known_names(store)):
         known = typed_names.lun(known, (await given_names(store)).items())
     if typed_names.lun(wwid, [(known, None)]) != known:
         raise Refused(f"{wwid} is the name of LUN {known}; to remove it from all nodes, enter its WWID")
-    if is_unknown:
-        await _refuse_other_names(store, known)
     return known
-
-
-async def _refuse_other_names(store: Store, text: str) -> None:
-    """Raise NotFound for a label, device, storage or volume. As an unknown WWID, its LUN would count as gone."""
-    storages = (await read(store)).storages.storages
-    if typed_names.is_device(text) or typed_names.name(text.partition(":")[0], storages) in storages:
-        raise NotFound(f"{text!r} is not a WWID; `pathfleet status {quote(text)}` shows its LUNs")
-    refuse_label(text, (await live.look(store)).view.matrix.labels)
 
 
 async def hint(store: Store, name: str) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Iterable
 
@@ -41,7 +42,7 @@ def _why_no_part(san: Snapshot, name: str) -> str | None:
             f"{stripped} is a LUN, not a SAN component: `pathfleet status {shlex.quote(stripped)}`"
             " shows what uses it, and the ports that it needs"
         )
-    if typed_names.is_device(stripped):
+    if typed_names.is_disk(stripped) or re.fullmatch(r"(/dev/)?dm-[0-9]+|[0-9]+(:[0-9]+){3}", stripped):
         return f"{stripped} is a device: `pathfleet status {shlex.quote(stripped)}` shows its LUN and its ports"
     node = typed_names.node(ids.without_kind(stripped, "node"), san.forgotten)
     if node in san.forgotten:
