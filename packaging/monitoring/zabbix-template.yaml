@@ -109,11 +109,25 @@ zabbix_export:
                   }
 
                   // An agent that has just started can have a problem before it has its alert.
+                  // Failed I/O does not count, because any number of its problems have at most one alert.
                   function awaitsAlerts(severity) {
-                    if (select('pathfleet_alert', 'severity', severity).length) return false;
-                    if (select('pathfleet_alert_reported', 'severity', severity).length) return false;
-                    return select('pathfleet_problems', 'severity', severity).some(function (problem) {
-                      return problem.labels.muted === '0';
+                    var lacking = 0;
+                    select('pathfleet_problems', 'severity', severity).forEach(function (problem) {
+                      if (problem.labels.muted === '0' && problem.labels.code !== 'io-failed') lacking += Number(problem.value);
+                    });
+                    select('pathfleet_alert', 'severity', severity).forEach(function (alert) {
+                      if (alert.labels.kind !== 'io-failed') lacking--;
+                    });
+                    return lacking > 0;
+                  }
+
+                  // An error that waits for its delay can be an open one under another id, as after a restart of the agent.
+                  function awaitsReports() {
+                    var reported = select('pathfleet_alert_reported', 'severity', 'error').map(function (alert) {
+                      return alert.labels.id;
+                    });
+                    return select('pathfleet_alert', 'severity', 'error').some(function (alert) {
+                      return reported.indexOf(alert.labels.id) < 0;
                     });
                   }
 
@@ -126,14 +140,11 @@ zabbix_export:
                   var errors = {};
                   var warnings = {};
                   var slots = [];
-                  var mayEndErrors = isComplete && !awaitsAlerts('error');
+                  var mayEndErrors = isComplete && !awaitsAlerts('error') && !awaitsReports();
                   for (var slot = 0; slot < SLOTS; slot++) {
                     slots.push({'{#SLOT}': String(slot)});
                     if (mayEndErrors) errors[slot] = '0 errors';
                   }
-                  select('pathfleet_alert', 'severity', 'error').forEach(function (alert) {
-                    delete errors[slotOf(alert)];
-                  });
                   select('pathfleet_alert', 'severity', 'warning').forEach(function (alert) {
                     warnings[encodeURIComponent(alert.labels.id)] = null;
                   });
@@ -261,7 +272,7 @@ zabbix_export:
               parameters:
                 - |
                   var alerts = JSON.parse(value);
-                  if (!alerts.mayEndWarnings) return null;
+                  if (!alerts.complete) return null;
                   return JSON.stringify(Object.keys(alerts.warnings).sort().map(function (id) {
                     return {'{#ID}': id};
                   }));
@@ -344,6 +355,7 @@ zabbix_export:
                   parameters: [6h]
 
   triggers:
+    # Without "strict", this would not fire while a proxy of Zabbix is down.
     - uuid: cfab79e6a86a4f65811345175fb90345
       name: "pathfleet: the state of the cluster is unknown, so outages can go unnoticed"
       description: |
@@ -351,7 +363,7 @@ zabbix_export:
         Otherwise run `pathfleet status` and `pathfleet store check` on the node. Open problems stay open meanwhile.
       priority: HIGH
       expression: >-
-        nodata(/pathfleet by HTTP/pathfleet.connection,{$PATHFLEET.NODATA})=1 or
-        nodata(/pathfleet by HTTP/pathfleet.known,{$PATHFLEET.NODATA})=1
+        nodata(/pathfleet by HTTP/pathfleet.connection,{$PATHFLEET.NODATA},"strict")=1 or
+        nodata(/pathfleet by HTTP/pathfleet.known,{$PATHFLEET.NODATA},"strict")=1
       tags:
         - {tag: scope, value: availability}

@@ -74,6 +74,8 @@ class DemoWithTls(Demo):
 def test_an_outage_and_a_silent_agent_page_once_and_recover(zabbix, tmp_path):
     async def play():
         await certificates.self_signed(tmp_path / "api.crt", tmp_path / "api.key", ["127.0.0.1"])
+        # that of another node or cluster has the same subject
+        await certificates.self_signed(zabbix.authorities / "another.crt", tmp_path / "another.key", ["pve2"])
         topology = san_file.load(ALIASED.replace("no_path_retry = 6", 'no_path_retry = "queue"'))
         demo = DemoWithTls.prepared(topology, tmp_path / "lab")
         async with demo.running():
@@ -162,8 +164,11 @@ def served(tmp_path):
         server.shutdown()
 
 
-def publish(directory, alerts, *, omitted=0, state="optimal"):
-    """Write the metrics of 1,000 LUNs and of these alerts, each with its id, severity and title."""
+def publish(directory, alerts, *, waiting=(), unsettled=(), omitted=0, state="optimal"):
+    """Write the metrics of 1,000 LUNs and of these alerts, each with its id, severity and title.
+
+    Those that are `waiting` are not reported yet, and `unsettled` ones are only problems.
+    """
     registry = CollectorRegistry()
 
     def gauge(name, *labels):
@@ -174,6 +179,15 @@ def publish(directory, alerts, *, omitted=0, state="optimal"):
     reported = gauge("alert_reported", "id", "severity", "title")
     for alert in alerts:
         reported.labels(*alert).set(1)
+    current = gauge("alert", "id", "severity", "title")
+    for alert in (*alerts, *waiting):
+        current.labels(*alert).set(1)
+    problems = gauge("problems", "code", "severity", "muted")
+    # these can last without an alert, and must keep nothing open
+    problems.labels("part-down", "error", "1").set(1)
+    problems.labels("io-failed", "warning", "0").set(2)
+    for _, severity, _ in (*alerts, *waiting, *unsettled):
+        problems.labels("part-down", severity, "0").inc()
     luns = gauge("lun_state", "wwid", "alias", "state")
     for number, word in itertools.product(range(1000), ("optimal", "degraded", "failed", "unknown", "missing")):
         luns.labels(f"3{number:032x}" if number else TEXT, "" if number else TEXT, word).set(word == state)
@@ -206,6 +220,14 @@ def test_each_alert_is_one_problem_with_any_text_and_many_luns(zabbix, served, t
 
     # a new title is no new problem, and an incomplete list ends none
     publish(tmp_path, [(first[0], "error", "renamed")], omitted=1)
+    wait_for_queries(host)
+    assert len(host.problems()) == 3
+
+    # an agent that has restarted has one error before the other, or has it under another id
+    publish(tmp_path, [first], unsettled=[apart, warning])
+    wait_for_queries(host)
+    assert len(host.problems()) == 3
+    publish(tmp_path, [first, warning], waiting=[beside])
     wait_for_queries(host)
     assert len(host.problems()) == 3
 
