@@ -152,6 +152,7 @@ class Member:
         self._add_view()
         collector.paths_expected = lambda: paths_expected(self._live.expectations)
         self._plugin_disks: PluginDisks = PluginDisks(
+            settings.node,
             platform_of(self._store),
             self._live,
             Sysfs(Path(settings.sysfs)),

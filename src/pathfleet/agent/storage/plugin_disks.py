@@ -48,7 +48,10 @@ class _Content(Struct, frozen=True):
 class PluginDisks:
     """The records of one node. It reads configurations only after its guests changed, or while they lack a disk."""
 
-    def __init__(self, platform: Platform, live: Live, sysfs: Sysfs, directory: Path, *, is_new_boot: bool) -> None:
+    def __init__(
+        self, node: str, platform: Platform, live: Live, sysfs: Sysfs, directory: Path, *, is_new_boot: bool
+    ) -> None:
+        self._node = node
         self._platform = platform
         self._live = live
         self._sysfs = sysfs
@@ -66,10 +69,11 @@ class PluginDisks:
         return plugin_luns(self._columns(), (*self._own, *self._copies))
 
     def has_failed(self, wwid: str) -> bool:
-        """Return whether a LUN failed under its guest on this node, even before a reboot, and works on no node now."""
+        """Return whether a LUN failed under its guest on this node, even before a reboot, and works on no other."""
         if wwid not in self._failed:
             return False
-        current = (column for column in self._columns() if not column.doubt)
+        # after a quick reboot, the last report of this node still counts as current
+        current = (column for column in self._columns() if not column.doubt and column.node != self._node)
         return not any(wwid in column.maps and column.maps[wwid].paths_active for column in current)
 
     def _columns(self) -> Collection[Column]:
