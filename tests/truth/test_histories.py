@@ -1,4 +1,4 @@
-"""The first generated histories, several of each shape. `make truth` runs 2,000."""
+"""Some generated histories of each shape. `make truth` runs 2,000."""
 
 import logging
 from collections import Counter
@@ -10,7 +10,13 @@ from tests.truth import histories
 from tests.truth.disks import MovingGuests
 from tests.truth.shapes import SHAPES
 
-_OF_EACH_SHAPE = 6
+#: The first history of each shape, and later ones that reach rare code, such as that for marginal paths. They are
+#: chosen from the first 120 by line coverage: two for each line of the product, if so many reach it.
+_SEEDS = (
+    *range(len(SHAPES)),
+    *(24, 26, 28, 31, 35, 38, 42, 43, 44, 46, 48, 49, 50, 51, 52, 55, 56, 59, 60, 61, 64),
+    *(65, 66, 68, 70, 73, 78, 79, 80, 86, 87, 89, 90, 98, 99, 103, 107, 108, 110, 115, 117),
+)
 
 outcome = partial(histories.outcome, chapters=["faults"])
 unwatched = partial(outcome, is_watched=False)
@@ -20,7 +26,8 @@ unwatched = partial(outcome, is_watched=False)
 def test_outputs_stay_true_through_breaks_repairs_reboots_and_waits(shape, caplog):
     caplog.set_level(logging.CRITICAL)
     answers = Counter()
-    for seed in range([*SHAPES].index(shape), _OF_EACH_SHAPE * len(SHAPES), len(SHAPES)):
+    seeds = [seed for seed in _SEEDS if seed % len(SHAPES) == [*SHAPES].index(shape)]
+    for seed in seeds:
         found = outcome(seed)
         assert not found.violations, "\n".join(found.log)
         answers += found.answers
