@@ -99,6 +99,15 @@ async def test_a_node_that_is_down_can_be_left_out(tmp_path: Path) -> None:
     assert answer.json()["data"]["result"]["nodes"] == ["a"], answer.text
 
 
+@pytest.mark.parametrize(("nodes", "status"), [([], 400), (None, 400), ([""], 409)])
+async def test_an_empty_choice_of_nodes_does_not_retire_on_all(tmp_path: Path, nodes: object, status: int) -> None:
+    async with served(tmp_path, San()) as here:
+        no_storage(here)
+        answer = await here.client.post(RETIRE, json={"nodes": nodes})
+        assert WWID in (await config_files.read(here.store)).configuration.wwids
+    assert (answer.status_code, [*answer.json()["errors"]]) == (status, ["nodes"])
+
+
 @pytest.mark.parametrize("path", [GROW, RETIRE])
 async def test_a_dry_run_changes_nothing(tmp_path: Path, path: str) -> None:
     san = San(size=2 * GIB, disk=None)

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Annotated, TypeVar
 
-from msgspec import Meta, Struct
+from msgspec import UNSET, Meta, Struct, UnsetType
 
 from pathfleet.api.client.tasks import Executors
 from pathfleet.api.server.operation import Call, DryRun, Force, operation
@@ -32,6 +32,7 @@ log = logging.getLogger(__name__)
 R = TypeVar("R")
 
 Names = Annotated[tuple[str, ...], Meta(max_length=100, description="Nodes to leave out because they are down.")]
+Only = Annotated[tuple[str, ...], Meta(min_length=1, max_length=100, description="Retire it only on these nodes.")]
 
 
 class Rescanning(Struct, frozen=True, rename="kebab", forbid_unknown_fields=True):
@@ -58,7 +59,7 @@ class Growing(Struct, frozen=True, rename="kebab", forbid_unknown_fields=True):
 class Retiring(Growing, frozen=True):
     """The options for retiring a LUN."""
 
-    nodes: Annotated[tuple[str, ...], Meta(max_length=100, description="Retire the LUN only on these nodes.")] = ()
+    nodes: Only | UnsetType = UNSET
 
 
 class GrowCourse(Struct, frozen=True, rename="kebab"):
@@ -137,7 +138,7 @@ async def retire_lun(call: Call, wwid: Wwid, body: Retiring) -> RetireCourse:
     """
     wwid = await lun_names.spelled(call.service.store, wwid)
     change = partial(
-        retire, call.service.store, Executors(call), wwid, call.consent, without=body.without, only=body.nodes
+        retire, call.service.store, Executors(call), wwid, call.consent, without=body.without, only=body.nodes or ()
     )
     return RetireCourse(*await _with_outlook(call, "retire", wwid, change))
 
