@@ -108,6 +108,28 @@ def test_a_dry_run_changes_nothing_and_json_has_each_step(monkeypatch):
 
 
 @pytest.mark.system
+def test_a_refused_storage_names_the_step_that_is_done_and_how_to_continue(monkeypatch):
+    async def work(admin):
+        skip_pauses(monkeypatch)
+        wwid = admin.wwid("spare")
+        add = f"storage add lun {wwid} --storage dbs"
+        await admin.types(f"storage retire {wwid} --force --yes")
+        await admin.breaks("pve3", "agent", wait=200)
+        with admin.hurrying():
+            first = await admin.types(f"{add} --yes", code=69)
+        assert wwid in (await admin.types("config show")).out
+        assert f"added LUN {wwid} to the allowlist, but not storage dbs" in first.err
+        assert "nothing was changed" not in first.err
+        assert f"run `pathfleet {add}`" in first.err
+        assert "nothing was changed" in (await admin.types(f"{add} --yes", code=69)).err
+
+        await admin.repairs("pve3", "agent")
+        assert "created group dbs" in (await admin.types(f"{add} --yes")).out
+
+    rehearse(site(), work)
+
+
+@pytest.mark.system
 def test_a_namespace_has_times_but_no_settings_and_needs_no_map():
     async def work(admin):
         await asyncio.sleep(15)

@@ -122,8 +122,17 @@ def add(
             render.say(f"check its paths with `pathfleet status {quote(wwid)}`")
             return
         settings = this_node.settings(ctx)
-        this_node.in_store(ctx, lambda _: Peers(settings).do(settings.node, ActivateMap(wwid)))
-        addition.storage = give_storage(ctx, _storage_on(ctx, wwid, name), how, without)
+        try:
+            this_node.in_store(ctx, lambda _: Peers(settings).do(settings.node, ActivateMap(wwid)))
+            addition.storage = give_storage(ctx, _storage_on(ctx, wwid, name), how, without)
+        except PathfleetError as error:
+            if addition.change is None:
+                raise
+            why = str(error).replace("nothing was changed", "nothing more was changed")
+            raise Stopped(
+                f"added LUN {wwid} to the allowlist, but not storage {name}: {why}\n"
+                f"To continue, fix the cause and run `pathfleet storage add lun {quote(wwid)} --storage {quote(name)}`"
+            ) from error
 
 
 @contextmanager
