@@ -77,6 +77,15 @@ async def test_a_test_message_is_sent_by_the_agent(tmp_path: Path) -> None:
         assert "accepted a message at" in (await run_beside("alerts", "routes", **place)).out
 
 
+@pytest.mark.parametrize("command", ["test", "routes remove", "routes add"])
+async def test_a_url_in_place_of_a_name_is_refused_without_its_password(tmp_path: Path, command: str) -> None:
+    async with site(directory=tmp_path) as here:
+        place: dict[str, Any] = {"api_socket": str(here.settings.api_socket_file), "state_directory": str(tmp_path)}
+        ran = await run_beside("alerts", *command.split(), "jsons://ops:s3cret@localhost", stdin=b"x\n", **place)
+    assert "s3cret" not in ran.out + ran.err
+    assert (ran.code, "not a URL" in ran.err) == (64, True)
+
+
 async def test_a_test_of_mail_to_root_on_proxmox_names_the_matcher(tmp_path: Path) -> None:
     async with site(directory=tmp_path) as here:
         place: dict[str, Any] = {"api_socket": str(here.settings.api_socket_file)}

@@ -22,7 +22,15 @@ from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cli.terminal.render import Line
 from pathfleet.core.alerts.document import AlertEntry, Overview, RouteEntry, Sent
-from pathfleet.core.alerts.routes import DEADLINE_SECONDS, LOCAL_ROOT, MATCHER, PROXMOX, REMIND_LIMIT, Route
+from pathfleet.core.alerts.routes import (
+    DEADLINE_SECONDS,
+    LOCAL_ROOT,
+    MATCHER,
+    PROXMOX,
+    REMIND_LIMIT,
+    Route,
+    check_name,
+)
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.silent_nodes import Remarked
 from pathfleet.core.view.status import Status
@@ -76,6 +84,8 @@ def test_(ctx: click.Context, name: str | None) -> None:
 
     Exit code: 0 the server accepted every message; 69 one was not accepted, or not for all receivers.
     """
+    if name:
+        check_name(name)
     names = [name] if name else [route.name for route in _routes(ctx)]
     client = Client(this_node.settings(ctx).api_socket_file, deadline_seconds=DEADLINE_SECONDS + 5.0)
     failed = not names

@@ -32,7 +32,6 @@ from pathfleet.stored import LaterRelease
 from pathfleet.system.alerts.deliver import Deliver, NotDelivered, PartlyDelivered, Result, check_url
 
 _LIKE_PROXMOX: Final = re.compile(r"\s*proxmox\b", re.IGNORECASE)
-_NAME: Final = "1 to 64 letters, digits, '.', '_' and '-', starting with a letter or digit"
 _ENDS_DEFAULT: Final = (
     f"this ends the default of sending through Proxmox VE; to use both, add the target `{routes.PROXMOX}` too"
 )
@@ -47,8 +46,7 @@ async def add(
 
     Raises BadRequest, Busy, Refused, StoreError.
     """
-    if not routes.NAME.fullmatch(name):
-        raise BadRequest({"name": _NAME})
+    routes.check_name(name)
     if len(route.url) > routes.URL_LIMIT:
         raise BadRequest({"url": f"must have up to {routes.URL_LIMIT} characters"})
     try:
@@ -132,6 +130,7 @@ async def remove(store: Store, name: str, consent: Consent) -> bool:
 
     Raises Refused, StoreError.
     """
+    routes.check_name(name)
     known = await _read(store)
     if not consent.allows(_plan_removal(known, name)):
         return False
@@ -152,7 +151,7 @@ async def remove(store: Store, name: str, consent: Consent) -> bool:
 def _plan_removal(known: Mapping[str, Route], name: str) -> ChangePlan:
     if name not in known:
         hint = typed_names.hint_for_gone(name, known)
-        return ChangePlan(no_change=f"there is no notification target {name[:64]!r}{hint}")
+        return ChangePlan(no_change=f"there is no notification target {name!r}{hint}")
     question = f"Remove notification target {name}?"
     if len(known) == 1:
         question = f"Remove the last notification target, {name}? pathfleet then sends no alert, even for an outage."
@@ -220,7 +219,8 @@ def _in_use(store: Store, content: bytes | None) -> dict[str, Route]:
 
 
 async def named(store: Store, name: str) -> Route:
-    """Return a route. Raises NotFound, StoreError."""
+    """Return a route. Raises BadRequest, NotFound, StoreError."""
+    routes.check_name(name)
     known = await _read(store)
     if name not in known:
         hint = typed_names.hint(name, known)

@@ -11,6 +11,7 @@ from msgspec import Struct
 
 from pathfleet.core.wire import removals
 from pathfleet.core.wire.wire import Count, Time
+from pathfleet.errors import BadRequest
 from pathfleet.stored import ROUTES_FILE, Form
 
 #: Proxmox VE shows what is below `priv/` to root only. There, the executor reads it for the agent.
@@ -91,6 +92,14 @@ class _Routes(Struct, frozen=True):
 FORM: Final = Form(
     FILE, msgspec.json.Decoder(_Routes).decode, "the notification targets are unknown", "routes", is_secret=True
 )
+
+
+def check_name(name: str) -> None:
+    """Raise BadRequest for an invalid name. The error does not repeat it, because it may be a URL with a password."""
+    if not NAME.fullmatch(name):
+        raise BadRequest(
+            {"name": "1 to 64 letters, digits, '.', '_' and '-', starting with a letter or digit; not a URL"}
+        )
 
 
 def mark(name: str, route: Route) -> str:
