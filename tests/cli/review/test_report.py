@@ -94,7 +94,9 @@ async def test_nine_incidents_fit_two_screens_with_the_longest_outages(recorded:
     assert "In all, 8 guests had an outage" in text
     assert "Without I/O for up to 392 s each: LUN " in text
     assert re.findall(r"no path for (\d+) s", text) == ["112", "70", "60"]
-    assert "and 6 more in `pathfleet history`: 5 errors, 1 warning" in text
+    more = re.search(r"and 6 more in `pathfleet (history[^`]*)`:\s+5\s+errors,\s+1\s+warning", text)
+    listed = await run_beside(*more[1].split(), api_socket=str(recorded.settings.api_socket_file))
+    assert "9 incidents since" in listed.out
 
 
 async def test_a_range_before_the_recording_has_no_all_clear(recorded: Site) -> None:

@@ -1,5 +1,6 @@
 """The words of a report claim no more than its document."""
 
+import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.impact.answer import AfterReboot
@@ -7,11 +8,13 @@ from pathfleet.core.history.actions import AdminAction
 from pathfleet.core.history.days.document import ArrayCapacity, Trends, Worsening
 from pathfleet.core.history.document import Availability, Uptime
 from pathfleet.core.history.incidents.document import Incident
+from pathfleet.core.history.words import moment
 from pathfleet.core.load.document import LoadDiagnosis
 from pathfleet.core.load.slow_times import SlowTime, SlowTimes
 from pathfleet.core.review.document import OpenItems, PastIncidents, Redundancy, SanReport
 from pathfleet.core.review.outline import Bars, Table
 from pathfleet.core.review.page import page
+from pathfleet.core.review.past_sections import incidents
 from pathfleet.core.review.redundancy import redundancy
 from pathfleet.core.review.sections import outline
 from tests.core.fabric.small_cluster import column, followed, running, unplugged
@@ -123,3 +126,14 @@ def test_a_slow_lun_has_its_total_and_the_diagnosis_of_its_longest_time():
     ((lun, number, total, longest),) = rows("Slow times", slow=times)
     assert (lun, number, total) == ("LUN lun", "2", "260 s")
     assert longest.endswith("for 200 s: second")
+
+
+@pytest.mark.parametrize(
+    ("severity", "now", "options"),
+    [("warning", DAY, ""), ("info", DAY, " -v"), ("warning", 2 * DAY, f" --until {moment(DAY, '%FT%T')}")],
+)
+def test_the_command_for_the_other_incidents_has_their_range_and_the_planned_ones(severity, now, options):
+    incident = Incident("node:pve1", "a1b", 10, "pve1 is down", (), 10, 20, severity, (), 0, False, None)
+    report = replace(REPORT, time=now, past=PastIncidents((incident,) * 5, None, ()))
+    *_, last = incidents(report, is_brief=True)
+    assert last.startswith(f"and 2 more in `pathfleet history --since {moment(0, '%F')}{options}`: 2 ")

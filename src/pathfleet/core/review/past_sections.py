@@ -176,13 +176,23 @@ def incidents(report: SanReport, *, is_brief: bool) -> Iterator[Block]:
             notes = (words.short_impact(one), *(action.text for action in one.actions[-1:]))
             yield from (f"  {note}" for note in notes if note)
         if others := ranked[_WORST:]:
-            yield f"and {len(others):,} more in `pathfleet history`: {by_severity(others)}"
+            yield f"and {len(others):,} more in `{_history_command(report, others)}`: {by_severity(others)}"
         return
     timeline = _timeline(report, ranked)
     if timeline.lanes:
         yield timeline
     rows = [(moment(one.start), one.short_id, _KINDS[one.severity], _incident_text(one)) for one in ranked]
     yield Table(("Start", "ID", "Kind", "What"), rows)
+
+
+def _history_command(report: SanReport, wanted: Iterable[Incident]) -> str:
+    """Return the command that lists incidents of a report. Without -v, a window stands for the planned ones."""
+    command = f"pathfleet history --since {moment(report.since, '%F')}"
+    if report.until < report.time:
+        command += f" --until {moment(report.until, '%FT%T')}"
+    if any(incident.severity == "info" for incident in wanted):
+        command += " -v"
+    return command
 
 
 def _worst_first(incident: Incident) -> tuple[int, ...]:
