@@ -117,11 +117,16 @@ def test_a_terminal_gets_the_answer_and_what_decides_safety(monkeypatch):
             await typist.types(f"name set {part} {name}")
         piped = await lines("impact san-a", 1)
         assert piped[0].startswith("yes, without a spare: ")
+        check = "maintenance start pve2 --for 30min --reason reboot --dry-run"
+        guests = f"VM 102 (mail) still runs on pve2. Before a reboot, check with `pathfleet {check}`."
+        assert guests in await lines("impact pve2", 0)
+        assert guests not in await lines(check, 2)
         monkeypatch.setattr(render, "terminal_width", lambda **_: 400)
         yes = "Yes. Until it is back, all I/O runs through san-b."
         assert await lines("impact san-a", 1) == [yes]
         assert await lines("impact san-a --details", 1) == [yes, *piped[1:]]
         assert (await lines("impact pve2", 0))[0].startswith("Yes, but first move or stop VM 102 (mail)")
+        assert guests in await lines("impact pve2", 0)
 
         assert (await lines("maintenance start san-a --for 1h --reason work --yes", 0))[:-1] == [yes]
         assert (await lines("impact san-b", 2))[0].endswith(
