@@ -1,7 +1,12 @@
 """What a node publishes of connections that fail, vanish and come back."""
 
+import pytest
+
 from pathfleet.core.fabric import observation
 from pathfleet.core.fabric.observation import Known, Observation, Session, observe
+from pathfleet.core.maps.health import Health, Verdict
+from pathfleet.core.maps.maps import Map, Path, PathGroup
+from pathfleet.core.maps.ports import Port
 from pathfleet.core.report.fabric import DOWN, GONE, NO_ROOM, UNTOLD, UP, Initiator, Omission, Pair, Target, decode
 from pathfleet.core.wire.wire import stamp
 
@@ -17,6 +22,22 @@ def seen(
     sessions: list[Session], letters: dict[str, dict[Pair, str]], before: Known | None = None, paths: int = 2
 ) -> Observation:
     return observe(sessions, letters, {"lun": paths}, before or Known())
+
+
+@pytest.mark.parametrize(
+    ("kernel", "checker", "marginal", "letter"),
+    [
+        ("active", "ready", "normal", "u"),
+        ("active", "ready", "marginal", "m"),
+        ("active", "ghost", "normal", "s"),
+        ("active", "ghost", "marginal", "m"),
+        ("failed", "faulty", "marginal", "d"),
+    ],
+)
+def test_a_marginal_standby_or_failed_path_is_not_published_as_a_spare(kernel, checker, marginal, letter) -> None:
+    path = Path("sda", dm_st=kernel, chk_st=checker, marginal_st=marginal)
+    verdict = Verdict(Map(uuid="lun", path_groups=(PathGroup(paths=(path,)),)), Health.DEGRADED, 1, 1)
+    assert observation.letters([verdict], {"sda": Port(initiator="a", target="x")}) == {"lun": {AX: letter}}
 
 
 def test_a_session_that_was_logged_out_is_gone_while_its_lun_has_fewer_paths_than_expected() -> None:
