@@ -70,14 +70,19 @@ def notes(outages: Sequence[Outage], past: Outages, *, is_whole: bool) -> list[t
 
 
 def alerts_text(worst: Outage, outages: Sequence[Outage], past: Outages) -> str:
-    """Return when each notification target first got an alert about some faults, or why the worst had none."""
-    first: dict[tuple[str, str], Delivery] = {}
+    """Return when each notification target got its first alert and its first error, or why the worst had none."""
+    first: dict[tuple[str, str, bool], Delivery] = {}
     messages = (past.deliveries[place] for outage in (worst, *outages) for place in outage.deliveries)
     for sent in sorted(messages, key=lambda sent: sent.time):
-        if sent.event != "end":
-            first.setdefault((sent.route, sent.outcome), sent)
-    told = ", ".join(f"{_told(sent)} at {clock(sent.time, worst.start)}" for sent in first.values())
-    return told or _no_alert(worst)
+        has_had_error = (sent.route, sent.outcome, True) in first
+        if sent.event != "end" and not has_had_error:
+            first.setdefault((sent.route, sent.outcome, sent.severity == "error"), sent)
+    has_error = any(outage.severity == "error" for outage in (worst, *outages))
+    told = []
+    for sent in first.values():
+        lesser = f" ({sent.severity})" if has_error and sent.severity != "error" else ""
+        told.append(f"{_told(sent)} at {clock(sent.time, worst.start)}{lesser}")
+    return ", ".join(told) or _no_alert(worst)
 
 
 def _no_alert(outage: Outage) -> str:
