@@ -34,7 +34,7 @@ def aftermath_of(interruption: Interruption, columns: Mapping[str, Column], offs
             unwatched.append(node)
             continue
         start = interruption.start + offsets.get(node, 0)
-        suspects = _failures_since(column.published.failed_io, start - _EARLY_SECONDS, _luns_of(interruption, node))
+        suspects = _failures_since(column.published.failed_io, start - _EARLY_SECONDS, luns_of(interruption, node))
         # a value that joins several failures does not show which of its users the later ones have hit
         certain = [
             failure
@@ -48,7 +48,7 @@ def aftermath_of(interruption: Interruption, columns: Mapping[str, Column], offs
     return Aftermath(failed, tuple(unwatched))
 
 
-def _luns_of(interruption: Interruption, node: str) -> Collection[str] | None:
+def luns_of(interruption: Interruption, node: str) -> Collection[str] | None:
     """Return the LUNs that an interruption has concerned on a node, None if it can be any."""
     luns = {*interruption.luns, *interruption.other_luns}
     if not luns or len(luns) >= LUNS_KEPT or node in interruption.silent:

@@ -154,6 +154,31 @@ def test_a_repair_gives_no_relief_while_another_cause_keeps_the_outage():
     assert "I/O" not in story.messages[-1].text
 
 
+ELSEWHERE = "Other LUNs still have an outage on a"
+GOES_ON = "There is still an outage on a"
+
+
+@pytest.mark.parametrize(
+    ("luns", "without_map", "failed", "headline", "first_line"),
+    [
+        ("y", "", {}, ELSEWHERE, "I/O of VM 102 was queued"),
+        ("y", "", {"a": FAILED}, "I/O failed: check the guests and mounts", "I/O of VM 102 was interrupted"),
+        ("xy", "", {}, GOES_ON, GOES_ON),
+        ("y", "a", {}, GOES_ON, GOES_ON),
+    ],
+)
+def test_an_outage_of_other_luns_does_not_hide_the_outcome(luns, without_map, failed, headline, first_line):
+    story, known = Story(), {"queue": lambda _: QUEUED, "aftermath": lambda _: Aftermath(failed)}
+    impact = replace(IMPACT, luns=frozenset(luns), without_map=frozenset(without_map))
+    other = replace(LOST_SWITCH, luns=tuple(luns), impact=impact)
+    story.at(0, replace(LOST_PORT, luns=("x",)), **known)
+    story.at(600, other, **known)
+    (title,) = story.at(60, other, **known)
+    assert title == f"Resolved: Port 1 on a is down. {headline}"
+    assert story.messages[-1].text.startswith(first_line)
+    assert "outage on a. See `pathfleet status`." in story.messages[-1].text
+
+
 def test_an_outage_that_goes_on_under_another_cause_keeps_its_start():
     story, known = Story(), {"queue": lambda _: QUEUED, "aftermath": lambda _: Aftermath()}
     story.at(0, LOST_SWITCH, **known)

@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
+from pathfleet.core.alerts.aftermath import luns_of
 from pathfleet.core.alerts.conditions import Condition, makes_luns_unusable
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Interruption
@@ -172,16 +173,31 @@ def of(rows: Iterable[Alert], now: Now) -> Outcome:
         return Outcome()
     whole = _joined([row.interruption for row in interrupted if row.interruption])
     is_timed = not any(row.is_mistimed for row in interrupted)
-    without_io = {node for outage in filter(makes_luns_unusable, now.conditions) for node in _nodes_without_io(outage)}
-    still_lost = [node for node in in_order({*whole.nodes, *whole.silent}) if node in without_io]
-    if not still_lost:
+    without_io = set[str]()
+    still_lost = set[str]()
+    for outage in filter(makes_luns_unusable, now.conditions):
+        nodes = {*whole.nodes, *whole.silent}.intersection(_nodes_without_io(outage))
+        without_io.update(nodes)
+        still_lost.update(node for node in nodes if _may_share_luns(outage, whole, node))
+    if not without_io:
         return _of_recovered(whole, now, is_timed=is_timed)
-    headline = f"There is still an outage on {listed(still_lost)}"
-    recovered = tuple(node for node in whole.nodes if node not in without_io)
-    silent = {node: guests for node, guests in whole.silent.items() if node not in without_io}
+    if not still_lost:
+        own = _of_recovered(whole, now, is_timed=is_timed)
+        headline = f"Other LUNs still have an outage on {listed(in_order(without_io))}"
+        return Outcome((*own.sentences, f"{headline}. See `pathfleet status`."), own.headline or headline)
+    headline = f"There is still an outage on {listed(in_order(without_io))}"
+    recovered = tuple(node for node in whole.nodes if node not in still_lost)
+    silent = {node: guests for node, guests in whole.silent.items() if node not in still_lost}
     others = replace(whole, nodes=recovered, guests=(), silent=silent)
     of_others = _of_recovered(others, now, is_timed=is_timed) if recovered or silent else Outcome()
     return Outcome((f"{headline}. See `pathfleet status`.", *of_others.sentences), headline)
+
+
+def _may_share_luns(outage: Condition, interruption: Interruption, node: str) -> bool:
+    """Return whether a lasting outage can be the rest of an interruption on a node."""
+    own = luns_of(interruption, node)
+    has_unnamed_disks = outage.impact is not None and node in outage.impact.without_map
+    return own is None or not outage.luns or has_unnamed_disks or not set(own).isdisjoint(outage.luns)
 
 
 def _of_recovered(interruption: Interruption, now: Now, *, is_timed: bool) -> Outcome:
