@@ -51,6 +51,8 @@ def test_a_failover_is_never_two_writers(is_killed, receivers):
             await asyncio.sleep(2)
             assert not await admin.problems("two-writers")
         assert "two-writers" not in receivers.open_incidents()
+        await asyncio.sleep(200)  # until the report of a killed node is stale
+        assert not await admin.problems("two-writers")
         assert "mounted at /mnt/shared on pve3" in (await admin.types("status vm1", code=None)).out
 
     rehearse(site(), work)
@@ -100,6 +102,9 @@ def test_a_writer_that_falls_silent_is_no_repair(receivers):
         await admin.breaks("vm1", "mount", "pve3", wait=60)
         await admin.breaks("pve3", "agent", wait=400)
         assert not subjects_of_ends(receivers, "two-writers")
+        problem = await admin.problem("two-writers")
+        assert problem["severity"] == "error"
+        assert problem["detail"].endswith("by the last report of pve3")
         await admin.repairs("vm1", "mount", "pve3", wait=0)
         await admin.repairs("pve3", "agent", wait=150)
         (subject,) = subjects_of_ends(receivers, "two-writers")

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report import lun_contents
 from pathfleet.core.report.lun_contents import Identity, LunContents, LunObject
-from pathfleet.core.use.writers import current_contents, rivals_of
+from pathfleet.core.use.writers import last_contents, rivals_of
 from pathfleet.core.wire import wire
 from pathfleet.store import Store
 
@@ -69,7 +69,7 @@ class ContentsPublisher:
     def _current_rivals(self) -> Mapping[Identity, tuple[int, ...]]:
         if not self._contents.claims:
             return {}
-        others = current_contents(column for column in self._columns() or () if column.node != self._node)
+        others = last_contents(column for column in self._columns() or () if column.node != self._node)
         return rivals_of(self._contents, others.values())
 
     async def watch_rivals(self, read_again: Callable[[], None]) -> None:

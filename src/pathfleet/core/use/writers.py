@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.lun_contents import Identity, LunContents, LunObject
-from pathfleet.core.use.reports import is_current
+from pathfleet.core.use.reports import has_shut_down, is_current
 
 #: Where times are compared, the clocks of two nodes may differ by this much.
 _MARGIN_SECONDS: Final = 10
@@ -34,6 +34,15 @@ def current_contents(columns: Iterable[Column]) -> dict[str, LunContents]:
     contents = {}
     for column in columns:
         if column.published.contents and is_current(column):
+            contents[column.node] = column.published.contents
+    return contents
+
+
+def last_contents(columns: Iterable[Column]) -> dict[str, LunContents]:
+    """Return the contents by node, including the last ones of a node that may still run without a report."""
+    contents = {}
+    for column in columns:
+        if column.published.contents and not has_shut_down(column):
             contents[column.node] = column.published.contents
     return contents
 

@@ -17,8 +17,9 @@ from pathfleet.core.text.remedy import Step, is_plain, step, verbatim
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count, listed
 from pathfleet.core.use.contents import described, full_pools
+from pathfleet.core.use.reports import is_current
 from pathfleet.core.use.stale_devices import Device, Stale, leftovers
-from pathfleet.core.use.writers import Claim, conflicts, current_contents
+from pathfleet.core.use.writers import Claim, conflicts, current_contents, last_contents
 
 STALE_DEVICE: Final = "stale-device"
 #: A command names no more devices. The problem then lasts, with the next ones.
@@ -55,7 +56,7 @@ _EXPORT_POOL: Final = (
     error_if="data-at-risk",
 )
 def two_writers(examined: Examined) -> Iterator[Match]:
-    for claims in conflicts(current_contents(examined.columns.values())):
+    for claims in conflicts(last_contents(examined.columns.values())):
         if sum(not claim.item.is_read_only for claim in claims) > 1:
             yield _conflict(claims, examined, "is in use on")
 
@@ -82,6 +83,8 @@ def _conflict(claims: Sequence[Claim], examined: Examined, verb: str) -> Match:
     item = leaving.item
     what = f"{described(item)} on LUN {listed(map(examined.label, item.luns))}"
     seen = "; ".join(_use_in_words(claim) for claim in claims)
+    if silent := [node for node in nodes if not is_current(examined.columns[node])]:
+        seen += f", by the last report of {listed(silent)}"
     captures = examined.captures or {}
     time_gap = apart({node: captures[node] for node in nodes if node in captures})
     if time_gap:
