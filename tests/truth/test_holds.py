@@ -212,3 +212,21 @@ async def test_io_to_an_unmapped_lun_without_a_queue_fails_even_after_its_user_h
     view.take({"pve1": {**values, users.KEY: users.encode_report(Users(1, (running,), ended=(ended,)))}})
     view.update(time.time())
     assert queue_text(site, view) == "I/O fails now"
+
+
+@pytest.mark.parametrize("fault", ["hung", "dead"])
+def test_a_guest_without_a_path_is_not_idle_while_multipathd_does_not_work(fault):
+    async def work(typist):
+        await typist.breaks("pve2", fault, wait=60)
+        assert "stalled" not in (await typist.types("top 102", code=None)).out
+        await typist.breaks("switch-a", wait=40)
+        assert "stalled" not in (await typist.types("top 102", code=None)).out
+        await typist.breaks("switch-b", wait=60)
+        assert "is stalled on pve2." in (await typist.types("top 102", code=None)).out
+        (row,) = (row for row in (await typist.reads("top 102"))["guests"] if row["node"] == "pve2")
+        assert row["trouble"] == "stalled"
+        await typist.repairs("switch-b", wait=0)
+        await typist.repairs("pve2", fault, wait=90)
+        assert "stalled" not in (await typist.types("top 102", code=None)).out
+
+    admin.rehearse(site(24), work)

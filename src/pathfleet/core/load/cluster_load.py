@@ -9,6 +9,7 @@ from typing import Final, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.doctor.rules.current.last_report import without_path
 from pathfleet.core.doctor.rules.failed_io import failed_cells
 from pathfleet.core.fabric.model.ids import CauseId, Mode
 from pathfleet.core.load import diagnosis, document
@@ -43,6 +44,7 @@ class SanFacts(Struct, frozen=True):
     """What a diagnosis needs of the view, as plain values for another thread.
 
     `labels` and `arrays` are by WWID. An array has its id and its name. `titles`: those of the components by id.
+    `pathless`: by node whose multipathd does not work, the LUNs without a path.
     The other fields are as in `Measurements`.
     """
 
@@ -53,6 +55,7 @@ class SanFacts(Struct, frozen=True):
     controllers: Mapping[str, str]
     failing: frozenset[tuple[str, str]]
     full: frozenset[tuple[str, str]] = frozenset()
+    pathless: Mapping[str, Collection[str]] = {}
 
 
 def san_facts(view: View, labels: Mapping[str, str], now: float) -> SanFacts:
@@ -71,15 +74,29 @@ def san_facts(view: View, labels: Mapping[str, str], now: float) -> SanFacts:
                 slow_parts[connection.node, connection.initiator, portal_of(connection.target)] = part.id
     failing = failed_cells(view.examined(now))
     full = set[tuple[str, str]]()
+    pathless = {}
     for node, column in view.matrix.columns.items():
+        if column.broken_daemon:
+            pathless[node] = without_path(column)
         full.update((node, wwid) for pool in full_pools(column.published) for wwid in pool.luns)
-    return SanFacts(dict(labels), fabric.lun_arrays(), slow_parts, titles, controllers, failing, frozenset(full))
+    arrays = fabric.lun_arrays()
+    return SanFacts(dict(labels), arrays, slow_parts, titles, controllers, failing, frozenset(full), pathless)
+
+
+def _with_stalls(loads: Mapping[str, NodeLoad], san: SanFacts) -> dict[str, NodeLoad]:
+    """Return the loads with the LUNs that only look idle, because their samples have the last states of paths."""
+    marked = dict(loads)
+    for node in loads.keys() & san.pathless.keys():
+        luns = (replace(lun, is_stalled=True) if lun.wwid in san.pathless[node] else lun for lun in loads[node].luns)
+        marked[node] = replace(loads[node], luns=tuple(luns))
+    return marked
 
 
 def cluster_load(
     selection: Selection, loads: Mapping[str, NodeLoad], silent: Mapping[str, str], san: SanFacts
 ) -> ClusterLoad:
     """Return the guests and LUNs of a selection. A guest, LUN or storage also gets a diagnosis."""
+    loads = _with_stalls(loads, san)
     guests = sorted(_guest_rows(selection, loads), key=lambda row: (_busiest_first(row.figures), natural(row.name)))
     luns = sorted(_lun_rows(selection, loads), key=lambda row: (_busiest_first(row.figures), row.wwid))
     wwids = {row.wwid for row in luns}.union(*(disk.luns for row in guests for disk in row.disks))
@@ -132,6 +149,7 @@ def slow_times_of(
 def _measurements(loads: Mapping[str, NodeLoad], silent: Mapping[str, str], san: SanFacts) -> Measurements:
     array_ids = {wwid: array_id for wwid, (array_id, _) in san.arrays.items()}
     unheard = tuple(in_order(silent))
+    loads = _with_stalls(loads, san)
     return Measurements(loads, unheard, array_ids, san.slow_parts, san.controllers, san.failing, san.full)
 
 

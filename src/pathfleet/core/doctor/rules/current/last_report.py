@@ -140,11 +140,16 @@ def _without_daemon(match: Match, column: Column, daemon: Daemon) -> Match:
 
 def lost_by_last_report(column: Column) -> set[str]:
     """Return the LUNs whose state is unknown, and that the node could not use by its last report."""
-    lost = _unusable(column) | _disappeared(column) | _disconnected(column) | _not_reinstated(column)
-    lost |= _read_only_in_use(column) | _left_with_size_zero(column) | _pathless(column) | _suspended_in_use(column)
+    lost = _unusable(column) | _disappeared(column) | without_path(column)
+    lost |= _read_only_in_use(column) | _left_with_size_zero(column) | _suspended_in_use(column)
     if not column.broken_daemon:  # else the agent still reports the stall, which has a cause
         lost |= column.stalled
     return lost.intersection(column.unknown_luns)
+
+
+def without_path(column: Column) -> set[str]:
+    """Return the LUNs that have no usable path by the evidence of the kernel alone."""
+    return _disconnected(column) | _not_reinstated(column) | _pathless(column)
 
 
 def _unusable(column: Column) -> set[str]:
