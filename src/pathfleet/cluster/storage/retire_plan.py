@@ -111,7 +111,7 @@ async def plan_retirement(
     )
     if not (refusals or silence or plan.dangers or await _has_trace(store, usage)):
         hint = await lun_names.hint(store, wwid)
-        if not typed_names.is_wwid(wwid):  # a name is no repeat: its LUN may be in use, and must not be unmapped
+        if not typed_names.is_wwid(wwid):  # it may name a LUN in use, which a script would then unmap
             raise NotFound(f"no LUN has the WWID {wwid!r}{hint}")
         plan = ChangePlan(no_change=f"LUN {wwid} is not on the allowlist, and no node has it or misses it{hint}")
         steps = []
