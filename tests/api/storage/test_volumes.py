@@ -4,10 +4,11 @@ from contextlib import suppress
 import httpx2
 import pytest
 
-from pathfleet.api.client.forward import Peers
-from pathfleet.core.storage.tasks import ZeroTemporary
+from pathfleet.api.client.forward import DEADLINE_SECONDS, Peers
+from pathfleet.core.storage.tasks import TASK_SECONDS, ZeroTemporary
 from pathfleet.errors import CannotTell, Malformed, NotFound
 from pathfleet.store import File
+from pathfleet.system.services import executor
 from tests.api.executors import served
 from tests.cluster.hosts import GIB, STORAGES, San
 from tests.patience import until
@@ -86,3 +87,17 @@ async def test_paths_that_do_not_respond_are_asked_once_for_all_storages(tmp_pat
         found = await here.data("/nodes/a/storage")
     assert {(each["active"], each["reason"]) for each in found if each["type"] == "lvm"} == {(0, "I/O would hang")}
     assert san.told == [("a", "GroupStatuses")]
+
+
+@pytest.mark.parametrize("path", ["storage", "storage/vms/status", "storage/vms/content"])
+async def test_another_node_has_the_time_to_report_that_its_executor_hangs(tmp_path, monkeypatch, path):
+    ask, deadlines = Peers.ask, []
+
+    async def noting(self, *arguments, deadline_seconds=None, **options):
+        deadlines.append(deadline_seconds or DEADLINE_SECONDS)
+        return await ask(self, *arguments, deadline_seconds=deadline_seconds, **options)
+
+    monkeypatch.setattr(Peers, "ask", noting)
+    async with served(tmp_path, San()) as here:
+        await here.data(f"/nodes/b/{path}")
+    assert min(deadlines) > TASK_SECONDS + executor._PATIENCE_SECONDS

@@ -21,11 +21,12 @@ from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.maps.listing import MapRow
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage, Unfit
+from pathfleet.core.storage.tasks import TASK_SECONDS
 from pathfleet.core.storage.volumes import LogicalVolume, SizeText, VolumeName
 from pathfleet.errors import CannotTell, NotFound, PathfleetError
 
-#: A node with a failed LUN needs seconds to leave it out, before LVM reads the others.
-_STATUSES_SECONDS: Final = 20.0
+#: Another node waits for its executor, and only then can it say why a group is unknown.
+_QUERY_SECONDS: Final = TASK_SECONDS + 10.0
 
 
 class NotYet(PathfleetError):
@@ -91,7 +92,9 @@ async def content(call: Call, node: str, storage: str, query: ContentQuery) -> l
     if query.content not in (None, "images"):
         return []
     if node != call.service.node:
-        return await forwarded(call, node, ("storage", storage, "content"), list[Volume])
+        return await forwarded(
+            call, node, ("storage", storage, "content"), list[Volume], deadline_seconds=_QUERY_SECONDS
+        )
 
     async def maps() -> list[MapRow]:
         return own_maps(call)
@@ -110,7 +113,7 @@ async def status(call: Call, node: str, storage: str) -> StorageStatus:
     """Return the size of the storage, and whether the node can use it."""
     found = await _on(call, node, storage)
     if node != call.service.node:
-        return await forwarded(call, node, ("storage", storage, "status"), StorageStatus)
+        return await _status_on(call, node, storage)
     return (await _own_statuses(call, [found]))[storage]
 
 
@@ -129,14 +132,16 @@ async def statuses(call: Call, node: str) -> list[NamedStatus]:
         found = await _own_statuses(call, places)
     else:
         try:
-            return await forwarded(call, node, ("storage",), list[NamedStatus], deadline_seconds=_STATUSES_SECONDS)
+            return await forwarded(call, node, ("storage",), list[NamedStatus], deadline_seconds=_QUERY_SECONDS)
         except NotFound:  # during an upgrade, the node may lack this operation
             if node not in call.service.live.columns:
                 raise
-        found = {
-            each.id: await forwarded(call, node, ("storage", each.id, "status"), StorageStatus) for each in places
-        }
+        found = {each.id: await _status_on(call, node, each.id) for each in places}
     return [NamedStatus(**asdict(each), storage=name) for name, each in found.items()]
+
+
+async def _status_on(call: Call, node: str, storage: str) -> StorageStatus:
+    return await forwarded(call, node, ("storage", storage, "status"), StorageStatus, deadline_seconds=_QUERY_SECONDS)
 
 
 async def _own_statuses(call: Call, places: list[Storage]) -> dict[str, StorageStatus]:
