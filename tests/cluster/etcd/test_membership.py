@@ -8,6 +8,7 @@ import shutil
 import socket
 import ssl
 import subprocess
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -283,7 +284,9 @@ async def test_keys_are_private_to_their_users(nodes: list[Node]) -> None:
 @pytest.fixture
 def token(tmp_path: Path) -> Token:
     address = Node(tmp_path, "t", 11).address
-    return Token("b", address, "17", ("127.0.0.1:1",), 2**40, "no certificate", "none", "none")
+    return Token(
+        "b", address, "17", ("127.0.0.1:1",), int(time.time()) + join.TOKEN_SECONDS, "no certificate", "none", "none"
+    )
 
 
 async def test_a_token_for_another_node_is_rejected(nodes: list[Node], token: Token) -> None:
@@ -295,6 +298,21 @@ async def test_an_expired_token_is_an_error_with_a_remedy(nodes: list[Node], tok
     old = msgspec.structs.replace(token, expires=1)
     with pytest.raises(SettingsError, match=r"expired.*pathfleet cluster token b 127"):
         await join.join(nodes[1].machine, "b", old, say, Consent())
+
+
+async def test_a_member_whose_clock_is_far_behind_is_told_so_before_it_joins(nodes: list[Node], token: Token) -> None:
+    early = msgspec.structs.replace(token, expires=token.expires + 630)
+    with pytest.raises(SettingsError, match=r"clock is at least 10 min behind.*synchronize"):
+        await join.join(nodes[1].machine, "b", early, say, Consent())
+
+
+async def test_a_node_whose_clock_is_a_little_behind_waits_for_its_certificates(
+    nodes: list[Node], token: Token
+) -> None:
+    early = msgspec.structs.replace(token, expires=token.expires + 2)
+    with pytest.raises(StoreError, match="damaged or do not match"):
+        await join.join(nodes[1].machine, "b", early, say, Consent())
+    assert time.time() >= early.expires - join.TOKEN_SECONDS
 
 
 async def test_a_damaged_certificate_changes_nothing(nodes: list[Node], token: Token) -> None:

@@ -159,8 +159,15 @@ async def test_a_new_authority_needs_no_restart(site):
         await works(store)
 
 
-async def test_an_expired_certificate_of_etcd_is_named(site):
-    site.issue("etcd", start=-2 * DAY, end=-DAY)
+@pytest.mark.parametrize(
+    ("start", "why", "remedy"),
+    [
+        (-2 * DAY, "certificate has expired", "renew etcd's own certificate"),
+        (DAY, "certificate is not yet valid", "synchronize the clocks"),
+    ],
+)
+async def test_a_certificate_of_etcd_that_is_not_valid_now_is_named(site, start, why, remedy):
+    site.issue("etcd", start=start, end=start + DAY)
     site.restart()
 
     async def error():
@@ -168,4 +175,4 @@ async def test_an_expired_certificate_of_etcd_is_named(site):
             await open_store(site.url).__aenter__()
         return str(raised.value)
 
-    await until(error, lambda text: "certificate has expired" in text and "renew etcd's own certificate" in text)
+    await until(error, lambda text: why in text and remedy in text)

@@ -28,6 +28,7 @@ from pathfleet.cluster.etcd.join_token import CLIENT, Token
 from pathfleet.cluster.etcd.member_files import Machine, Record, file_errors
 from pathfleet.cluster.etcd.members import Cluster, Member, at, check_ports
 from pathfleet.core.text.plan import ChangePlan
+from pathfleet.core.text.quantities import duration_text
 from pathfleet.core.text.typed_names import natural
 from pathfleet.core.wire.cluster_size import MOST_VOTERS
 from pathfleet.errors import SettingsError, StoreError, StoreUnavailable
@@ -48,6 +49,7 @@ USE_IT: Final = "write this node's setting `store`, and restart pathfleet's serv
 #: The deadline for etcd to start. A new member copies the whole database first.
 _READY_SECONDS: Final = 60.0
 _RETRY_SECONDS: Final = 0.2
+_CLOCK_WAIT_SECONDS: Final = 120
 _NODE = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
 
 #: Receives a text for each step.
@@ -165,6 +167,7 @@ async def join(machine: Machine, node: str, given: Token, progress: Progress, co
     # a member that has started may have its vote, and cannot get another token
     if given.expires < time.time() and (given.ident == CLIENT or not _data(machine, given.ident).exists()):
         raise SettingsError(f"the token has expired; check the clock, or create a new token: {again}")
+    await _wait_for_certificates(given, progress)
     with file_errors():
         members = await _members_by_token(given, progress)
         data = _data(machine, given.ident)
@@ -183,6 +186,22 @@ async def join(machine: Machine, node: str, given: Token, progress: Progress, co
         machine.install(given.authority, pair)
         return await _enter(
             machine, Record(node, given.address, given.ident, given.endpoints, str(data)), members, progress
+        )
+
+
+async def _wait_for_certificates(given: Token, progress: Progress) -> None:
+    """Wait until this clock reaches the time of the token, from which its certificates are valid.
+
+    Raises SettingsError if that takes long, because a member could not use its own etcd. A client may not need it.
+    """
+    behind = given.expires - TOKEN_SECONDS - int(time.time())
+    if 0 < behind <= _CLOCK_WAIT_SECONDS:
+        progress(f"waiting {behind} s, because this node's clock is behind; synchronize the clocks of all nodes")
+        await asyncio.sleep(behind)
+    elif behind > 0 and given.ident != CLIENT:
+        raise SettingsError(
+            f"this node's clock is at least {duration_text(behind)} behind that of the token, so its certificate is"
+            " not yet valid; synchronize the clocks of all nodes, and run the same command again"
         )
 
 

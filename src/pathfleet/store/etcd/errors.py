@@ -29,8 +29,11 @@ _DATA_LOSS: Final = 15
 #: The code for a compacted revision.
 OUT_OF_RANGE: Final = 11
 _FINAL: Final = frozenset({_INVALID, _NOT_FOUND, _DENIED, FAILED_PRECONDITION, 6, OUT_OF_RANGE})
-#: X509_V_ERR_CERT_HAS_EXPIRED of OpenSSL.
-_HAS_EXPIRED: Final = 10
+#: The remedies for X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED of OpenSSL.
+_OUT_OF_TIME: Final = {
+    9: "synchronize the clocks of all nodes",
+    10: "renew etcd's own certificate or that of its authority, or correct the clock",
+}
 _STALE_TOKEN: Final = ("invalid auth token", "revision of auth store is old", "user name is empty")
 #: Another member can serve these requests, although etcd 3.6 refuses them with a final code.
 _OF_ONE_MEMBER: Final = ("rpc not supported for learner", "not capable")
@@ -152,8 +155,7 @@ def explained(error: Exception) -> Trouble:
     for cause in causes:
         if isinstance(cause, ssl.SSLError) and not isinstance(cause, (ssl.SSLEOFError, ssl.SSLZeroReturnError)):
             why = getattr(cause, "verify_message", None) or cause.reason or "no reason given"
-            if getattr(cause, "verify_code", None) == _HAS_EXPIRED:
-                remedy = "renew etcd's own certificate or that of its authority, or correct the clock"
+            if remedy := _OUT_OF_TIME.get(getattr(cause, "verify_code", 0)):
                 return Trouble(f"TLS failed: {why}", rounds=1, sent=False, remedy=remedy, kind="tls")
             return Trouble(
                 f"TLS failed: {str(why)[:200]}",
