@@ -90,6 +90,13 @@ async def test_without_a_component_impact_lists_all(cluster: Cluster, monkeypatc
     assert completed.code == 1
 
 
+@pytest.mark.parametrize(("word", "code"), [("", 69), ("--wait", 64), ("--partner-online", 64)])
+async def test_an_empty_variable_permits_no_work(cluster: Cluster, word: str, code: int) -> None:
+    await cluster.has()
+    ran = await cluster.ask("impact", word)
+    assert (ran.code, ran.out) == (code, "")
+
+
 async def test_a_part_that_there_is_not_is_an_error(cluster: Cluster) -> None:
     await cluster.has()
     ran = await cluster.ask("impact", "switch:Z/9")

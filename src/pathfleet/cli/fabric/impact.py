@@ -86,12 +86,14 @@ def impact(
 
     Exit code: 0 every LUN that loses a path keeps two independent ones; 1 it keeps another one; 2 a LUN would lose its
     last reliable path, or has none; 3 not everything that may depend on the component is known. With two ports in each
-    host, a switch gives 1 at best.
+    host, a switch gives 1 at best. The list also exits with 0, so in a script, quote a variable: `impact "$PART"`.
 
     For a node, the exit code covers only the paths of other nodes. It can be 0 while guests run there, or if a LUN
     would not return after a reboot. To check a reboot, run
     `pathfleet maintenance start NODE --for 30min --reason reboot --dry-run`.
     """
+    if not components and (wait or partner_online):
+        raise click.UsageError("--wait and --partner-online need a COMPONENT")
     current = this_node.settings(ctx)
     if not components:
         print_parts(_stored(current), output)
