@@ -399,7 +399,9 @@ def test_each_user_and_doubt_is_in_the_plan_once_and_names_no_way_around_it(usag
 
 
 def test_the_refusal_for_a_silent_node_names_its_last_users():
-    with pytest.raises(Silent, match=r"no reply; repair its agent, or verify that the node is off.*VM web"):
+    with pytest.raises(
+        Silent, match=r"no reply; repair its agent, or verify that the node is off and leave it out.*VM web"
+    ):
         plan_for(Usage(LUN, silent=SILENT, last_seen=(SEEN,)), "the LUN")
 
 

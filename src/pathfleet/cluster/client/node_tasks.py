@@ -204,7 +204,7 @@ def refuse_silent(what: str, errors: Mapping[str, PathfleetError]) -> None:
 def silence(what: str, errors: Mapping[str, PathfleetError], more: str = "") -> Silent:
     """Return the error for nodes that gave no reply about `what`. `more` ends its text."""
     may_be_down = any(isinstance(error, Unreachable) for error in errors.values())
-    remedy = f"; {REPAIR_NODE}" if may_be_down else ""
+    remedy = f"; {REPAIR_NODE} and leave it out" if may_be_down else ""
     return Silent(f"cannot check {what}, nothing was changed: {by_node(errors)}{remedy}{more}", errors)
 
 
