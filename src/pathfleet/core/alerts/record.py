@@ -60,7 +60,7 @@ class Interruption(Struct, frozen=True, omit_defaults=True):
     reporting. `queued_until`: when the first of them can stop holding it. `is_background`: that of its cause.
     `silent`: the nodes without a report that it probably included, each with its first few last known guests.
     `awaits_queue`: it is not known yet whether the nodes hold that I/O. `other_luns`: the further LUNs of its cause.
-    With `LUNS_KEPT` in both lists together, it can have more.
+    With `LUNS_KEPT` in both lists together, it can have more. `is_intermittent`: I/O ran again in between.
     """
 
     start: Time
@@ -74,6 +74,7 @@ class Interruption(Struct, frozen=True, omit_defaults=True):
     silent: dict[str, tuple[str, ...]] = {}
     awaits_queue: bool = False
     other_luns: tuple[str, ...] = ()
+    is_intermittent: bool = False
 
 
 class Alert(Struct, frozen=True, omit_defaults=True):

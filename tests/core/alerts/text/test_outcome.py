@@ -84,6 +84,24 @@ def test_the_end_judges_by_the_whole_outage(queues, has_relief):
     assert ("None failed" in text, UNKNOWN in text) == (has_relief, not has_relief)
 
 
+@pytest.mark.parametrize(
+    ("pause", "countdowns", "first_line"),
+    [
+        (40, (60, 130), "I/O of VM 102 was queued on and off for about 100 s. None failed on the host."),
+        (40, (20, 130), "I/O of VM 102 was interrupted on and off for about 100 s."),
+        (40, (60, 90), "I/O of VM 102 was interrupted on and off for about 100 s."),
+        (5, (60, 130), "I/O of VM 102 was interrupted for about 65 s."),
+    ],
+)
+def test_each_outage_of_a_flapping_last_path_has_its_own_countdown(pause, countdowns, first_line):
+    story = Story()
+    for seconds, countdown in zip((0, pause), countdowns, strict=True):
+        story.at(seconds, LOST_PORT, queue=lambda _, countdown=countdown: queued_for(countdown))
+        story.at(30)
+    story.at(60, aftermath=lambda _: Aftermath())
+    assert story.messages[-1].text.splitlines()[0] == first_line
+
+
 def test_the_end_asks_about_the_luns_that_were_lost_after_the_page():
     story, asked = Story(), []
     story.at(0, LOST_PORT)

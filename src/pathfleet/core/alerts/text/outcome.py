@@ -72,7 +72,7 @@ def _updated(earlier: Interruption, current: Interruption) -> Interruption:
 
     A queue that is seen late has held I/O from the start, because only a path that returns turns it on again.
     """
-    whole = _joined([earlier, current])
+    whole = replace(_joined([earlier, current]), is_intermittent=earlier.is_intermittent)
     if earlier.awaits_queue:
         return replace(whole, was_queued=current.was_queued, awaits_queue=current.awaits_queue)
     if current.awaits_queue:
@@ -103,6 +103,7 @@ def _joined(parts: Collection[Interruption]) -> Interruption:
         is_background=all(part.is_background for part in parts),
         silent=_joined_silent(part.silent for part in parts),
         other_luns=tuple(other_luns[: LUNS_KEPT - len(luns)]),
+        is_intermittent=all(part.is_intermittent for part in parts),
     )
 
 
@@ -140,6 +141,9 @@ def _with_current_interruption(row: Alert, now: Now) -> Alert:
     if state_of(row) in (State.EASING, *CLOSING):
         end = interruption.end or entered(row)
         return replace(row, interruption=replace(interruption, end=end, was_queued=_was_queued_at(end, interruption)))
+    if interruption.end and now.time - interruption.end >= _APART_SECONDS:
+        # a path that returns ends the countdown of the queue, and the next outage has its own
+        interruption = replace(interruption, is_intermittent=True, queued_until=None)
     is_in_sight = now.unknown.isdisjoint(interruption.nodes)
     was_queued = is_in_sight and _was_queued_at(now.time, interruption)
     awaits_queue = is_in_sight and interruption.awaits_queue
@@ -215,7 +219,8 @@ def _of_recovered(interruption: Interruption, now: Now, *, is_timed: bool) -> Ou
     users = _users(interruption)
     seconds = (interruption.end or now.time) - interruption.start
     duration = f"about {_duration(seconds)}" if is_timed else "an unknown time, because a clock was set"
-    interrupted = f"I/O {users} was interrupted for {duration}."
+    extent = f"on and off for {duration}" if interruption.is_intermittent else f"for {duration}"
+    interrupted = f"I/O {users} was interrupted {extent}."
     if aftermath.failed:
         sentences = interrupted, f"Some of it failed. {to_check(aftermath.failed)}", *_doubt(unwatched, silent)
         return Outcome(sentences, "I/O failed: check the guests and mounts")
@@ -224,7 +229,7 @@ def _of_recovered(interruption: Interruption, now: Now, *, is_timed: bool) -> Ou
     if unwatched or silent:
         return Outcome((interrupted, *_doubt(unwatched, silent)))
     hosts = "hosts" if len(interruption.nodes) > 1 else "host"  # a guest's own timeout can still have run out
-    return Outcome((f"I/O {users} was queued for {duration}. None failed on the {hosts}.",))
+    return Outcome((f"I/O {users} was queued {extent}. None failed on the {hosts}.",))
 
 
 def _nodes_without_io(outage: Condition) -> Collection[str]:
