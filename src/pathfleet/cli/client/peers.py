@@ -17,6 +17,7 @@ from typing import Final, TypeVar
 import msgspec
 
 from pathfleet.api.client.client import DEADLINE_SECONDS, Client, Success
+from pathfleet.cli.terminal import render
 from pathfleet.cluster.client import node_tasks
 from pathfleet.core.config.node_setup import Effective
 from pathfleet.core.fabric.answers.messages import NodePorts
@@ -25,6 +26,7 @@ from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage import messages
 from pathfleet.core.storage.messages import Reply
 from pathfleet.core.storage.tasks import CountPaths, Examine, Task
+from pathfleet.core.text.words import listed
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.system.process.deadlines import begun
@@ -38,6 +40,8 @@ _WAY_SECONDS: Final = 30.0
 _NUDGE_SECONDS: Final = 5.0
 #: The time in which an executor must show that it runs.
 _EXECUTOR_SECONDS: Final = 2.0
+#: After this time, a terminal shows which nodes a task waits for.
+_LATE_SECONDS: Final = 5.0
 _FACTS: Final = ("doctor", "facts")
 
 
@@ -46,10 +50,25 @@ class Peers:
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
+        self._awaited: list[str] = []
+        self._announced: set[str] = set()
 
     async def do(self, node: str, task: Task[R]) -> R:
         """Run a task on a node's executor. Raises Unreachable if it gives no reply."""
-        return await node_tasks.of_task(node, task, self._send(node, task))
+        self._awaited.append(node)
+        timer = asyncio.get_running_loop().call_later(_LATE_SECONDS, self._announce)
+        try:
+            return await node_tasks.of_task(node, task, self._send(node, task))
+        finally:
+            timer.cancel()
+            self._awaited.remove(node)
+
+    def _announce(self) -> None:
+        """Name each awaited node once."""
+        late = [node for node in dict.fromkeys(self._awaited) if node not in self._announced]
+        self._announced.update(late)
+        if late and render.terminal_width(err=True):
+            render.tell(f"waiting for {listed(late, 8)} to respond")
 
     async def _send(self, node: str, task: Task[R]) -> R:
         if node == self._settings.node:
