@@ -156,6 +156,13 @@ def test_invalid_settings_exit_with_78_and_name_the_cause(
     assert reason in ran.err
 
 
+@pytest.mark.parametrize("url", ["mailtos://me:secret@mail.invalid", "slack://secret'\\\"/x", "json://h?key=secret"])
+@pytest.mark.parametrize("words", ["add my mail", "add mail --remind", ""])
+def test_wrong_usage_does_not_repeat_a_url(words: str, url: str) -> None:
+    ran = run("alerts", "routes", *words.split(), url)
+    assert (ran.code, "://…" in ran.err, "secret" in ran.err) == (64, True, False)
+
+
 async def test_wrong_usage_prints_no_traceback() -> None:
     ran = await spawn("nonsense")
     assert ran.code == 64

@@ -265,7 +265,7 @@ def _run(called: _Called) -> int:
         status = _EXIT_INTERRUPTED
     except click.ClickException as error:
         error.show(message := io.StringIO())
-        _complain(message.getvalue().removesuffix("\n"))
+        _complain(_without_urls(message.getvalue()).removesuffix("\n"))
         status = EXIT_USAGE if isinstance(error, click.UsageError) else error.exit_code
     except SystemExit as end:
         # Completion exits with 0. Click and rich exit with 1 if the reader closed the output.
@@ -280,13 +280,22 @@ def _run(called: _Called) -> int:
     return status if isinstance(status, int) else 0
 
 
+def _without_urls(text: str) -> str:
+    """Return a text with only the scheme of each URL in the arguments. Any other part can be a password or a token."""
+    for argument in sorted(sys.argv[1:], key=len, reverse=True):
+        if rest := argument.partition("://")[2]:
+            for form in (rest, repr(argument)[:-1].partition("://")[2]):
+                text = text.replace(f"://{form}", "://…")
+    return text
+
+
 def _not_text(error: UnicodeEncodeError) -> int:
     """Report the argument that caused an error. They are not checked earlier, because a file name has any bytes."""
     from pathfleet.cli.terminal.arguments import is_text  # noqa: PLC0415 - only failures need it
 
     for argument in sys.argv[1:]:
         if not is_text(argument):
-            shown = os.fsencode(argument[:80]).decode(errors="backslashreplace")
+            shown = os.fsencode(_without_urls(argument)[:80]).decode(errors="backslashreplace")
             _complain(f"pathfleet: '{shown}' is not valid UTF-8; set the terminal to UTF-8")
             return EXIT_USAGE
     raise error
