@@ -20,7 +20,8 @@ DATA = (
     "pve1/*.db",
     "pve1/*.json",
     "pve1/*.bin",
-    "pve1/apply/*",
+    "pve1-executor/*.json",
+    "pve1-executor/apply/*",
     "etc/pve1/**/*",
     "backup.json",
     "bundle.gz",
@@ -79,7 +80,8 @@ def pack(demo: Path, target: Path, work: str) -> None:
     with tarfile.open(target, "w:xz") as archive:
         for file in sorted(file for pattern in (*DATA, "shown.json") for file in demo.glob(pattern)):
             source = copied(file, Path(work)) if file.suffix == ".db" else file
-            archive.add(source, file.relative_to(demo), recursive=False)
+            # the records of all releases have the executor's files beside the agent's
+            archive.add(source, str(file.relative_to(demo)).replace("pve1-executor/", "pve1/"), recursive=False)
 
 
 def copied(database: Path, directory: Path) -> Path:

@@ -21,7 +21,9 @@ from tests.fakes import Memory, MemoryStore
 from tests.upgrade import released
 from tests.upgrade.records import RELEASES, unpacked
 
-ARCHIVES = [archive for release in RELEASES if release.name != "0.1" for archive in sorted(release.glob("*.tar.xz"))]
+#: The releases whose history has version 1.
+CONVERTED = [release for release in RELEASES if (0, 2) <= tuple(map(int, release.name.split("."))) <= (0, 7)]
+ARCHIVES = [archive for release in CONVERTED for archive in sorted(release.glob("*.tar.xz"))]
 NEW_FIELDS = "intervals", "skipped", "slow-times", "elsewhere"
 
 

@@ -8,9 +8,10 @@ from contextlib import closing
 
 import msgspec
 
-from pathfleet.agent.history import gaps
+from pathfleet.agent.history import day_tables, gaps
 from pathfleet.agent.storage import plugin_disks
 from pathfleet.cluster.platform import ha
+from pathfleet.core.history.days.rows import DAY_SECONDS, DayRow, LunSize, Requests
 from pathfleet.core.load.rings import LoadRings
 from pathfleet.core.load.traffic.rings import Rings
 from pathfleet.core.matrix import published
@@ -18,7 +19,7 @@ from pathfleet.core.report import etcd
 from pathfleet.core.report.plugin_disks import PluginDisk
 from pathfleet.core.storage import lun_file as storage_luns
 from pathfleet.core.storage import unfinished_work
-from pathfleet.core.wire import wire
+from pathfleet.core.wire import losses, wire
 from pathfleet.store import open_store
 from pathfleet.system.maps.dropins import Files
 from pathfleet.system.process.state_file import StateFile
@@ -133,12 +134,15 @@ async def _write_shown(admin):
         seen = {admin.wwid("new"): storage_luns.Sighting("pve1", int(time.time()))}
         learned = {"new": storage_luns.StorageLuns("new", seen, backup_time=int(time.time()))}
         await store.swap(storage_luns.FILE, storage_luns.encode(learned), None)
+        # a store that really loses a file would lack it in the record
+        await store.swap(losses.FILE, losses.encode({"multipath-overrides.conf": "pve3"}), None)
         values = {node: published.read(of) for node, of in (await store.all_values()).items()}
     samples = Rings((admin.directory / "pve1/io-history.bin").read_bytes())
     shown = {"printed": printed, "audit": audit, "published": values, "time": time.time()}
     shown["samples"] = {span: samples.history(span, shown["time"]) for span in ("hour", "day")}
     shown["load"] = load_samples(admin.directory, [("guest", "101"), ("lun", admin.wwid("vm2"))], shown["time"])
     shown["gaps"] = _copy_half_a_gap(admin.directory / "pve1/history.db")
+    _add_past(admin.directory / "pve1/history.db", admin.wwid("vm2"), int(shown["time"]))
     (admin.directory / "shown.json").write_bytes(msgspec.json.encode(shown, order="deterministic"))
 
 
@@ -154,6 +158,20 @@ def _copy_half_a_gap(history):
         gap = next(gap for gap in gaps.find(db) if gap.kind == "without-store")
         db.execute("INSERT INTO copied_1 VALUES (?, ?)", (gap.start, (gap.start + gap.end) // 2))
         return gaps.find(db)
+
+
+def _add_past(history, wwid, now):
+    """Add what a history gets only with its age: the sum of a day, and the time before which changes have expired."""
+    day = DayRow(
+        seconds={"pve1": DAY_SECONDS},
+        requests={wwid: Requests(1, 2, 3, 4)},
+        link_errors={"port": 5},
+        sizes={wwid: LunSize("array:array1", 500 << 30, 100 << 30)},
+        nodes=("pve1",),
+    )
+    with closing(sqlite3.connect(history)) as db, db:
+        day_tables.put(db, "cluster", now // DAY_SECONDS - 1, day)
+        db.execute("INSERT INTO expired VALUES (?)", (now - 90 * DAY_SECONDS,))
 
 
 async def _send_alerts(admin):
