@@ -215,6 +215,22 @@ def test_the_outage_of_an_array_lasts_over_a_reboot_until_its_repair(transport, 
 
 
 @pytest.mark.parametrize("transport", [ISCSI, NVME], ids=["iscsi", "nvme"])
+def test_the_outage_of_an_array_lasts_over_a_power_cut_of_two_nodes(transport):
+    async def work(admin, workload):
+        workload.attach("other", "pve1")
+        await asyncio.sleep(35)
+        for name in ("pve1", "pve2", "array2"):
+            await admin.breaks(name, wait=0)
+        await asyncio.sleep(30)
+        workload.stop(200)
+        await admin.repairs("pve2", wait=0)
+        await admin.repairs("pve1", wait=200)
+        assert (await admin.verdict(), await lacking(admin)) == ("CRITICAL", {"other"})
+
+    on_own_array(work, transport)
+
+
+@pytest.mark.parametrize("transport", [ISCSI, NVME], ids=["iscsi", "nvme"])
 def test_after_a_shutdown_a_node_may_boot_without_a_login(transport):
     async def work(admin, workload):
         workload.stop(200)

@@ -284,7 +284,11 @@ class Collector:
     async def _cut_off(self, on_demand: OnDemand, lost: Reports) -> set[str]:
         """Return the lost LUNs whose array is out of reach because of a failure."""
         # with iSCSI and NVMe, the lack of sessions proves nothing: a plug-in may log in only when a guest starts
-        suspects = [wwid for wwid, map_ in lost.items() if map_.transport == "fc" or on_demand.has_failed(wwid)]
+        suspects = [
+            wwid
+            for wwid, map_ in lost.items()
+            if map_.transport == "fc" or on_demand.has_failed(wwid, map_.since or 0)
+        ]
         if not (suspects and self._connections):
             return set()
         if not self._connections.has_looked:

@@ -27,7 +27,8 @@ _SECONDS: Final = 2.0
 class OnDemand:
     """`followed` returns the files as another task has them. While that is None, they are read from the store.
 
-    `plugin_luns` returns the WWIDs of the known disks of plug-ins. `has_failed`: whether one failed under its guest.
+    `plugin_luns` returns the WWIDs of the known disks of plug-ins. `has_failed`: whether one that was lost at a time
+    failed under its guest.
     """
 
     def __init__(
@@ -36,7 +37,7 @@ class OnDemand:
         users: Reader | None = None,
         followed: Callable[[], Demand | None] = lambda: None,
         plugin_luns: Callable[[], Collection[str]] = tuple,
-        has_failed: Callable[[str], bool] = lambda _: False,
+        has_failed: Callable[[str, int], bool] = lambda *_: False,
     ) -> None:
         self.has_failed = has_failed
         self._plugin_luns = plugin_luns

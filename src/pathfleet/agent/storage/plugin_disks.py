@@ -45,6 +45,17 @@ class _Content(Struct, frozen=True):
     used: frozenset[str] = frozenset()
 
 
+def _works_since(wwid: str, lost_at: int, column: Column) -> bool:
+    """Return whether a LUN has worked on a node since another lost it.
+
+    After a power cut, the last report of a node can still count as current. So it must be newer, or have the guest.
+    """
+    if column.doubt or wwid not in column.maps or not column.maps[wwid].paths_active:
+        return False
+    users = column.published.users
+    return (column.spoke_at or 0) > lost_at or (users is not None and wwid in users.used_luns)
+
+
 class PluginDisks:
     """The records of one node. It reads configurations only after its guests changed, or while they lack a disk."""
 
@@ -68,13 +79,12 @@ class PluginDisks:
         """Return by WWID the records of this node and of the others."""
         return plugin_luns(self._columns(), (*self._own, *self._copies))
 
-    def has_failed(self, wwid: str) -> bool:
+    def has_failed(self, wwid: str, lost_at: int) -> bool:
         """Return whether a LUN failed under its guest on this node, even before a reboot, and works on no other."""
         if wwid not in self._failed:
             return False
-        # after a quick reboot, the last report of this node still counts as current
-        current = (column for column in self._columns() if not column.doubt and column.node != self._node)
-        return not any(wwid in column.maps and column.maps[wwid].paths_active for column in current)
+        others = (column for column in self._columns() if column.node != self._node)
+        return not any(_works_since(wwid, lost_at, column) for column in others)
 
     def _columns(self) -> Collection[Column]:
         try:
