@@ -90,6 +90,20 @@ def test_a_full_pool_is_named_until_it_has_space(receivers):
     rehearse(site(hosts=2), work)
 
 
+def test_a_pool_stays_full_while_its_node_is_silent():
+    async def work(admin):
+        await admin.breaks("vm1", "thin", "pve2", wait=0)
+        await admin.breaks("vm1", "exhausted", "pve2", wait=100)
+        await admin.breaks("pve2", "agent", wait=200)
+        assert await admin.verdict() == "CRITICAL"
+        assert (await admin.problem("thin-pool-full"))["detail"].endswith("by the last report of pve2")
+        await admin.repairs("vm1", "exhausted", "pve2", wait=0)
+        await admin.repairs("pve2", "agent", wait=0)
+        await ends(admin, "thin-pool-full")
+
+    rehearse(site(hosts=2), work)
+
+
 def subjects_of_ends(receivers, kind):
     ends = (sent for sent in receivers.accepted[CHAT] if sent.event == "end" and sent.alerts[0].kind == kind)
     return [sent.title for sent in ends]

@@ -82,9 +82,7 @@ def _conflict(claims: Sequence[Claim], examined: Examined, verb: str) -> Match:
     leaving = max(reversed(claims), key=lambda claim: _is_dispensable(claim, claims))
     item = leaving.item
     what = f"{described(item)} on LUN {listed(map(examined.label, item.luns))}"
-    seen = "; ".join(_use_in_words(claim) for claim in claims)
-    if silent := [node for node in nodes if not is_current(examined.columns[node])]:
-        seen += f", by the last report of {listed(silent)}"
+    seen = "; ".join(_use_in_words(claim) for claim in claims) + _if_silent(nodes, examined)
     captures = examined.captures or {}
     time_gap = apart({node: captures[node] for node in nodes if node in captures})
     if time_gap:
@@ -101,6 +99,12 @@ def _conflict(claims: Sequence[Claim], examined: Examined, verb: str) -> Match:
         luns=item.luns,
         steps=tuple(_steps_to_leave(item)),
     )
+
+
+def _if_silent(nodes: Sequence[str], examined: Examined) -> str:
+    """Return a clause that names those of the nodes that no longer report, or an empty text."""
+    silent = [node for node in nodes if not is_current(examined.columns[node])]
+    return f", by the last report of {listed(silent)}" if silent else ""
 
 
 def _subject(item: LunObject) -> str:
@@ -271,12 +275,13 @@ def volume_active_elsewhere(examined: Examined) -> Iterator[Match]:
     error_if="failed-io",
 )
 def thin_pool_full(examined: Examined) -> Iterator[Match]:
-    for node in current_contents(examined.columns.values()):
+    for node in last_contents(examined.columns.values()):
         for pool, event in full_pools(examined.columns[node].published).items():
+            seen = f"the kernel has found no free block in it, on LUN {listed(map(examined.label, pool.luns))}"
             yield Match(
                 "cluster",
                 _subject(pool),
-                f"the kernel has found no free block in it, on LUN {listed(map(examined.label, pool.luns))}",
+                seen + _if_silent([node], examined),
                 (node,),
                 _pool_names(pool),
                 title=f"The {described(pool)} is full on {node}",
