@@ -114,7 +114,7 @@ def test_nodes_without_executors_are_unknown_until_one_acknowledgment(receivers)
     rehearse(site(hosts=2), work, WithoutExecutors.prepared)
 
 
-def test_default_names_are_one_piece_of_advice_until_a_guest_opens_one(monkeypatch):
+def test_default_names_are_one_piece_of_advice_until_a_guest_opens_one(monkeypatch, receivers):
     guests = {}
 
     class WithGuests(sqlite.SQLiteStore):
@@ -131,6 +131,12 @@ def test_default_names_are_one_piece_of_advice_until_a_guest_opens_one(monkeypat
         guests["nodes/pve1/qemu-server/200.conf"] = b"scsi0: /dev/mapper/mpathb\n"
         await admin.problem("alias-conflict")
         assert await admin.verdict() == "CRITICAL"
+        await admin.types(f"alerts routes add chat {CHAT}")
+        await asyncio.sleep(200)
+        await admin.breaks("pve2", "agent", wait=400)  # that hides the conflict, but does not repair it
+        sent = [each.event for each in receivers.accepted[CHAT] if each.alerts[0].kind == "alias-conflict"]
+        assert sent
+        assert "end" not in sent
 
     monkeypatch.setattr(sqlite, "SQLiteStore", WithGuests)
     first_lun = '[[luns]]\nname = "own"\nsize = "1G"\nhosts = ["pve1"]\n[[luns]]'

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from pathfleet.core.config.proxmox import on_node
-from pathfleet.core.doctor.findings import FOLLOW_SECONDS, Examined, Match, by_lun, of_lun, rule
+from pathfleet.core.doctor.findings import COMPARED, FOLLOW_SECONDS, Examined, Match, by_lun, of_lun, rule
 from pathfleet.core.doctor.problems.examined import NodeMap
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.matrix.disagreement import FRIENDLY, meeting
@@ -80,6 +80,7 @@ def _named_by_nodes(examined: Examined) -> Iterator[Match]:
     title="{luns} {have} the name of another LUN on {nodes}",
     action="give each LUN its own alias",
     without_agent=_ALIASES,
+    groups=(COMPARED,),
     error_if="data-at-risk",
 )
 def alias_conflict(examined: Examined) -> Iterator[Match]:
@@ -117,6 +118,7 @@ def _shared_names(examined: Examined) -> Iterator[tuple[str, list[NodeMap]]]:
     title="{luns} {have} different names on {nodes}",
     action="give the LUN one alias",
     delay=FOLLOW_SECONDS,
+    groups=(COMPARED,),
     without_agent=_ALIASES,
 )
 def alias_differs(examined: Examined) -> Iterator[Match]:

@@ -8,7 +8,7 @@ from itertools import combinations
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import FOLLOW_SECONDS, Examined, Match, by_lun, of_lun, per_lun, rule
+from pathfleet.core.doctor.findings import COMPARED, FOLLOW_SECONDS, Examined, Match, by_lun, of_lun, per_lun, rule
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.traits import has_serial_by_controller
 from pathfleet.core.facts.node_facts import Disk, NodeFacts
@@ -30,6 +30,7 @@ from pathfleet.core.text.words import shortened
     delay=0,
     is_local=True,
     needs=("disks",),
+    groups=(COMPARED,),
     harm="other-lun",
     error_if="data-at-risk",
 )
