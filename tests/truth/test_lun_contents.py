@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from pathfleet.core.report.log_events import KEPT_SECONDS
 from tests.truth.admin import rehearse, site
 from tests.truth.receivers import CHAT, add_pager
 
@@ -86,6 +87,22 @@ def test_a_full_pool_is_named_until_it_has_space(receivers):
         ]
         await admin.repairs("vm1", "exhausted", "pve2", wait=0)
         await ends(admin, "thin-pool-full")
+
+    rehearse(site(hosts=2), work)
+
+
+def test_a_failed_pool_is_an_error_until_it_is_writable():
+    async def work(admin):
+        await admin.breaks("vm1", "thin", "pve2", wait=0)
+        host = admin.demo.san.node("pve2")
+        number = f"252:{host.kernel.maps[admin.wwid('vm1')].minor}"
+        host.journal.of_kernel(f"device-mapper: thin: {number}: switching pool to read-only mode")
+        await asyncio.sleep(KEPT_SECONDS + 120)
+        problem = await admin.problem("thin-pool-failed")
+        assert (problem["severity"], problem["title"]) == ("error", "The thin pool thin/data has failed on pve2")
+        assert "has a failed thin pool" in (await admin.types("status vm1", code=None)).out
+        host.journal.of_kernel(f"device-mapper: thin: {number}: switching pool to write mode")
+        await ends(admin, "thin-pool-failed")
 
     rehearse(site(hosts=2), work)
 

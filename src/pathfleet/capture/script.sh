@@ -601,7 +601,7 @@ rport-[0-9:-]+ blocked|qla2xxx .*LOOP|lpfc .*(Link Up|Link Down|Devloss)
 qla2xxx .*(Dropped frame|Abort command|RESET ISSUED)|lpfc .*(SCSI layer issued|abort handler timed out)|scsi host[0-9]+: hdr status = FCPIO
 (sd|scsi) [0-9:]+ .*Power-on or device reset
 [^ ]+ [0-9a-f:.]+ [^ ]+: .*Link (is )?([Uu]p|[Dd]own)|[^ ]+ [(]slave [^ ]+ link status definitely
-device-mapper: thin: [0-9:]+ switching pool to (out-of-data-space|write)
+device-mapper: thin: [0-9:]+ switching pool to (out-of-data-space|read-only|fail|write)
 device-mapper: (multipath: .*(Failing|Reinstating) path|table: [0-9:]+ multipath: )'
 daemon_messages='((connection|session ?)[0-9:-]+ )?(conn [0-9]+ )?login rejected: |Login [a-z ]+ with target
 ((connection|session ?)[0-9:-]+ )?(connect to [^ ]+ failed|cannot make a connection to|can.t bind conn)

@@ -7,7 +7,7 @@ from tests.capture.facts import MAP, found_in, host, kept
 from tests.capture.hosts import UP, captured, listing, wwid
 
 CODES = {"two-writers", "mounted-beside-writer", "moved-while-open"}
-CODES |= {"stale-device", "volume-active-elsewhere", "thin-pool-full"}
+CODES |= {"stale-device", "volume-active-elsewhere", "thin-pool-full", "thin-pool-failed"}
 DISK = "san-vm--101--disk--0"
 
 
@@ -153,14 +153,23 @@ def test_local_disks_with_one_wwid_are_not_one_lun(model, paths, is_shared):
     assert ("two-writers" in found_in(Audited(captured(a=text, b=text)).document())) == is_shared
 
 
-@pytest.mark.parametrize(("last_mode", "is_full"), [("out-of-data-space (error IO)", True), ("write", False)])
-def test_a_pool_is_full_however_old_its_message_is(tmp_path, last_mode, is_full):
+@pytest.mark.parametrize(
+    ("first_mode", "last_mode", "state"),
+    [
+        ("out-of-data-space (queue IO)", "out-of-data-space (error IO)", "is full"),
+        ("out-of-data-space (queue IO)", "write", ""),
+        ("write", "read-only", "has failed"),
+        ("read-only", "fail", "has failed"),
+        ("read-only", "write", ""),
+    ],
+)
+def test_a_pool_keeps_its_state_however_old_its_message_is(tmp_path, first_mode, last_mode, state):
     message = "kernel {0} {0} {0} 1 device-mapper: thin: 252:6: switching pool to {1} mode\n"
-    log = message.format(1_797_000_000, "out-of-data-space (queue IO)") + message.format(1_797_000_060, last_mode)
+    log = message.format(1_797_000_000, first_mode) + message.format(1_797_000_060, last_mode)
     before = scripted(tmp_path, "a", POOL).partition("#pathfleet condensed")[0].removesuffix("#pathfleet end\n")
     audit = Audited(captured(a=f"{before}#pathfleet condensed\n{log}now 1797768000\n#pathfleet end\n")).document()
     titles = [problem.title for problem in audit.problems if problem.code in CODES]
-    assert titles == ["The thin pool san/pool is full on a"] * is_full
+    assert titles == [f"The thin pool san/pool {state} on a"] * bool(state)
 
 
 def test_the_error_of_a_failed_activation_gets_a_hint():

@@ -34,6 +34,8 @@ OF_KERNEL = [
     ("sd 2:0:0:1: [alua] Add. Sense: Logical unit not supported", "lun-unmapped", "2:0:0:1"),
     (f"{SD}ASC=0x38 ASCQ=0x7 ", "pool-nearly-full", "sdb"),
     ("device-mapper: thin: 252:6: switching pool to out-of-data-space (queue IO) mode", "thin-pool-full", "252:6"),
+    ("device-mapper: thin: 252:6: switching pool to read-only mode", "thin-pool-failed", "252:6"),
+    ("device-mapper: thin: 252:6: switching pool to fail mode", "thin-pool-failed", "252:6"),
     ("device-mapper: thin: 252:6: switching pool to write mode", "thin-pool-writable", "252:6"),
     (f"{SD}Add. Sense: Logical unit not accessible, target port in standby state", "port-not-serving", "sdb"),
     (f"{SD}Add. Sense: Reported luns data has changed", "unit-attention", "sdb"),

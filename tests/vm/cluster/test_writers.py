@@ -20,7 +20,7 @@ from tests.vm.qemu import monitor, running_qemu
 pytestmark = pytest.mark.usefixtures("shared", "webhook")
 
 DEADLINE_SECONDS = 60
-CODES = ("two-writers", "mounted-beside-writer", "stale-device", "thin-pool-full")
+CODES = ("two-writers", "mounted-beside-writer", "stale-device", "thin-pool-full", "thin-pool-failed")
 GROUP = SHARED.name
 PLACE = "/mnt/data"
 DISK = f"{GROUP}/vm-101-disk-0"
@@ -70,13 +70,13 @@ def paged(webhook: Webhook, node: Node, command: str) -> dict[str, Any]:
     return message | {"seconds": seconds}
 
 
-def repair(cluster: Cluster, code: str, node: Node) -> dict[str, Any]:
-    """Wait for a problem, run its command on a node, and wait for its end."""
+def repair(cluster: Cluster, code: str, *nodes: Node) -> dict[str, Any]:
+    """Wait for a problem, run each of its commands on the next node, and wait for its end."""
     (problem,) = problems(page_once(cluster, lambda page: problems(page, code)), code)
     say(f"{problem['title']}: {problem['seen']}. {problem['remedy']}")
-    assert f"On {node.name}, " in problem["remedy"]
-    (command,) = commands_in(problem["remedy"])
-    following.run(SimpleNamespace(machine=node.guest), command)
+    assert f"On {nodes[0].name}, " in problem["remedy"]
+    for node, command in zip(nodes, commands_in(problem["remedy"]), strict=True):
+        following.run(SimpleNamespace(machine=node.guest), command)
     page_once(cluster, lambda page: not problems(page, code))
     return problem
 
@@ -110,7 +110,7 @@ def test_a_thin_pool_on_two_nodes_that_then_fills_up(cluster: Cluster, webhook: 
     )
     page_once(cluster, lambda page: states(page, f"{GROUP}/pool"))
     message = paged(webhook, second, f"vgchange -ay {GROUP}")
-    repair(cluster, "two-writers", second)
+    repair(cluster, "two-writers", second, first)
     assert first.guest.run(f"dd if=/dev/zero of=/dev/{GROUP}/thin bs=1M count=9 oflag=direct", check=False).code
     assert repair(cluster, "thin-pool-full", first)["severity"] == "error"
     first.guest.run(f"dd if=/dev/zero of=/dev/{GROUP}/thin bs=1M count=9 oflag=direct")

@@ -8,6 +8,7 @@ from tests.vm.remedies.host import LVM_CONF, SPARE
 from tests.vm.verdicts.node import A
 
 MAP = device(SPARE)
+WRITE_THIN = "dd if=/dev/zero of=/dev/thin/volume bs=64k count=1 oflag=direct conv=fsync"
 
 
 @pytest.fixture
@@ -16,6 +17,38 @@ def group(host):
     create = f"vgcreate --setautoactivation n shared {MAP} && lvcreate -y -L 8M -n volume shared"
     with host.planted(create, f"dmsetup remove shared-volume; wipefs -a {MAP}"):
         yield host
+
+
+@pytest.fixture
+def pool(host):
+    """The host with the volume `thin/volume` in a pool on the spare LUN, which has the least room for metadata."""
+    create = (
+        f"vgcreate --physicalextentsize 1M thin {MAP} && "
+        "lvcreate -y -L 8M --poolmetadatasize 2M --poolmetadataspare n --thinpool pool thin && "
+        "lvcreate -y -V 8M -n volume thin/pool"
+    )
+    with host.planted(create, f"udevadm settle; vgchange -an thin; wipefs -a {MAP}"):
+        yield host
+
+
+def test_a_thin_pool_without_room_for_metadata(pool):
+    pool.run("i=10; while dmsetup message thin-pool-tpool 0 create_thin $i; do i=$((i + 1)); done")
+    assert not pool.succeeds(WRITE_THIN)
+    pool.follow(pool.remedy("status", "thin-pool-failed"), "lvs", "lvextend")
+    assert pool.succeeds(WRITE_THIN)
+    assert pool.has_ended("status", "thin-pool-failed")
+
+
+def test_a_thin_pool_after_an_outage(pool):
+    """It stays failed although all paths are back."""
+    without_queue = pool.planted(f"multipathd disablequeueing map {SPARE}", f"multipathd restorequeueing map {SPARE}")
+    with without_queue, pool.unmapped(SPARE):
+        assert not pool.succeeds(WRITE_THIN)
+    pool.until_whole()
+    assert not pool.succeeds(WRITE_THIN)
+    pool.follow(pool.remedy("status", "thin-pool-failed"), "lvchange -an", "lvchange -ay")
+    assert pool.succeeds(WRITE_THIN)
+    assert pool.has_ended("status", "thin-pool-failed")
 
 
 def test_a_volume_on_one_path(group):

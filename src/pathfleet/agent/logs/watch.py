@@ -18,7 +18,7 @@ from pathfleet.agent.maps.collector import Collector
 from pathfleet.core.fabric.observation import Portals
 from pathfleet.core.logs import selection
 from pathfleet.core.logs.binding import bound, offline_disks
-from pathfleet.core.logs.kinds import OFFLINED, STOPPED_SOMEWHERE, THIN_POOL_FULL, kind_of
+from pathfleet.core.logs.kinds import OFFLINED, STOPPED_SOMEWHERE, THIN_POOL_FAULTS, kind_of
 from pathfleet.core.logs.lun_errors import shows_failure
 from pathfleet.core.logs.tally import Tally
 from pathfleet.core.report import log as _log
@@ -150,11 +150,11 @@ class LogWatch:
         return tuple(selection.selected(named, int(time.time()), offline))
 
     def _end_deactivated_pools(self) -> None:
-        """End the events of full thin pools whose device is gone or new. The kernel has no message for that."""
-        full = [event for event in self._log.events if event.kind == THIN_POOL_FULL and not event.is_over]
-        if not (full and self._snapshot):
+        """End the events of thin pools whose device is gone or new. The kernel has no message for that."""
+        faults = [event for event in self._log.events if event.kind in THIN_POOL_FAULTS and not event.is_over]
+        if not (faults and self._snapshot):
             return
-        for event in bound([replace(event, luns=()) for event in full], self._devices(self._snapshot).look_up):
+        for event in bound([replace(event, luns=()) for event in faults], self._devices(self._snapshot).look_up):
             if not event.luns:
                 self._tally.add(Event("thin-pool-writable", event.device))
 

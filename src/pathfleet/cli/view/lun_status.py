@@ -41,6 +41,7 @@ _FAILING: Final = {
     "size-differs": "differs in size",
     "two-writers": "has two writers",
     "thin-pool-full": "has a full thin pool",
+    "thin-pool-failed": "has a failed thin pool",
 }
 _ABSENT: Final = 6
 _PREFIXES: Final = {

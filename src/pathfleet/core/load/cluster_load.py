@@ -32,7 +32,7 @@ from pathfleet.core.load.texts import Names, text_of
 from pathfleet.core.load.window import WINDOW_SECONDS
 from pathfleet.core.report.fabric import portal_of
 from pathfleet.core.text.typed_names import in_order, natural
-from pathfleet.core.use.contents import full_pools
+from pathfleet.core.use.contents import failed_pools, full_pools
 from pathfleet.core.use.guests.located import Located
 from pathfleet.core.view.view import View
 
@@ -78,7 +78,8 @@ def san_facts(view: View, labels: Mapping[str, str], now: float) -> SanFacts:
     for node, column in view.matrix.columns.items():
         if column.broken_daemon:
             pathless[node] = without_path(column)
-        full.update((node, wwid) for pool in full_pools(column.published) for wwid in pool.luns)
+        pools = full_pools(column.published) | failed_pools(column.published)
+        full.update((node, wwid) for pool in pools for wwid in pool.luns)
     arrays = fabric.lun_arrays()
     return SanFacts(dict(labels), arrays, slow_parts, titles, controllers, failing, frozenset(full), pathless)
 

@@ -49,7 +49,7 @@ class Measurements(Struct, frozen=True, dict=True):  # cached_property needs `di
     slow_parts: Mapping[Way, str] = {}
     controllers: Mapping[str, str] = {}
     failing: Collection[tuple[str, str]] = ()
-    #: The nodes and LUNs with a full thin pool.
+    #: The nodes and LUNs with a full or failed thin pool.
     full: Collection[tuple[str, str]] = ()
 
     @cached_property

@@ -25,8 +25,8 @@ STOPPED_SOMEWHERE: Final = "pool-or-cluster-stopped"
 #: Only an unmount has a code.
 MOUNT_CHANGED: Final = "mount-changed"
 NAMESPACES_CHANGE: Final = "namespaces-change"
-#: That of LVM. It lasts until the pool has space again, or is deactivated.
-THIN_POOL_FULL: Final = "thin-pool-full"
+#: Those of LVM. They last until the pool is writable again, or is deactivated.
+THIN_POOL_FULL, THIN_POOL_FAILED = THIN_POOL_FAULTS = "thin-pool-full", "thin-pool-failed"
 RESERVED: Final = "reservation-conflict"
 UNMAPPED: Final = "lun-unmapped"
 RESET: Final = "device-reset"
@@ -217,6 +217,14 @@ KINDS: Final = (
         "Extend the pool with lvextend.",
         kernel=(rf"{_THIN_POOL}out-of-data-space",),
         action="extend the thin pool",
+    ),
+    Kind(
+        THIN_POOL_FAILED,
+        "reason",
+        "a thin pool of LVM cannot write its metadata",
+        "If its metadata is full, extend that. Otherwise restore its LUN, and activate the pool anew.",
+        kernel=(rf"{_THIN_POOL}(?:read-only|fail) mode",),
+        action="check the thin pool's metadata",
     ),
     Kind(
         "pool-nearly-full",
@@ -662,7 +670,7 @@ KINDS: Final = (
         daemon=(rf"{_SESSION_TO}is operational now", rf"{_CONNECTION}is operational"),
         ends=_LOGIN_FAULTS,
     ),
-    Kind("thin-pool-writable", "mark", kernel=(rf"{_THIN_POOL}write mode",), ends=(THIN_POOL_FULL,)),
+    Kind("thin-pool-writable", "mark", kernel=(rf"{_THIN_POOL}write mode",), ends=THIN_POOL_FAULTS),
     Kind("session-ended", "mark", daemon=(rf"{_SESSION_TO}is shutdown",)),
     Kind(
         "link-up",

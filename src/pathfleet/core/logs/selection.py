@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.logs.kinds import NO_HANDLER, OFFLINED, RESET, THIN_POOL_FULL, kind_of, rank
+from pathfleet.core.logs.kinds import NO_HANDLER, OFFLINED, RESET, THIN_POOL_FAULTS, kind_of, rank
 from pathfleet.core.logs.repeats import repeats, with_minutes
 from pathfleet.core.report.log_events import COUNT_LIMIT, KEPT_SECONDS, Event
 
@@ -73,7 +73,7 @@ def selected(events: Iterable[Event], now: int, offline: Container[str] = ()) ->
 
 
 def _is_current(event: Event, now: int, offline: Container[str]) -> bool:
-    is_lasting = event.kind in (*_LOGIN_FAULTS, THIN_POOL_FULL) and not event.is_over
+    is_lasting = event.kind in (*_LOGIN_FAULTS, *THIN_POOL_FAULTS) and not event.is_over
     is_lasting |= event.code == OFFLINED and event.device in offline
     return is_lasting or abs(now - (event.last or 0)) < KEPT_SECONDS  # the clock may have been set back
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.logs.kinds import THIN_POOL_FULL
+from pathfleet.core.logs.kinds import THIN_POOL_FAILED, THIN_POOL_FULL
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.published import Published
 from pathfleet.core.report.log_events import Event
@@ -26,7 +26,7 @@ _SECTOR_BYTES: Final = 512
 class ObjectOnNode(Struct, frozen=True):
     """An object on a node. `place` is its mount point, and `guest` has it open. Both can be null.
 
-    `state` is `active`, `open`, `mounted`, `read-only`, `stale` or `full`.
+    `state` is `active`, `open`, `mounted`, `read-only`, `stale`, `full` or `failed`.
     """
 
     node: str
@@ -39,7 +39,7 @@ class ObjectOnLun(Struct, frozen=True, rename="kebab"):
     """A `partition`, `volume`, `thin-pool`, `zfs-pool` or other `device` that a node has active, or the `lun` itself.
 
     `uuid`: the start of that of LVM, or the GUID of ZFS. `ranges`: its sectors on this LUN, and `size` their bytes.
-    `has-problem`: it has two writers, or is stale or full. `text`: its `nodes` in words.
+    `has-problem`: it has two writers, or is stale, full or failed. `text`: its `nodes` in words.
     """
 
     kind: str
@@ -68,11 +68,20 @@ def described(item: LunObject) -> str:
 
 def full_pools(published: Published) -> dict[LunObject, Event]:
     """Return the thin pools of a node that are out of space, each with the kernel's message."""
+    return _pools_with(THIN_POOL_FULL, published)
+
+
+def failed_pools(published: Published) -> dict[LunObject, Event]:
+    """Return the thin pools of a node that cannot write their metadata, each with the kernel's message."""
+    return _pools_with(THIN_POOL_FAILED, published)
+
+
+def _pools_with(kind: str, published: Published) -> dict[LunObject, Event]:
     if published.log is None or published.contents is None:
         return {}
     events = {}
     for event in published.log.events:
-        if event.kind == THIN_POOL_FULL and not (event.is_over or event.is_former):
+        if event.kind == kind and not (event.is_over or event.is_former):
             events[event.device] = event
     pools = published.contents.claims.values()
     return {pool: events[pool.number] for pool in pools if pool.number in events}
@@ -86,6 +95,7 @@ def objects_on(wwid: str, columns: Mapping[str, Column]) -> tuple[ObjectOnLun, .
     by_identity = defaultdict[tuple[Identity, str], dict[str, LunObject]](dict)
     for node in in_order(contents):
         faults |= {(node, pool): "full" for pool in full_pools(columns[node].published)}
+        faults |= {(node, pool): "failed" for pool in failed_pools(columns[node].published)}
         for item in contents[node].objects:
             if wwid in item.luns:
                 layer = item.name if item.kind == VOLUME else ""  # the layers of a snapshot share one UUID

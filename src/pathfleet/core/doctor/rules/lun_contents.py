@@ -1,22 +1,24 @@
-"""Rules about what lies on a LUN: two writers, stale devices and full thin pools. All paths can be up meanwhile."""
+"""Rules about what lies on a LUN: two writers, stale devices and stopped thin pools. All paths can be up."""
 
 from __future__ import annotations
 
 import shlex
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
 from pathfleet.core.doctor.findings import COMPARED, Examined, Match, rule
 from pathfleet.core.doctor.rules.captures import apart
-from pathfleet.core.logs.kinds import THIN_POOL_FULL, as_evidence
+from pathfleet.core.logs.kinds import THIN_POOL_FAILED, THIN_POOL_FULL, as_evidence
+from pathfleet.core.matrix.published import Published
+from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.lun_contents import THIN_POOL, ZFS_POOL, LunObject
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.text.remedy import Step, is_plain, step, verbatim
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count, listed
-from pathfleet.core.use.contents import described, full_pools
+from pathfleet.core.use.contents import described, failed_pools, full_pools
 from pathfleet.core.use.reports import is_current
 from pathfleet.core.use.stale_devices import Device, Stale, leftovers
 from pathfleet.core.use.writers import Claim, conflicts, current_contents, last_contents
@@ -37,7 +39,9 @@ _STOP_CONTAINER: Final = "On NODE, stop the container or service that has mounte
 _DEACTIVATE_POOL: Final = (
     "On NODE, stop the guests in the pool. Restrict its storage to the node that keeps it, or it is activated again. "
     "Then run `lvchange -an --select 'lv_name=POOL || pool_lv=POOL' GROUP` on NODE, and back up its volumes from the "
-    "other node. If the pool belongs to a guest, hide the LUN from LVM on all nodes."
+    "other node. LVM also activates the pool at each boot: on Proxmox VE, run `vgchange --setautoactivation n GROUP` "
+    "on the node that keeps it. Elsewhere, hide the LUN from LVM on NODE. If the pool belongs to a guest, hide it on "
+    "all nodes."
 )
 _EXPORT_POOL: Final = (
     "On NODE, stop what uses the pool, and run `zpool export POOL`. Back up its data from the node that keeps it, and "
@@ -275,16 +279,37 @@ def volume_active_elsewhere(examined: Examined) -> Iterator[Match]:
     error_if="failed-io",
 )
 def thin_pool_full(examined: Examined) -> Iterator[Match]:
+    return _of_pools(examined, full_pools, "is full", "the kernel has found no free block in it")
+
+
+@rule(
+    THIN_POOL_FAILED,
+    "error",
+    "A thin pool of LVM cannot write its metadata, because that is full or its LUN has failed I/O. Writes that need "
+    "space fail, or all I/O does, even after the paths have returned.",
+    "If `lvs GROUP` on NODE shows that its metadata is full, run `lvextend --poolmetadatasize +32M GROUP/POOL` there. "
+    "Otherwise, once its LUN works, stop the guests in the pool, and run `lvchange -an --select 'lv_name=POOL || "
+    "pool_lv=POOL' GROUP` and `lvchange -ay --select 'lv_name=POOL || pool_lv=POOL' GROUP`. If LVM refuses that, "
+    "repair the pool as lvmthin(7) describes. Then check the guests.",
+    action="check the pool's metadata",
+    error_if="failed-io",
+)
+def thin_pool_failed(examined: Examined) -> Iterator[Match]:
+    return _of_pools(examined, failed_pools, "has failed", "the kernel has stopped writing its metadata")
+
+
+def _of_pools(
+    examined: Examined, find: Callable[[Published], dict[LunObject, Event]], state: str, seen: str
+) -> Iterator[Match]:
     for node in last_contents(examined.columns.values()):
-        for pool, event in full_pools(examined.columns[node].published).items():
-            seen = f"the kernel has found no free block in it, on LUN {listed(map(examined.label, pool.luns))}"
+        for pool, event in find(examined.columns[node].published).items():
             yield Match(
                 "cluster",
                 _subject(pool),
-                seen + _if_silent([node], examined),
+                f"{seen}, on LUN {listed(map(examined.label, pool.luns))}{_if_silent([node], examined)}",
                 (node,),
                 _pool_names(pool),
-                title=f"The {described(pool)} is full on {node}",
+                title=f"The {described(pool)} {state} on {node}",
                 luns=pool.luns,
                 events=(as_evidence(node, event),),
             )
