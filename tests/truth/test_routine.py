@@ -12,6 +12,7 @@ from tests.truth.routine.sites import HABITS
         pytest.param(25, [*HABITS], ["grow-lun", "remove-lun"], id="two untidy hosts on Fibre Channel"),
         pytest.param(29, [], ["restart-iscsid", "update-controllers", "reboot"], id="iSCSI"),
         pytest.param(38, [], ["use-and-remove-lun", "disconnect-array", "step-clock"], id="NVMe"),
+        pytest.param(2, [], ["use-and-remove-lun"], id="NVMe under dm-multipath"),
     ],
 )
 def test_routine_work_pages_no_one_and_leaves_nothing_to_clear(seed, habits, acts):

@@ -12,7 +12,7 @@ from pathfleet.cluster.storage.retire import retire
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.storage.tasks import Holder
 from pathfleet.core.text.plan import Dangerous
-from pathfleet.errors import CannotTell, Malformed, Refused, Unreachable
+from pathfleet.errors import CannotTell, Malformed, NotFound, Refused, Unreachable
 from pathfleet.store import Member, Members
 from tests.cluster.hosts import GIB, STORAGES, WWID, Host, San, Told, goes_down, opened
 from tests.proxmox.pvesh import Pvesh
@@ -206,12 +206,26 @@ async def test_retiring_continues_after_a_failure(task: str) -> None:
     assert all(host.map is None and not host.paths for host in san.hosts.values())
 
 
-async def test_an_unknown_lun_is_no_change_and_is_not_blacklisted() -> None:
-    san, consent = San({"a": Host(map=None, paths={})}), Consent()
+@pytest.mark.parametrize("dry_run", [False, True])
+@pytest.mark.parametrize("typed", ["3600b", "3600"])
+async def test_a_wrong_wwid_is_an_error_and_is_not_blacklisted(typed: str, dry_run: bool) -> None:
+    san = San({"a": Host(map=None, paths={})})
     async with opened(san, storages="") as store:
-        assert await retire(store, san, "3600b", consent, Told()) is None
-    assert consent.plan.no_change.endswith("no node has it or misses it (did you mean 3600a?)")
-    assert san.told == [("a", "Holders")]
+        for _ in range(2):
+            with pytest.raises(NotFound, match=r"no node has it or misses it \(did you mean 3600a\?\)"):
+                await retire(store, san, typed, Consent(dry_run=dry_run), Told())
+    assert {*san.told} == {("a", "Holders")}
+
+
+@pytest.mark.parametrize("host", [{}, {"map": None, "paths": {}, "missing": True}], ids=["mapped", "forgotten"])
+async def test_a_repeat_is_no_change_for_any_kind_of_wwid(host) -> None:
+    san, wwid = San({"a": Host(**host)}), "SQEMU_QEMU_HARDDISK_disk1"
+    async with opened(san, storages="") as store:
+        await retire(store, san, wwid, Consent(), Told())
+        await config_files.write(store, await config_files.plan_removal(store, WWID))
+        for consent in Consent(), Consent(dry_run=True):
+            assert await retire(store, san, wwid, consent, Told()) is None
+            assert consent.plan.no_change
 
 
 async def test_a_user_that_comes_during_the_question_stops_it() -> None:

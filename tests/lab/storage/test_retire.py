@@ -280,7 +280,7 @@ def test_the_question_follows_the_checks_and_names_the_lun():
             assert "[y/N]" in declined.err
             assert f"({lun})" in declined.out + declined.err
         for answers in ("", "", "y"):  # a misspelled WWID leaves no work to continue
-            assert "no change" in (await admin.types(f"storage retire {lun}0", answers=answers)).err
+            assert "check the WWID" in (await admin.types(f"storage retire {lun}0", answers=answers, code=69)).err
         assert mapped(admin) == ["pve1", "pve2"]
 
     rehearse(SAN, work)
@@ -293,10 +293,8 @@ def test_a_name_of_a_lun_in_use_is_no_finished_retirement():
         await asyncio.sleep(45)
         label = next(row["label"] for row in (await admin.reads("status"))["luns"] if row["wwid"] == lun)
         assert f"did you mean {lun}" in (await admin.types(f"storage retire '{label}' --yes", code=69)).err
-        for name in ("vm1", "SSD-20270101", "sdc", "dm-2", "1:0:0:1", f"luns:{lun}"):
+        for name in ("vm1", "SSD-20270101", "sdc", "dm-2", "1:0:0:1", f"luns:{lun}", lun[:-1], lun[-12:]):
             await admin.types(f"storage retire {name} --yes", code=69)
-        for gone in ("eui.0025385b71b07e2f", "0QEMU_QEMU_HARDDISK_disk1", "1IET_1"):
-            assert "no change" in (await admin.types(f"storage retire {gone} --yes")).err
 
     rehearse(SAN, work)
 

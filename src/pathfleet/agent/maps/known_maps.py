@@ -97,7 +97,7 @@ class KnownMaps:
         #: Maps that had no path before the boot, until they return or count as detached.
         self.dead_before_boot: set[str] = set()
         self._detached: frozenset[str] = frozenset()
-        #: The last detached maps that were released. A script that then retires or accepts one must not fail.
+        #: The last maps that were removed, or detached and released. A script can still retire or accept them.
         self.forgotten: Reports = {}
         self._writing = asyncio.Lock()
         #: All whose change needs a new file, and the time of the last one.
@@ -205,8 +205,13 @@ class KnownMaps:
             lost |= {w: replace(lost[w], since=max(booted, lost[w].since or 0)) for w in lost.keys() & self._former}
         removed = {wwid: (replace(maps[wwid], since=None), self._clock()) for wwid in maps.keys() - lost.keys()}
         self._removed |= removed
+        # no path of these is missing, so that accepting one records no loss
+        self._forget((wwid, replace(removed[wwid][0], paths_active=0, paths_total=0)) for wwid in sorted(removed))
         log.info("maps-gone lost=%s removed=%s", ",".join(sorted(lost)), ",".join(sorted(removed)))
         return lost
+
+    def _forget(self, maps: Iterable[tuple[str, MapReport]]) -> None:
+        self.forgotten = dict([*self.forgotten.items(), *maps][-_MOST_FORGOTTEN:])
 
     def note_targets(self, targets_of: Callable[[str], Iterable[str]]) -> None:
         """Record the target ports of the maps that the last `update` found removed."""
@@ -223,7 +228,7 @@ class KnownMaps:
                 (wwid, map_) for wwid, map_ in self.lost.items() if wwid in released and evidence[wwid].is_detached
             ]
             self.accept(released)
-            self.forgotten = dict([*self.forgotten.items(), *detached][-_MOST_FORGOTTEN:])
+            self._forget(detached)
             self.released |= released
             log.info("luns-released wwids=%s", ",".join(sorted(released)))
 

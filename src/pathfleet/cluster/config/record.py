@@ -84,6 +84,19 @@ async def note(store: Store, text: str) -> None:
     await _change(store, lambda found, now: record.added(found, change, now, now))
 
 
+async def note_retired(store: Store, wwid: str) -> None:
+    """Record that a retired LUN has existed, so that a repeat differs from a wrong WWID. Raises StoreError."""
+    await _change(store, lambda found, _: record.with_retired(found, wwid))
+
+
+async def retired_luns(store: Store) -> tuple[str, ...]:
+    """Return the WWIDs of the latest retired LUNs. A damaged record has none. Raises StoreError."""
+    try:
+        return (await read(store)).retired
+    except Malformed:
+        return ()
+
+
 @asynccontextmanager
 async def noted(
     store: Store, text: str, *, rejections: tuple[type[Exception], ...] = _REJECTIONS, work: Work | None = None
@@ -142,9 +155,8 @@ async def _change(store: Store, edit: Callable[[Record, Files], Record]) -> Reco
         new = edit(found, await files(store))
         with suppress(Conflict):
             if new != found:
-                await store.swap(
-                    record.FILE, record.encode(new) if new.changes else None, file.revision if file else None
-                )
+                content = record.encode(new) if new.changes or new.retired else None
+                await store.swap(record.FILE, content, file.revision if file else None)
             return new
     raise Conflict(f"other writers keep changing {record.FILE}; try again")
 

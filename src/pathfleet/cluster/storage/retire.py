@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.cluster.config import config_files
-from pathfleet.cluster.config.record import noted, recorded
+from pathfleet.cluster.config.record import note_retired, noted, recorded
 from pathfleet.cluster.platform import proxmox
 from pathfleet.cluster.storage.outlook import Foresee
 from pathfleet.cluster.storage.retire_plan import (
@@ -75,7 +75,13 @@ async def retire(
     Raises InUse, Refused or Unfit before any change, Stopped with the node that failed, StoreError.
     """
     scope = await scope_of(store, wwid, without=without, only=only)
-    _, plan = await plan_retirement(store, nodes, wwid, scope, force=consent.force, foresee=foresee)
+    try:
+        _, plan = await plan_retirement(store, nodes, wwid, scope, force=consent.force, foresee=foresee)
+    except typed_names.UnknownLun:
+        if consent.dry_run or not await _was_forgotten(nodes, wwid, scope):
+            raise
+        await note_retired(store, wwid)
+        _, plan = await plan_retirement(store, nodes, wwid, scope, force=consent.force, foresee=foresee)
     if not consent.allows(plan):
         return None
     scope = await scope_of(store, wwid, without=without, only=only)
@@ -85,9 +91,16 @@ async def retire(
     what = f"retired LUN {f'{alias} ({wwid})' if alias else wwid}" + (f" on {', '.join(scope.where)}" if only else "")
     served = _served(usage.uses, await interrupted(store, wwid))
     work = Work("retire", {"WWID": wwid, "ONLY": ",".join(scope.where) if only else "", "SERVED": ",".join(served)})
+    await note_retired(store, wwid)
     async with noted(store, what, rejections=(), work=work):
         retired = await _remove(store, nodes, usage, tell, scope)
     return replace(retired, served=served)
+
+
+async def _was_forgotten(nodes: Nodes, wwid: str, scope: Scope) -> bool:
+    """Return whether a node had a LUN that was removed by hand. Its agent reports that once, in reply to `accept`."""
+    answers, _ = await asked(scope.where, lambda node: nodes.accept(node, wwid))
+    return any(answers.values())
 
 
 def _served(uses: Mapping[str, MapUse], earlier: Iterable[Work]) -> tuple[str, ...]:

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from pathfleet.cluster.client.node_tasks import InUse, Nodes, Silent, Step, Stopped, by_node, names, sentences
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.plan import Plan
+from pathfleet.cluster.config.record import retired_luns
 from pathfleet.cluster.storage import guard, lun_names, unfinished_work
 from pathfleet.cluster.storage.bad_time import cautions
 from pathfleet.cluster.storage.outlook import Foresee, outlook_of, storages_on
@@ -25,7 +26,7 @@ from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.words import count
 from pathfleet.core.use.guests.usage import Target, Usage
-from pathfleet.errors import NotFound, PathfleetError, Refused, StoreError
+from pathfleet.errors import PathfleetError, Refused, StoreError
 from pathfleet.store import Store
 
 
@@ -82,7 +83,8 @@ async def plan_retirement(
 ) -> tuple[Usage, ChangePlan]:
     """Return the possible users of a LUN, and the plan. `force` only decides what the outlook counts as an obstacle.
 
-    Raises InUse, Refused or CannotTell for what no consent overrides, Stopped for a silent node, NotFound, StoreError.
+    Raises InUse, Refused or CannotTell for what no consent overrides, Stopped for a silent node, UnknownLun and
+    StoreError.
     """
     usage = await _users(store, nodes, wwid, scope)
     plan = ChangePlan()
@@ -110,10 +112,13 @@ async def plan_retirement(
         question=f"Remove LUN {await lun_names.title(store, wwid)} from {_where(scope)}?",
     )
     if not (refusals or silence or plan.dangers or await _has_trace(store, usage)):
-        hint = await lun_names.hint(store, wwid)
-        if not typed_names.is_wwid(wwid):  # it may name a LUN in use, which a script would then unmap
-            raise NotFound(f"no LUN has the WWID {wwid!r}{hint}")
-        plan = ChangePlan(no_change=f"LUN {wwid} is not on the allowlist, and no node has it or misses it{hint}")
+        absent = f"LUN {wwid} is not on the allowlist, and no node has it or misses it"
+        retired = await retired_luns(store)
+        # any other text may be meant for a LUN in use, which a script would then unmap
+        if typed_names.lun(wwid, ((each, None) for each in retired)) not in retired:
+            hint = await lun_names.hint(store, wwid)
+            raise typed_names.UnknownLun(f"nothing was retired: {absent}{hint}; check the WWID before you unmap a LUN")
+        plan = ChangePlan(no_change=absent)
         steps = []
     if foresee:
         outlook = await outlook_of(store, usage, steps, plan, refusals, force=force)

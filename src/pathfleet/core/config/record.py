@@ -82,12 +82,13 @@ class Record(Struct, frozen=True):
     """The changes, the oldest first, and the files by digest. Files of old changes can be missing.
 
     A change is an action until its files are seen in the store, so that no release shows one that never happened.
-    `begun` has the plans of these entries by id.
+    `begun` has the plans of these entries by id. `retired` has the WWIDs of the latest retired LUNs.
     """
 
     changes: tuple[Change, ...] = ()
     versions: Mapping[str, Files] = {}
     begun: Mapping[int, _Begun] = {}
+    retired: tuple[str, ...] = ()
 
     @property
     def digest(self) -> str | None:
@@ -100,6 +101,7 @@ class _Stored(Struct, frozen=True):
     changes: tuple[Change, ...] = ()
     versions: bytes = b""
     begun: Mapping[int, _Begun] | msgspec.UnsetType = msgspec.UNSET
+    retired: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
 
 
 _stored = msgspec.json.Decoder(_Stored)
@@ -109,7 +111,7 @@ _versions = msgspec.msgpack.Decoder(dict[str, Files])
 def _decoded(content: bytes) -> Record:
     found = _stored.decode(content)
     unpacked = lzma.LZMADecompressor(lzma.FORMAT_XZ, memlimit=64 << 20).decompress(found.versions, 2 * _UNPACKED_BYTES)
-    return Record(found.changes, _versions.decode(unpacked), found.begun or {})
+    return Record(found.changes, _versions.decode(unpacked), found.begun or {}, found.retired or ())
 
 
 FORM: Final = Form(FILE, _decoded, "earlier changes are unknown", "changes")
@@ -138,7 +140,8 @@ def encode(record: Record) -> bytes:
     while len(packed := lzma.compress(msgspec.msgpack.encode(versions), preset=1)) > _PACKED_BYTES:
         for digest in [*versions][: len(versions) // 4 + 1]:
             del versions[digest]
-    return msgspec.json.encode(_Stored(record.changes, packed, record.begun or msgspec.UNSET))
+    stored = _Stored(record.changes, packed, record.begun or msgspec.UNSET, record.retired or msgspec.UNSET)
+    return msgspec.json.encode(stored)
 
 
 def added(record: Record, change: Change, before: Files, after: Files) -> Record:
@@ -160,7 +163,12 @@ def added(record: Record, change: Change, before: Files, after: Files) -> Record
     for files in (before, after):  # the latest ones are the last
         versions.pop(files.digest, None)
         versions[files.digest] = files
-    return Record(changes, versions, plans)
+    return replace(record, changes=changes, versions=versions, begun=plans)
+
+
+def with_retired(record: Record, wwid: str) -> Record:
+    """Return the record in which a LUN is the latest retired one."""
+    return replace(record, retired=(*(each for each in record.retired if each != wwid), wwid)[-CHANGES:])
 
 
 def begun(record: Record, change: Change, now: Files, after: Files | None = None) -> Record:
@@ -170,7 +178,7 @@ def begun(record: Record, change: Change, now: Files, after: Files | None = None
         return added(record, entry, now, now)
     record = added(settled(record, now, change.time), entry, now, now)
     plans = {**record.begun, record.changes[-1].id: _Begun(after.digest, change.comment)}
-    return Record(record.changes, {**record.versions, after.digest: after}, plans)
+    return replace(record, versions={**record.versions, after.digest: after}, begun=plans)
 
 
 def settled(record: Record, now: Files, time: int) -> Record:
@@ -183,7 +191,7 @@ def settled(record: Record, now: Files, time: int) -> Record:
             written = replace(entry, summary=entry.comment, comment=plan.comment)
             return left(_with(record, entry.id, written), entry.id, now)
     outside = Change(record.changes[-1].id + 1, time, record.digest, now.digest)
-    return Record((*record.changes, outside), {**record.versions, now.digest: now}, record.begun)
+    return replace(record, changes=(*record.changes, outside), versions={**record.versions, now.digest: now})
 
 
 def last_written(record: Record) -> Files | None:
@@ -257,7 +265,7 @@ def _with(record: Record, number: int, entry: Change | None) -> Record:
     """Return the record with another entry in the place of one, and without its plan."""
     changes = (entry if each.id == number else each for each in record.changes)
     plans = {each: plan for each, plan in record.begun.items() if each != number}
-    return Record(tuple(filter(None, changes)), record.versions, plans)
+    return replace(record, changes=tuple(filter(None, changes)), begun=plans)
 
 
 def _latest(changes: tuple[Change, ...], plans: Mapping[int, _Begun]) -> tuple[Change, ...]:
@@ -309,7 +317,7 @@ def changed_values(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[s
 def left(record: Record, number: int, files: Files) -> Record:
     """Return the record with the files that a change left, if these are not the planned ones."""
     changes = tuple(replace(each, after=files.digest) if each.id == number else each for each in record.changes)
-    return Record(changes, {**record.versions, files.digest: files}, record.begun)
+    return replace(record, changes=changes, versions={**record.versions, files.digest: files})
 
 
 def undone(now: Files, old: Files, new: Files) -> Files:

@@ -186,13 +186,6 @@ def in_order(names: Iterable[str]) -> list[str]:
     return sorted(names, key=natural)
 
 
-def is_wwid(text: str) -> bool:
-    """Return whether a text looks like a WWID: it has a long number, or begins with the digit that scsi_id writes."""
-    if "#" in text or ":" in text:  # a label, a volume or a SCSI address
-        return False
-    return bool(re.search(r"[0-9a-fA-F]{12}|\A[0-3]", text.strip()))
-
-
 def is_disk(text: str) -> bool:
     """Return whether a text can name a disk or partition, such as `sdc` or a link in /dev/disk."""
     return bool(re.fullmatch(r"(?i)(/dev/)?((sd|x?vd|dasd)[a-z]+[0-9]*|nvme[0-9np]+)|/dev/disk/[^\0]+", text.strip()))
