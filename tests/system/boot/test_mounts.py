@@ -106,9 +106,7 @@ async def test_a_thick_snapshot_comes_with_its_origin(role, off, obstacles, acti
     assert (found.obstacles, found.groups[0].volumes) == ({VOLUME: obstacles}, active)
 
 
-def test_a_reader_that_lacks_the_kind_of_a_fault_has_a_doubt(host):
-    (outcome,) = forecast(examined(host, LIST)).outcomes
-    assert outcome.doubt == f"/srv is not mounted, because {LIST} in lvm.conf lacks {VOLUME}"
+def test_a_reader_that_lacks_the_kind_of_a_fault_has_a_doubt():
     assert impact(NextBoot(faults=(Fault("of a later release"),))).after_reboot_unknown
 
 

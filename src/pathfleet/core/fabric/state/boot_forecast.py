@@ -145,12 +145,9 @@ def forecast(
     stops = [each.place for each in boot.mounts if _stops_boot(each, mounts[each.place], luns)]
     bare = [each.place for each in boot.mounts if not each.needs_map and not luns.unmapped.isdisjoint(each.luns)]
     lost = sorted((place for place in mounts if mounts[place].faults), key=lambda place: place not in stops)
-    for_older = (f"{place} is not mounted, because {mounts[place].why}" for place in lost[:1])
-    alike = dict(luns.alike)
-    for text in for_older:
-        alike[Outcome("", 0, doubt=shortened(text, TEXT_LIMIT))] = []
+    outcomes = (replace(outcome, luns=marks(wwids)) for outcome, wwids in luns.alike.items())
     return NextBoot(
-        tuple(sorted((replace(each, luns=marks(of)) for each, of in alike.items()), key=lambda each: each.luns)),
+        tuple(sorted(outcomes, key=lambda outcome: outcome.luns)),
         tuple(faults),
         tuple(stops[:_MOST_MOUNTS]),
         tuple(bare[:_MOST_MOUNTS]),

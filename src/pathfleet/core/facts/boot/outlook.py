@@ -217,7 +217,7 @@ class NextBoot(Struct, frozen=True, omit_defaults=True):
 
     `stops`: the mount points that end the boot in emergency mode. `one_path`: those that it mounts without a map.
     `doubt`: what is unknown beyond the outcomes, such as fstab. `initramfs`: it has multipath's files, if known.
-    An outcome without LUNs repeats `unmounted` as a doubt.
+    An outcome without LUNs, which nodes that are not upgraded yet can have, only repeats `unmounted`.
     """
 
     outcomes: tuple[Outcome, ...] = ()
