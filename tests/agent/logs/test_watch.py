@@ -246,3 +246,21 @@ def test_the_timeouts_of_many_luns_keep_their_minutes_and_their_sum():
 def test_the_reason_of_an_offline_disk_stays_as_long_as_that():
     old = [Event("command-timeout", "2:0:0:1", "Device offlined", last=NOW - 86400, luns=("a",))]
     assert (selected(old, NOW, {"2:0:0:1"}), selected(old, NOW, {"2:0:0:2"})) == (old, [])
+
+
+@pytest.mark.parametrize("fails_again", [False, True])
+@in_simulated_time
+async def test_a_pool_that_is_activated_anew_has_only_its_new_fault(tmp_path, fails_again):
+    for name in "sys/block/dm-1/dm", "run/udev/data":
+        (tmp_path / name).mkdir(parents=True)
+    (tmp_path / "sys/block/dm-1/dm/uuid").write_text("mpath-a")
+    (tmp_path / "sys/block/dm-1/dev").write_text("252:1")
+    failure = Event("thin-pool-failed", "dm-1")
+    async with Node(Sysfs(tmp_path / "sys")).running() as node:
+        await node.logs(failure)
+        await asyncio.sleep(10)
+        (tmp_path / "run/udev/data/b252:1").write_text(f"I:{int(time.monotonic() - 2)}000000\n")
+        await node.logs(*[failure] * fails_again)
+        await asyncio.sleep(200)
+        events = node.watch.current.events if node.watch.current else ()
+        assert any(event.kind == failure.kind and not event.is_over for event in events) == fails_again

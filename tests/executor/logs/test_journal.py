@@ -140,6 +140,17 @@ async def test_of_a_long_boot_only_file_systems_are_read_in_full(journald, open_
     ]
 
 
+async def test_the_state_of_a_thin_pool_is_found_in_a_long_boot(journald, open_place):
+    async with journald.running(), executor(open_place, journald.journalctl, past_lines=2) as client:
+        modes = (1, "fail"), (2, "out-of-data-space (queue IO)"), (3, "read-only"), (3, "write")
+        journald.kernel_says(*(f"device-mapper: thin: 252:{pool}: switching pool to {to} mode" for pool, to in modes))
+        journald.kernel_says(failed("dm-4"), failed("dm-5"))
+        await until(client, "dm-5")
+        events = (await client.do(ReadLog())).events
+    faults = [event for event in events if event.kind in ("thin-pool-failed", "thin-pool-full")]
+    assert [event.device for event in faults if not event.is_over] == ["252:1", "252:2"]
+
+
 async def test_journalctl_ends_with_a_killed_executor(journald):
     script = f"""
 import asyncio

@@ -140,10 +140,10 @@ class LogWatch:
         return Devices(sysfs, snapshot, earlier, initiators, now=int(now), booted=now - uptime)
 
     def _select(self, news: Sequence[Event], portals: Portals) -> tuple[Event, ...]:
+        self._end_deactivated_pools()  # first, because a pool that is activated anew can fail again at once
         for event in news:
             if kind_of(event).role == "mark" or selection.is_of_storage(event):
                 self._tally.add(event)
-        self._end_deactivated_pools()
         events = self._tally.events()
         named = (replace(event, target=portals.name(event.target)) if event.initiator else event for event in events)
         offline = self._offline_disks() if any(event.code == OFFLINED for event in events) else ()

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from pathfleet.core.logs.journal import UNITS, entry_of
-from pathfleet.core.logs.kinds import KINDS
+from pathfleet.core.logs.kinds import KINDS, STOPPED, THIN_POOL_FAULTS
 from pathfleet.errors import CannotTell
 from pathfleet.system.process import deadlines, program
 
@@ -26,7 +26,7 @@ _OPTIONS: Final = "--system", "--quiet", "--output=json", "--output-fields=MESSA
 _KERNEL: Final = "_TRANSPORT=kernel"
 _MATCHES: Final = _KERNEL, "+", *(f"_SYSTEMD_UNIT={unit}" for unit in UNITS)
 _PAST_LINES: Final = 50_000
-#: Limits of the search for stopped file systems before these lines.
+#: Limits of the search for stopped file systems and thin pools before these lines.
 _SEARCH_LINES: Final = 2000
 _SEARCH_SECONDS: Final = 5.0
 _CHECK_SECONDS: Final = 30.0
@@ -64,7 +64,7 @@ class Journalctl:
         await self._check()
         async with aclosing(self._after(cursor, f"--lines={'all' if cursor else self._past_lines}")) as past:
             async for lines in past:
-                earlier = [] if cursor else await self._of_file_systems(before=_cursor_in(lines[0]))
+                earlier = [] if cursor else await self._of_lasting_faults(before=_cursor_in(lines[0]))
                 cursor = _cursor_in(lines[-1])
                 yield earlier + lines
         if not cursor and not await self._output("--lines=1"):
@@ -87,9 +87,10 @@ class Journalctl:
             async for lines in past:
                 yield lines
 
-    async def _of_file_systems(self, *, before: str) -> list[bytes]:
-        """Return the earlier lines about stopped and mounted file systems, unless the search takes too long."""
-        kinds = [kind for kind in KINDS if "filesystem-stopped" in (kind.name, *kind.ends)]
+    async def _of_lasting_faults(self, *, before: str) -> list[bytes]:
+        """Return the earlier lines about the state of file systems and thin pools, unless that takes too long."""
+        lasting = {STOPPED, *THIN_POOL_FAULTS}
+        kinds = [kind for kind in KINDS if not lasting.isdisjoint((kind.name, *kind.ends))]
         patterns = "|".join(re.sub(r"\?P<\w+>", "", pattern) for kind in kinds for pattern in kind.kernel)
         search = "--reverse", f"--cursor={before}", f"--lines={_SEARCH_LINES}", f"--grep=^({patterns})", _KERNEL
         try:
