@@ -8,6 +8,7 @@ from tests.vm.remedies.host import LVM_CONF, SPARE
 from tests.vm.verdicts.node import A
 
 MAP = device(SPARE)
+SECOND_MAP = device("frozen")
 WRITE_THIN = "dd if=/dev/zero of=/dev/thin/volume bs=64k count=1 oflag=direct conv=fsync"
 
 
@@ -27,11 +28,12 @@ def pool(host):
         "lvcreate -y -L 8M --poolmetadatasize 2M --poolmetadataspare n --thinpool pool thin && "
         "lvcreate -y -V 8M -n volume thin/pool"
     )
-    with host.planted(create, f"udevadm settle; vgchange -an thin; wipefs -a {MAP}"):
+    with host.planted(create, f"udevadm settle; vgchange -an thin; wipefs -a {MAP} {SECOND_MAP}"):
         yield host
 
 
 def test_a_thin_pool_without_room_for_metadata(pool):
+    pool.run(f"vgextend -y thin {SECOND_MAP}")  # one LUN is smaller than the extension
     pool.run("i=10; while dmsetup message thin-pool-tpool 0 create_thin $i; do i=$((i + 1)); done")
     assert not pool.succeeds(WRITE_THIN)
     pool.follow(pool.remedy("status", "thin-pool-failed"), "lvs", "lvextend")

@@ -111,7 +111,7 @@ GUARDS: Final = (
         is_for_one_map=True,
     ),
     Guard(
-        r"(pv|vg|lv)(s|scan|change)|vgimportclone|lvm|zpool\s(import|export)|udevadm\s(trigger|settle)"
+        r"(pv|vg|lv)(s|scan|change|extend)|vgimportclone|lvm|zpool\s(import|export)|udevadm\s(trigger|settle)"
         r"|update-initramfs|dracut|update-grub|grub2-mkconfig|proxmox-boot-tool|(systemd-run\s.*\s)?sbd",
         Hazard.BLOCKING,
         "First restore I/O to {luns}, because programs that scan disks can hang there.",

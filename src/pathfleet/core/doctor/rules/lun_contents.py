@@ -288,9 +288,9 @@ def thin_pool_full(examined: Examined) -> Iterator[Match]:
     "A thin pool of LVM cannot write its metadata, because that is full or its LUN has failed I/O. Writes that need "
     "space fail, or all I/O does, even after the paths have returned.",
     "If `lvs GROUP` on NODE shows that its metadata is full, run `lvextend --poolmetadatasize +32M GROUP/POOL` there. "
-    "Otherwise, once its LUN works, stop the guests in the pool, and run `lvchange -an --select 'lv_name=POOL || "
-    "pool_lv=POOL' GROUP` and `lvchange -ay --select 'lv_name=POOL || pool_lv=POOL' GROUP`. If LVM refuses that, "
-    "repair the pool as lvmthin(7) describes. Then check the guests.",
+    "Otherwise, or if this problem stays, stop the guests and mounts in the pool. Once its LUN works, run `lvchange "
+    "-an --select 'lv_name=POOL || pool_lv=POOL' GROUP` and `lvchange -ay --select 'lv_name=POOL || pool_lv=POOL' "
+    "GROUP`. If LVM cannot activate the pool, repair it as lvmthin(7) describes. Then check the guests.",
     action="check the pool's metadata",
     error_if="failed-io",
 )
