@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from msgspec.structs import replace
 
 from pathfleet.core.config.rollout.applied import Applied
 from pathfleet.core.doctor.diagnosis import in_turn, judged
-from pathfleet.core.doctor.findings import Examined, Finding
+from pathfleet.core.doctor.findings import Examined, Finding, Match, Rule
+from pathfleet.core.doctor.problems import same_fact
+from pathfleet.core.doctor.problems.assembly import joined, problem_of
+from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.facts.node_facts import Disk, Holder, Lvm, LvmDevice, LvmGroup, MapFacts, NodeFacts
 from pathfleet.core.maps.health import health_of
@@ -126,3 +131,11 @@ def advice(examined):
     """Return all advice, the most urgent first."""
     found = (*judged(examined, is_advice=False), *judged(examined, is_advice=True))
     return in_turn(each for each in found if each.advice)
+
+
+def of_matches(
+    found: Iterable[tuple[Rule, Match]], examined: Examined, *, in_doctor: bool = False
+) -> tuple[Problem, ...]:
+    """Return the problems and advice of these matches, the worst first."""
+    rows = joined(same_fact.one_row_per_fact(found, examined), examined)
+    return in_turn(problem_of(rule, match, examined, in_doctor=in_doctor) for rule, match in rows)

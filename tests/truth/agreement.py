@@ -11,10 +11,11 @@ from pathfleet.api.metrics.metrics import Cluster, Scrape
 from pathfleet.cli.view.one_line import CRITICAL, OK
 from pathfleet.cli.view.overview import Choice, overview
 from pathfleet.core.alerts.conditions import of_problems
-from pathfleet.core.doctor.diagnosis import of_matches, run
+from pathfleet.core.doctor.diagnosis import run
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.snapshot import Snapshot
+from tests.core.examined import of_matches
 
 #: As in docs/audit.md: this advice is only an info in an audit.
 _HARMLESS = ("version-spread", "nvme-iopolicy-differs")

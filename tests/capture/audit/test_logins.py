@@ -6,7 +6,6 @@ from msgspec.structs import replace
 from pathfleet.capture.audit.audit import Audited
 from pathfleet.capture.bundle.anonymize import Anonymizer
 from pathfleet.capture.logs.events import with_log
-from pathfleet.core.doctor.diagnosis import of_matches
 from pathfleet.core.doctor.findings import Match
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.state.boot_forecast import forecast
@@ -14,6 +13,7 @@ from pathfleet.core.fabric.state.boot_logins import Logins
 from pathfleet.core.logs.reader import Message, event_of
 from pathfleet.core.logs.tally import Tally
 from tests.capture.hosts import DOWN, UP, audit_of, captured, cells, listing, wwid
+from tests.core.examined import of_matches
 
 IQN, NQN, CEPH = "iqn.2020-01.example:box", "nqn.2020-01.example:box", "Ceph bdev Controller"
 A1, A2, B1 = "10.0.1.10", "10.0.1.11", "10.0.2.10"

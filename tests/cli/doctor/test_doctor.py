@@ -17,7 +17,6 @@ from pathfleet.cli.doctor.doctor import exit_code
 from pathfleet.cluster.doctor.diagnosis import Diagnosis, _diagnosis
 from pathfleet.core.alerts import record
 from pathfleet.core.alerts.record import Alert, Record
-from pathfleet.core.doctor.diagnosis import of_matches
 from pathfleet.core.doctor.findings import Examined, Finding, on_node
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.facts.node_facts import Unexamined
@@ -26,7 +25,7 @@ from pathfleet.core.report.report import MapReport
 from pathfleet.core.wire import wire
 from pathfleet.store.sqlite.engine import SQLiteStore
 from tests.cli.commands import Ran, run_beside
-from tests.core.examined import healthy
+from tests.core.examined import healthy, of_matches
 from tests.fakes import FakeDaemon, add_route
 from tests.replies import group, map_, path, reply
 

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import accepting, mutes
-from pathfleet.core.doctor.diagnosis import acceptance, of_matches, run
+from pathfleet.core.doctor.diagnosis import acceptance, run
 from pathfleet.core.doctor.local import examination
 from pathfleet.core.doctor.mutes import FOREVER
 from pathfleet.core.doctor.rules import RULES
@@ -15,7 +15,7 @@ from pathfleet.core.matrix.causes import CauseEntry, Cells
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.storage import storagecfg
 from tests.core.doctor.clusters import PROBLEMS
-from tests.core.examined import NOW, OTHER, SIZE, WWID, column, disk, facts, healthy, info
+from tests.core.examined import NOW, OTHER, SIZE, WWID, column, disk, facts, healthy, info, of_matches
 
 
 def degraded(active=3, luns=(WWID,), nodes=("a",)):

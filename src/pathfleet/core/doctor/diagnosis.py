@@ -64,14 +64,6 @@ def joined_matches(examined: Examined, *, is_advice: bool = False) -> list[tuple
     return joined(found, examined)
 
 
-def of_matches(
-    found: Iterable[tuple[Rule, Match]], examined: Examined, *, in_doctor: bool = False
-) -> tuple[Problem, ...]:
-    """Return the problems and advice of these matches, the worst first."""
-    rows = joined(same_fact.one_row_per_fact(found, examined), examined)
-    return in_turn(problem_of(rule, match, examined, in_doctor=in_doctor) for rule, match in rows)
-
-
 def in_turn(found: Iterable[Problem]) -> tuple[Problem, ...]:
     """Return problems before advice, each the worst first, and with short ids that differ."""
     ordered = sorted(

@@ -7,11 +7,11 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.doctor.diagnosis import _diagnosis
 from pathfleet.core.doctor import rules
-from pathfleet.core.doctor.diagnosis import of_matches, run
+from pathfleet.core.doctor.diagnosis import run
 from pathfleet.core.doctor.findings import Examined, Match, Rule, per_lun
 from pathfleet.core.doctor.harm import _KINDS
 from pathfleet.core.text.remedy import step, verbatim, worded
-from tests.core.examined import OTHER, WWID, facts, healthy, map_, missed_by_shortcuts
+from tests.core.examined import OTHER, WWID, facts, healthy, map_, missed_by_shortcuts, of_matches
 
 REMEDY = "On NODE, run `flush WWID`. Then run `pathfleet storage retire WWID --node NODE`."
 

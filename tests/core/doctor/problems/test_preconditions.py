@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.config.configuration import Configuration
-from pathfleet.core.doctor.diagnosis import acceptance, of_matches, run
+from pathfleet.core.doctor.diagnosis import acceptance, run
 from pathfleet.core.doctor.findings import Examined, Match, Rule, filled
 from pathfleet.core.doctor.problems.hazards import of_node
 from pathfleet.core.doctor.problems.preconditions import Scope
@@ -19,7 +19,7 @@ from pathfleet.core.text.remedy import step, verbatim, worded
 from pathfleet.core.view.view import _advice_inputs
 from pathfleet.system.facts.packages import distribution
 from tests.core.doctor.clusters import cluster, on_a
-from tests.core.examined import NOW, OTHER, WWID, column, disk, findings, healthy, map_
+from tests.core.examined import NOW, OTHER, WWID, column, disk, findings, healthy, map_, of_matches
 
 
 def with_other_lun(active, total, *flags, **more):
