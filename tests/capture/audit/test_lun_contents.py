@@ -172,6 +172,16 @@ def test_a_pool_keeps_its_state_however_old_its_message_is(tmp_path, first_mode,
     assert titles == [f"The thin pool san/pool {state} on a"] * bool(state)
 
 
+@pytest.mark.parametrize(("activated", "has_failed"), [(50, True), (150, False)])
+def test_a_pool_that_was_activated_anew_has_not_failed(tmp_path, activated, has_failed):
+    """The kernel has no message for that."""
+    log = "kernel 100000000 1797000100 1797000100 1 device-mapper: thin: 252:6: switching pool to fail mode\n"
+    printed = scripted(tmp_path, "a", POOL | {"run/udev/data/b252:6": f"I:{activated}000000"})
+    before = printed.partition("#pathfleet condensed")[0].removesuffix("#pathfleet end\n")
+    text = f"{before}#pathfleet condensed\n{log}booted 1797000000\nnow 1797768000\n#pathfleet end\n"
+    assert ("thin-pool-failed" in found_in(Audited(captured(a=text)).document())) == has_failed
+
+
 def test_the_error_of_a_failed_activation_gets_a_hint():
     ioctl = f"device-mapper: create ioctl on {DISK} LVM-{'a' * 64} failed: Device or resource busy"
     error = f"can't activate LV '/dev/san/vm-101-disk-0':   {ioctl}"

@@ -111,7 +111,10 @@ class _Devices:
         self._ports = capture.ports
         self._names_ports = bool(capture.sessions or capture.lost)
         disks = (path.dev for path in paths(*capture.maps) if re.fullmatch(_SCSI_DISK, path.dev))
-        self._disks = {device_number(disk): disk for disk in disks}
+        self._by_number = {device_number(disk): disk for disk in disks}
+        for name in self._sysfs.names("block") or ():  # a saved sysfs has no links from numbers
+            if name.startswith("dm-") and (number := self._sysfs.text(f"block/{name}/dev")):
+                self._by_number[number] = name
         facts = Facts(ports=capture.ports)
         snapshot = Snapshot(Daemon.RUNNING, verdicts=tuple(judge_all(luns, facts)), facts=facts)
         initiators = tuple(session.initiator for session in (*capture.lost, *capture.sessions))
@@ -119,7 +122,7 @@ class _Devices:
         self._in_sysfs = Devices(self._sysfs, snapshot, initiators=initiators, now=0, booted=booted or 0)
 
     def look_up(self, name: str) -> Device | None:
-        name = self._disks.get(name, name)
+        name = self._by_number.get(name, name)
         device = self._in_sysfs.look_up(name) or self._listed.get(name) or self._in_subsystem(name)
         device = device or self._without_map(name)
         if self._names_ports or (device and device.initiator):
