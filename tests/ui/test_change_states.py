@@ -106,6 +106,26 @@ async def test_a_conflict_after_close_is_shown_and_keeps_the_comment(here: Site,
     await expect(dialog.get_by_label("Comment")).to_have_value("ticket 7")
 
 
+async def test_the_error_of_a_change_stays_when_the_configuration_moves(here: Site, page: Page) -> None:
+    """On Proxmox VE, a change is written before it is watched, and then undone if maps get worse."""
+    why = "cannot undo the change"
+
+    async def stop(route: Route) -> None:
+        if not is_change(route.request):
+            return await route.continue_()
+        await route.fetch()
+        return await route.fulfill(status=409, json={"code": "stopped", "message": why})
+
+    dialog = await reviewed(page, here)
+    await page.route(DEFAULTS, stop)
+    await button(dialog, "Save and roll out").click()
+    await expect(page.get_by_text("No changes.")).to_be_attached()
+    await expect(dialog.get_by_role("alert")).to_contain_text(why)
+    await button(dialog, "Check again").click()
+    await expect(dialog).to_contain_text("No change:")
+    await expect(dialog.get_by_role("alert")).to_have_count(0)
+
+
 async def test_a_correction_removes_the_error_of_its_field(here: Site, page: Page) -> None:
     await as_admin(page, here, "luns/" + next(iter((await stored(here)).wwids)))
     alias = page.get_by_label("alias", exact=True)

@@ -87,6 +87,11 @@ export class Action<T> {
     return this.phase === "sending" || this.finding === "reading";
   }
 
+  /** Whether the real request has failed. It may have changed the state all the same, and its error must outlast that. */
+  get hasFailed(): boolean {
+    return this.wasSent && this.phase === "rejected";
+  }
+
   /** Start anew, and ignore running requests. */
   reset(phase: Phase = "editing"): void {
     this.turn++;

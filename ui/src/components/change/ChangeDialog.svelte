@@ -60,7 +60,7 @@
   let timer: ReturnType<typeof setTimeout> | undefined;
 
   untrack(() => (changes.dismiss(own), own.isPending || own.reset()));
-  $effect(() => (void wished, untrack(() => void (phase === "unknown" || replan()))));
+  $effect(() => (void wished, untrack(() => void (phase === "unknown" || own.hasFailed || replan()))));
   $effect(() => void (open || untrack(closed)));
   $effect(() => leave);
 
@@ -102,6 +102,7 @@
     id={form}
     onsubmit={(event) => (event.preventDefault(), ready && (own.key === plannedKey ? send(() => own.submit()) : replan()))}
     oninput={(event) => event instanceof InputEvent && own.error && replan()}
+    onchange={() => own.hasFailed && own.key !== plannedKey && replan()}
     data-phase={phase}
     aria-busy={isBusy}
     inert={phase === "sending"}
