@@ -92,6 +92,7 @@ TABLE = {
     _case("lvm", "the_group_of_a_guest"): ["lvm lvmdevices --deldev /dev/mapper/…"],
     _case("lvm", "a_thin_pool_without_room_for_metadata"): ["lvs …", "lvextend --poolmetadatasize +32M …/…"],
     _case("lvm", "a_thin_pool_after_an_outage"): ["lvchange -ay --select 'lv_name=… || pool_lv=…' …"],
+    _case("lvm", "a_thin_pool_that_holds_multipathd"): ["dmsetup message … 0 reinstate_path /dev/…"],
     _case("lvm", "a_volume_without_a_storage"): ["lvchange -an …/…"],
     _case("lvm", "a_volume_on_a_deleted_lun"): [
         "multipathd disablequeueing map …", "dmsetup remove /dev/…/…", "multipathd restorequeueing map …",

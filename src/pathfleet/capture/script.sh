@@ -576,8 +576,8 @@ ask_multipathd() {
         case $line in reservation_key*) ;; *) printf '%s\n' "$line" ;; esac
     done
     section dmsetup
-    # dmsetup asks every device. Without --noflush, a thin pool writes its metadata, and waits for a failed LUN.
-    dmsetup status --target multipath --noflush
+    # Without --select, dmsetup asks every device, and a thin pool waits for its metadata on a failed LUN.
+    dmsetup status --target multipath --select 'uuid=~^mpath-'
 }
 
 # Only messages that begin like this are printed. Others can have secrets. Each line has its own room in the output.

@@ -144,7 +144,7 @@ async def test_paths_are_counted_only_in_a_readable_status(host: Host, groups: s
     assert await host.executor.do(tasks.CountPaths()) == tasks.PathCounts(valid)
 
 
-async def test_no_second_dmsetup_waits_for_a_thin_pool(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_no_second_dmsetup_waits_for_a_device(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pathfleet.system.process.program.is_blocked", lambda name: name == "dmsetup")
     with pytest.raises(CannotTell, match="an earlier dmsetup"):
         await host.executor.do(tasks.CountPaths())

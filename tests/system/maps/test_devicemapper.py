@@ -29,7 +29,7 @@ def write(program: Path, body: str, interpreter: str = "/bin/sh") -> str:
 async def test_each_map_has_its_paths(dmsetup: Path) -> None:
     search = write(
         dmsetup,
-        'test "$*" = "status --target multipath --noflush" || exit 9\n'
+        'test "$*" = "status --target multipath --select uuid=~^mpath-" || exit 9\n'
         "echo 'a\\x20b: 0 64 multipath 2 0 0 0 1 1 A 0 2 1 8:0 A 0 0 8:16 F 1 0 '\n"
         "echo 'empty: 0 64 multipath 2 0 0 0 0 0 '",
     )

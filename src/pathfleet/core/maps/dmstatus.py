@@ -11,6 +11,10 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
+#: The options of `dmsetup status`. `--target` only filters the output. Without `--select`, it asks every device, and a
+#: thin pool waits for its metadata on a lost LUN.
+ONLY_MAPS = "--target", "multipath", "--select", "uuid=~^mpath-"
+
 # Greedy, because a name may contain ": 0 8 multipath", but the parameters cannot.
 _LINE = re.compile(r"(?P<name>.+): [0-9]+ [0-9]+ multipath (?P<parameters>.*)")
 _DEV_T = re.compile(r"[0-9]+:[0-9]+")

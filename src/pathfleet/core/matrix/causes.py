@@ -22,11 +22,15 @@ OF_UNKNOWN: Final = ("daemon", "report", "store")
 STORE_TITLE: Final = "The cluster store is not available"
 RESCAN_EMPTY: Final = "`for size in $(grep -lx 0 /sys/block/sd*/size); do echo 1 > ${size%size}device/rescan; done`"
 NO_RETURN: Final = "Failed paths do not return until multipathd works."
-#: systemd or the socket starts a killed multipathd again, so a restart would stop the new one.
+#: systemd or the socket starts a killed multipathd again, so a restart would stop the new one. From 0.10 on, it asks
+#: each device of device-mapper for its status (`dm_is_mpath`), for which a thin pool first writes its metadata.
 KILL_AND_START: Final = (
     "If a map queues I/O and has no disk left, first reconnect one. "
     "If multipathd hangs, run `systemctl kill -s KILL multipathd`, and after its exit `systemctl start multipathd`. "
-    "A normal stop or restart fails queued I/O. So does the new multipathd, if no_path_retry runs out without a path."
+    "A normal stop or restart fails queued I/O. So does the new multipathd, if no_path_retry runs out without a path. "
+    "If it does not exit, it may wait for a thin pool on a map without a path. Find a disk of that map for which "
+    "`/lib/udev/scsi_id -gud /dev/DISK` prints the map's WWID, and run "
+    "`dmsetup message MAP 0 reinstate_path /dev/DISK`."
 )
 CHECK_POOL: Final = "check the array's space and pool"
 PASSES_CHECK: Final = (

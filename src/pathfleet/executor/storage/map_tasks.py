@@ -269,14 +269,11 @@ class MapWork:
     async def count_paths(self) -> PathCounts:
         """Return the valid paths of the maps whose status is readable. Raises CannotTell.
 
-        The status of a map waits for no I/O (`multipath_status`). But dmsetup asks every device, and a thin pool can
-        wait for its metadata on a lost LUN.
+        The status of a map waits for no I/O (`multipath_status`).
         """
         if program.is_blocked("dmsetup"):
             raise CannotTell("cannot count the paths of maps; an earlier dmsetup still waits for a device")
-        status = await run_tool(
-            self._run, "dmsetup", "status", "--target", "multipath", "--noflush", seconds=_LOOK_SECONDS
-        )
+        status = await run_tool(self._run, "dmsetup", "status", *dmstatus.ONLY_MAPS, seconds=_LOOK_SECONDS)
         if status.code != 0:
             raise CannotTell(f"cannot count the paths of maps; dmsetup printed {status.said}")
         paths_by_name = dmstatus.parse(status.out)

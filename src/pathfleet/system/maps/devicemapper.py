@@ -47,7 +47,7 @@ async def _dmsetup(command: str, deadline_seconds: float, search_path: str) -> s
         raise CannotTell(f"dmsetup is not installed in {search_path}; {hint}", passing=False)
     # a clean environment, because the output depends on the locale and on DM_DEFAULT_NAME_MANGLING_MODE
     environment = {"LC_ALL": "C", "PATH": search_path}
-    arguments = (command, "--target", "multipath", "--noflush")
+    arguments = (command, *dmstatus.ONLY_MAPS)
     try:
         done = await ended(program, *arguments, deadline_seconds=deadline_seconds, environment=environment)
     except NotDone as error:
