@@ -335,6 +335,39 @@ def test_the_outage_of_a_stopped_file_system_grows_until_it_is_mounted_anew():
     assert length_after(10) == length_after(300) == 3610
 
 
+@pytest.mark.parametrize("pause", [60, 300, 100_000])
+@pytest.mark.parametrize("is_mounted_anew", [False, True])
+def test_a_stopped_file_system_joins_no_two_outages(is_mounted_anew, pause):
+    node, episodes, starts = Node(SRV), Episodes(), []
+
+    def follow(seconds):
+        for step in (1, 20, *[min(seconds, 300)] * max(seconds // 300, 1)):
+            problem, examined = judged(node.after(step), node.now)
+            episodes.look([problem], examined, node.now)
+
+    def outage(*events):
+        node.paths = reading("off", "failed")
+        node.logs(request("I/O"), *events)
+        starts.append(node.now)
+        node.paths = reading("off")
+
+    outage(STOP)
+    follow(pause)
+    if is_mounted_anew:
+        node.users = replace(node.users, file_systems=(replace(EXT4, instance="2"),))
+        follow(10)
+    node.users = replace(node.users, users=(SRV, VM))
+    outage(*[STOP] * is_mounted_anew)
+    follow(600)
+
+    with empty() as db:
+        faults.add(db, episodes.ended, [(starts[0], node.now)])
+        later, earlier = faults.find(db, Wanted(0, node.now), is_recording=True).outages
+    found = [(each.harm[0].start, each.harm[0].guests) for each in (earlier, later)]
+    assert found == [(starts[0], ()), (starts[1], (("VM web", "n1"),))]
+    assert (later if is_mounted_anew else earlier).end > starts[1] + 300
+
+
 def test_the_matrix_marks_only_the_luns_of_current_errors():
     node = Node(VM)
     recent = node.logs(FULL)

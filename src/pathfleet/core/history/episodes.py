@@ -8,6 +8,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.doctor.io_errors.reasons import LOST_PATHS
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, listed
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.model.ids import Mode, mode_of
@@ -28,6 +29,8 @@ PLANNED: Final = "planned"
 #: While paths go or return, their LUNs can have a problem without a cause for this time.
 PASSING_SECONDS: Final[Mapping[Severity, int]] = {"error": 10, "warning": 25, "info": 25}
 _EVENTS_KEPT: Final = 12
+#: The I/O of one loss of paths can begin to fail on a node this long after another has its paths back.
+_SAME_LOSS_SECONDS: Final = 10
 
 
 class CauseState(Struct, frozen=True):
@@ -205,10 +208,15 @@ class Episode(Struct, frozen=True, rename="kebab"):
         return replace(self, hits=retimed(self.hits, split))
 
     def is_like(self, other: Episode) -> bool:
-        """Return whether two episodes of one time can be one. Failed I/O of another reason or array is not."""
+        """Return whether two episodes of one time can be one. Failed I/O of another reason or array is not.
+
+        Nor is that of a later loss of paths, although a stopped file system or late errors make the first one last.
+        """
         has_other_reason = self.reasons and other.reasons and self.reasons.isdisjoint(other.reasons)
         has_other_array = self.array and other.array and self.array != other.array and self.luns.isdisjoint(other.luns)
-        return not (has_other_reason or has_other_array)
+        pause = max(self.start, other.start) - min(self.first_over or self.start, other.first_over or other.start)
+        is_other_loss = LOST_PATHS in self.reasons & other.reasons and pause > _SAME_LOSS_SECONDS
+        return not (has_other_reason or has_other_array or is_other_loss)
 
     def with_failure(self, other: Episode) -> Episode:
         """Return failed I/O together with more of the same time."""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -26,12 +27,29 @@ def one_per_node(failed: Iterable[tuple[str, FailedIo]]) -> list[dict[str, Faile
     return mappings
 
 
-def going_on(io: FailedIo, grown: Sequence[Event]) -> FailedIo:
-    """Return the part of a failure that has further messages. Its times overlap those of its episode."""
-    luns = {wwid for event in grown for wwid in event.luns}
-    users = tuple(replace(user, luns=user.luns & luns) for user in io.users if user.luns & luns)
-    start = max(min(event.first or io.end for event in grown), io.start)
-    return replace(io, start=min(start, io.end), users=users, events=tuple(grown))
+def going_on(io: FailedIo, failures: Sequence[FailedIo], events: Iterable[Event]) -> Iterator[FailedIo]:
+    """Yield those `failures` of a track that these events go on with, each with only their LUNs.
+
+    The events of a track span all its failures. On each LUN, one belongs to the failure nearest to its last message.
+    """
+    candidates = [*failures, replace(io, end=io.start, last=None)]  # for the LUNs of failures that are not known apart
+    luns = [failure.luns for failure in candidates]
+    own = defaultdict[int, dict[Event, frozenset[str]]](dict)
+    for event in events:
+        distances = [_distance(failure, event.last or io.end) for failure in failures]
+        left = frozenset(event.luns)
+        for place in (*sorted(range(len(failures)), key=distances.__getitem__), len(failures)):
+            if shared := left & luns[place]:
+                own[place][event] = shared
+                left -= shared
+    for place, luns_by_event in own.items():
+        failure, hit = candidates[place], frozenset[str]().union(*luns_by_event.values())
+        users = tuple(replace(user, luns=user.luns & hit) for user in failure.users if user.luns & hit)
+        yield replace(failure, users=users, events=tuple(luns_by_event), stopped=io.stopped)
+
+
+def _distance(failure: FailedIo, time: int) -> int:
+    return max(failure.start - time, time - failure.end, 0)
 
 
 def own_events(io: FailedIo) -> list[Event]:

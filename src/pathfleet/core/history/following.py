@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -32,7 +32,7 @@ from pathfleet.core.history.spans import OpenSpan
 from pathfleet.core.logs.kinds import STOPPED, rank
 from pathfleet.core.matrix.causes import LunsByNode, add_luns
 from pathfleet.core.report.cause_users import UsedLuns, guests_among, users_on
-from pathfleet.core.report.failed_io import FailedIo
+from pathfleet.core.report.failed_io import FAILURES_KEPT, SHOWN_SECONDS, FailedIo
 
 _USE_KNOWN_SECONDS: Final = 20
 #: A node with a wrong clock can date its failed I/O back by at most this time.
@@ -56,8 +56,8 @@ class Episodes:
         self.ended: list[Episode] = []
         self._causes: set[str] = set()
         self._causes_changed = 0
-        #: The last failure of each track, by its node and start.
-        self._failed: dict[tuple[str, int], FailedIo] = {}
+        #: The last value of each track and its single failures, by its node and start.
+        self._failed: dict[tuple[str, int], tuple[FailedIo, list[FailedIo]]] = {}
         self._has_looked = False
 
     def look(self, problems: Iterable[Problem], examined: Examined, now: int) -> None:
@@ -74,7 +74,7 @@ class Episodes:
                 goes_on = new.id in before and not _is_another_fault(before[new.id], new)
                 current.setdefault(new.id, before.pop(new.id).continued(new) if goes_on else new)
         self._has_looked = True
-        self._failed = {key: io for key, io in self._failed.items() if io.until > now - _BACKDATED_SECONDS}
+        self._failed = {key: seen for key, seen in self._failed.items() if seen[0].until > now - _BACKDATED_SECONDS}
         self.current = current  # at once, because a late write reads it from another thread
         if (causes := {cause.id for cause in examined.causes}) != self._causes:
             self._causes, self._causes_changed = causes, now
@@ -128,23 +128,31 @@ class Episodes:
     def _new(self, incident: Incident, examined: Examined) -> Iterator[tuple[str, FailedIo]]:
         """Yield what has failed on each node since the last look. Failures that cannot be told apart are one."""
         for node, io in incident.recent:
-            old, self._failed[node, io.began] = self._failed.get((node, io.began)), io
+            old, failures = self._failed.get((node, io.began), (None, []))
+            self._failed[node, io.began] = io, failures
             renewed = old and replace(
                 old, until=io.until, events=io.events, stopped=io.stopped, has_cluster_stop=io.has_cluster_stop
             )
             if old and renewed == io:
-                grown = [event for event in io.events if event not in old.events]
-                stops = [event for event in io.events if event.kind == STOPPED]
-                if stops and old.stopped and old != io:
-                    yield node, replace(going_on(io, [*grown, *stops]), end=examined.now, stopped=old.stopped)
-                elif grown:
-                    yield node, going_on(io, grown)
+                yield from ((node, part) for part in _going_on(old, io, failures, examined.now))
                 continue
             old = old if old and io.times > 1 and old.end >= io.start else None
             if io.last and (not self._has_looked or (old and io.times <= old.times + 1)):
-                yield node, replace(io.last, events=io.events, stopped=io.stopped)
+                new = replace(io.last, until=io.until, events=io.events, stopped=io.stopped)
             else:
-                yield node, replace(io, start=min(old.end + (io.times > old.times), io.end)) if old else io
+                new = replace(io, start=min(old.end + (io.times > old.times), io.end)) if old else io
+            earlier = [failure for failure in failures if io.start <= failure.end and failure.start < new.start]
+            failures[:] = [*earlier, new][-FAILURES_KEPT:]
+            yield node, new
+
+
+def _going_on(old: FailedIo, io: FailedIo, failures: Sequence[FailedIo], now: int) -> Iterator[FailedIo]:
+    """Yield the failures of a track that have further messages, or a file system that has been stopped until now."""
+    is_renewed = bool(old.stopped) and old != io
+    events = [event for event in io.events if event not in old.events or (is_renewed and event.kind == STOPPED)]
+    for part in going_on(io, failures, events):
+        is_stopped = is_renewed and any(event.kind == STOPPED for event in part.events)
+        yield replace(part, end=now, last=part, stopped=old.stopped) if is_stopped else part
 
 
 def _only_seemed_in_use(old: Episode, new: Episode) -> bool:
@@ -165,12 +173,15 @@ def _is_another_fault(old: Episode, new: Episode) -> bool:
 
 
 def _of_failure(problem: Problem, failed: Mapping[str, FailedIo], now: int) -> Episode:
-    start = max(min(now, *(io.start for io in failed.values())), now - _BACKDATED_SECONDS)
+    found_at = min(
+        now, *(io.until - SHOWN_SECONDS for io in failed.values())
+    )  # a failure that goes on keeps its start
+    start = max(min(now, *(io.start for io in failed.values())), found_at - _BACKDATED_SECONDS)
     ends = {node: min(max(start, io.end), now) for node, io in failed.items()}
     logged = [(node, event) for node, io in failed.items() for event in own_events(io)]
     logged.sort(key=lambda pair: rank(pair[1]))
     events = one_of_each_kind_first([evidence_of(node, event, failed[node]) for node, event in logged])
-    first_over = min(ends.values())
+    first_over = max(start, min(now, *((io.last or io).end for io in failed.values())))
     for node, event in logged:
         ends[node] = max(ends[node], min(event.last or 0, now))
     by_span = defaultdict[OpenSpan, dict[str, frozenset[str]]](dict)

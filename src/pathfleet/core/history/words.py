@@ -106,9 +106,13 @@ def _lasted(harm: IncidentHarm) -> str:
 def harm_text(harm: IncidentHarm, incident: Incident, most: int) -> str:
     """Return a text such as `no path for 61 s on pve2: VM 102 (mail)`, with up to `most` nodes and guests."""
     text = _lasted(harm)
-    if harm.start - incident.start > TOGETHER_SECONDS:
-        text += f" from {clock(harm.start, incident.start)}"
-    text += f" on {count(len(harm.nodes), 'node') if len(harm.nodes) > most else listed(harm.nodes)}"
+    place = f"on {count(len(harm.nodes), 'node') if len(harm.nodes) > most else listed(harm.nodes)}"
+    if harm.start - incident.start <= TOGETHER_SECONDS:
+        text += f" {place}"
+    elif harm.kind == IO_FAILED:  # a long incident can have several failures, each with other guests
+        text += f" {place} (first error there at {clock(harm.start, incident.start)})"
+    else:
+        text += f" from {clock(harm.start, incident.start)} {place}"
     guests = [*harm.guests[:most]]
     if _is_uneven(harm):
         times = map(_length, harm.guest_seconds)

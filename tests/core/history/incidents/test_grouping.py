@@ -55,6 +55,15 @@ CASES = {
     "I/O fails late": ([SWITCH, failed_io(5600, 5700)], ["switch io-failed:cluster"]),
     "I/O fails at another time": ([SWITCH, failed_io(9000, 9100)], ["io-failed:cluster", "switch"]),
     "I/O fails again": ([failed_io(100, 130), failed_io(200, 230)], ["io-failed:cluster"] * 2),
+    "a file system stays stopped through later faults": (
+        [
+            fault("a", 40, 130, "no-path"),
+            replace(failed_io(100, 900), first_over=130),
+            fault("lun:1", 220, 244, "no-path"),
+            fault("b", 800, 900, "no-path"),
+        ],
+        ["b", "lun:1", "a io-failed:cluster"],
+    ),
     "better diagnosis": ([fault("a", 100, 900, part_of="b"), fault("b", 900, 999)], ["a b"]),
     "joined by a third": (
         [fault("a", 100, 400, nodes=["pve1"]), fault("b", 110, 400), fault("c", 120, 400, nodes=["pve1", "pve2"])],

@@ -182,6 +182,9 @@ def _explains(fault: Outage, failure: Outage) -> bool:
     is_outside_array = fault.kind == "cause" and CauseId.parse(fault.id).kind not in (*AT_ARRAY, *LUN_KINDS)
     if is_outside_array and (is_refusal(failure.events) or fault.start > failure.start + _DIAGNOSIS_SECONDS):
         return False
+    # a stopped file system makes a failure last through later faults
+    if not is_refusal(failure.events) and fault.start > (failure.first_over or 0) + _DIAGNOSIS_SECONDS:
+        return False
     # queued I/O can fail long after the last path
     if any(harm.start <= failure.start <= end_of(harm) + SKEW_SECONDS for harm in interruptions(fault)):
         return True
