@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from pathfleet.agent.history import faults
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.fabric.model import ids as san_ids
-from pathfleet.core.history.episodes import STORE, CauseState
+from pathfleet.core.history.episodes import PASSING_SECONDS, STORE, CauseState
 from pathfleet.core.matrix.causes import CauseEntry
 
 #: Recording starts after this time at the latest, while the agents start.
@@ -29,8 +29,8 @@ class Causes:
         self._quiet_seconds = quiet_seconds
         #: The current causes as `_joined` returns them.
         self._current: dict[str, CauseEntry] = {}
-        #: The causes that a repair may have left for a moment.
-        self._left: set[str] = set()
+        #: The causes that a repair may have left for a moment, each with the time from which an outage counts anyway.
+        self._left: dict[str, int] = {}
         self._viewed: float | None = None
         #: The causes that ended, each with the time and its `unresolved`, until the file has them.
         self.ended: list[tuple[CauseEntry, int, str | None]] = []
@@ -47,12 +47,14 @@ class Causes:
         new = {name for name, cause in found.items() if name not in before and cause.state != "unsteady"}
         # an update in a large cluster takes seconds, so there a cause is late only if the last view could have had it
         late, self._viewed = min(now - FOUND_SECONDS, self._viewed or now), fabric.pinned_at
-        left = {name for name in new if self._since(found[name]) < late} | self._left
-        left = {name for name in left if name in found and not found[name].settled}
+        self._left = {name: time for name, time in self._left.items() if now < time or not _is_outage(before[name])}
+        counts_from = now if before.keys() <= found.keys() else now + PASSING_SECONDS["error"]
+        left = {name: counts_from for name in new if self._since(found[name]) < late} | self._left
+        left = {name: time for name, time in left.items() if name in found and not found[name].settled}
         # a cause that is now unknown or part of a larger one has not ended
         self._current = {name: each for name, each in before.items() if each.settled and self._goes_on(name)} | found
         # one that gave way to another before it settled was an error, because not all nodes had reported
-        errors = self._left if new <= left else before.keys()
+        errors = self._left if new <= left.keys() else before
         ended = (each for name, each in before.items() if name not in self._current)
         self.ended += (
             (each, now, fabric.unresolved(each.id)) for each in ended if each.settled or each.id not in errors
@@ -105,6 +107,11 @@ class Causes:
         for cause_id in faults.open_causes(db):  # those that ended during a gap
             if cause_id not in self._current and not self._goes_on(cause_id):
                 faults.end_cause(db, cause_id, now, self._live.fabric.unresolved(cause_id))
+
+
+def _is_outage(cause: CauseEntry) -> bool:
+    """Return whether a cause has stopped the I/O of a known user."""
+    return cause.severity == "error" and bool(cause.users)
 
 
 def _joined(cause: CauseEntry, before: CauseEntry | None) -> CauseEntry:
