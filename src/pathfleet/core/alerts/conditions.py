@@ -16,7 +16,7 @@ from pathfleet.core.alerts.record import Expected, Item
 from pathfleet.core.doctor.diagnosis import joined_matches
 from pathfleet.core.doctor.findings import PATHS, Examined
 from pathfleet.core.doctor.harm import harm
-from pathfleet.core.doctor.harmed import Harmed
+from pathfleet.core.doctor.harmed import Harmed, Victims
 from pathfleet.core.doctor.problems import routine
 from pathfleet.core.doctor.problems.assembly import ForAlerts, for_alerts, id_of, share_of
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, LAST_REPORT_FAILED, Harm, Problem
@@ -25,6 +25,7 @@ from pathfleet.core.doctor.rules import BY_CODE, OF_STORE, RULES
 from pathfleet.core.doctor.rules.current.last_report import lost_by_last_report
 from pathfleet.core.fabric.maintenance.window_status import STOP_REMEDY
 from pathfleet.core.fabric.model.ids import LOGIN, CauseId, Mode, mode_of
+from pathfleet.core.logs.kinds import THIN_POOL_FAILED, THIN_POOL_FULL
 from pathfleet.core.matrix.causes import OF_UNKNOWN, CauseEntry
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.cause_users import LISTED, NodeUser, by_kind_and_node
@@ -430,6 +431,11 @@ def _with_victims(condition: Condition, examined: Examined, earlier: Mapping[str
     impact = impact_of(harmed, examined, earlier)
     settled = condition.settled and not awaits_use(harmed, examined)  # its impact keeps the deadline
     condition = replace(condition, impact=impact, settled=settled)
+
+    if condition.kind in (THIN_POOL_FULL, THIN_POOL_FAILED):  # their paths work, so no line of harm has the guests
+        on_luns = Victims(dict.fromkeys(condition.nodes, frozenset(condition.luns)), examined)
+        sentence = _sentence("Guests on its LUNs", _located(on_luns.guests))
+        return replace(condition, effect=f"{sentence} {condition.effect}".strip(), guests=sentence)
 
     is_past = condition.kind == LAST_REPORT_FAILED
     probable = "" if is_past else _probable_guests(harmed)
