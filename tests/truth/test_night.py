@@ -131,6 +131,45 @@ def test_the_end_names_the_guests_of_a_node_whose_agent_was_dead(seconds, is_res
     assert "unknown whether I/O failed on pve2. Check the guests and mounts there, including VM 104 (erp)" in end.text
 
 
+async def _after_an_old_fault(fleet):
+    fleet.inflict("break", ["cable:pve2-hba0"], "")
+    await asyncio.sleep(135)
+    fleet.inflict("unmap", ["vm1"], "pve2")
+    fleet.inflict("break", ["cable:pve2-hba1"], "")
+    await asyncio.sleep(40)
+    fleet.repair("break", ["cable:pve2-hba1"], "")
+    await asyncio.sleep(40)
+    fleet.repair("unmap", ["vm1"], "pve2")
+    fleet.repair("break", ["cable:pve2-hba0"], "")
+
+
+async def _without_agent(fleet, seconds_away, seconds_back):
+    fleet.kill("pve2")
+    fleet.inflict("unmap", ["vm1"], "pve2")
+    await asyncio.sleep(seconds_away)
+    fleet.stores["pve2"].failure = None
+    fleet.start_agent("pve2")
+    await asyncio.sleep(seconds_back)
+    fleet.repair("unmap", ["vm1"], "pve2")
+
+
+@pytest.mark.parametrize(
+    ("play", "outcome"),
+    [
+        pytest.param(_after_an_old_fault, r"for about (7|8)\d s\.", id="80 s after an old fault"),
+        pytest.param(
+            lambda fleet: _without_agent(fleet, 20, 35),
+            r"for at least (2|3|4)\d s\.\nIt is unknown whether I/O failed",
+            id="55 s with a restart",
+        ),
+    ],
+)
+def test_the_end_has_the_duration_of_the_outage_or_a_bound(play, outcome):
+    sent = messages(fleet_after_scenario(lambda scene: play(scene.fleet), "iscsi", morning_seconds=100), "mail")
+    (end,) = (message for message in sent if message.text.startswith("I/O of VM 104"))
+    assert re.search(outcome, end.text), end.text
+
+
 def test_failed_io_that_becomes_a_warning_wakes_no_one_but_reaches_programs():
     fleet = fleet_after("full-pool")
     assert events(messages(fleet, "mail")) == ["error", "warning", "end"]

@@ -106,6 +106,8 @@ def test_the_tables_of_the_history_stay(records):
                     "awaits_queue": True,
                     "other_luns": ["b"],
                     "is_intermittent": True,
+                    "is_start_unseen": True,
+                    "is_end_unseen": True,
                 },
             },
             id="an alert",

@@ -12,6 +12,7 @@ from pathfleet.core.alerts.aftermath import Aftermath, aftermath_of
 from pathfleet.core.alerts.conditions import Condition, expected_of, harm_of, of_problems, problems_of
 from pathfleet.core.alerts.deadline import ImpactClock
 from pathfleet.core.alerts.impact import LastMaps
+from pathfleet.core.alerts.onsets import Onsets
 from pathfleet.core.alerts.record import Expected, Interruption, Item
 from pathfleet.core.alerts.senders import report_lag
 from pathfleet.core.alerts.text.subjects import subjects
@@ -28,6 +29,7 @@ class Conditions:
         self._wall_clock = wall_clock
         self._impact_clock = ImpactClock()
         self._last_maps = LastMaps()
+        self.onsets = Onsets()
 
     def current(self) -> tuple[Condition, ...]:
         """Return all current problems."""
@@ -44,7 +46,7 @@ class Conditions:
             assumed_lag = REFRESH if view.fabric.is_common_loss(condition.id) else 0
             lag = max(measured_lag, assumed_lag) + age_of_view
             dated.append(replace(condition, appeared=view.fabric.appeared(condition.id), lag=lag))
-        return self._impact_clock.timed(dated, time.monotonic())
+        return self._impact_clock.timed(self.onsets.dated(dated, examined.columns, int(now)), time.monotonic())
 
     def harm(self, conditions: Collection[Condition]) -> tuple[Harm, ...]:
         """Return the harm of some of the `current` problems."""

@@ -176,7 +176,8 @@ class OwnAlerts:
     def _now(self, conditions: tuple[Condition, ...]) -> Now:
         zone = datetime.now().astimezone().tzinfo or UTC
         now = Now(int(time.time()), conditions, self._state.routes, zone=zone, cluster=self._state.cluster)
-        return replace(now, has_clock_stepped=self._alerts.has_clock_stepped())
+        watched = self._own.onsets.watched if self._own else {}
+        return replace(now, has_clock_stepped=self._alerts.has_clock_stepped(), watched=watched)
 
     def _judge(self) -> OwnView | None:
         """Return the current view of this node, None if it needs none. Pass lost LUNs on to the cluster's view."""

@@ -12,6 +12,7 @@ from pathfleet.cluster.alerts.node_state import Unsent
 from pathfleet.core.alerts import node_impact
 from pathfleet.core.alerts.conditions import Condition, harm_of, of_problems, problems_of
 from pathfleet.core.alerts.impact import LastMaps
+from pathfleet.core.alerts.onsets import Onsets
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.acknowledged_guests import covers_guests
@@ -129,6 +130,7 @@ class OwnView:
         self._node = node
         self._files: Mapping[str, bytes] | None = None
         self._last_maps = LastMaps()
+        self.onsets = Onsets(is_own=True)
         self._began: dict[str, float] = {}
 
     def judge(self, values: Mapping[str, bytes], files: Mapping[str, bytes], now: float) -> None:
@@ -141,6 +143,7 @@ class OwnView:
         examined = replace(self.view.examined(now), noticed=self.view.noticed)
         earlier = self._last_maps.follow(examined.columns)
         conditions = of_problems(self.view.problems(now), examined, self.view.for_alerts(now), earlier)
+        conditions = self.onsets.dated(conditions, examined.columns, int(now))
         counting = (condition for condition in conditions if not condition.is_postponed)
         self.conditions = tuple(condition for condition in counting if node_impact.own_id(condition, self._node))
         self._began = {condition.id: self._began.get(condition.id, now) for condition in self.conditions}

@@ -356,6 +356,7 @@ class ClusterSender:
             aftermath=self.conditions.aftermath,
             replaced=self._live.fabric.stored_notes.replaced,
             has_clock_stepped=self.has_clock_stepped(),
+            watched=self.conditions.onsets.watched,
         )
 
     def _page(self, name: str) -> str | None:

@@ -33,6 +33,7 @@ class Impact(Struct, frozen=True):
     use, by name. `without_map`: the nodes that have lost a disk in use that has no map, and so no queue.
     `lost`: by node, the LUNs without I/O, even unused ones. The other nodes and LUNs of its cause still have paths.
     `silent`: further nodes that it probably includes, but that do not report, each with its last known guests.
+    `onset`: since when the first of its users has been without I/O, under whichever cause. `Onsets` sets it.
     """
 
     places: frozenset[str]
@@ -44,6 +45,7 @@ class Impact(Struct, frozen=True):
     without_map: frozenset[str] = frozenset()
     lost: Mapping[str, frozenset[str]] = {}
     silent: Mapping[str, tuple[str, ...]] = {}
+    onset: int | None = None
 
     @property
     def nodes_without_io(self) -> frozenset[str]:

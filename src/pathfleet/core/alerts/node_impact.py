@@ -90,6 +90,7 @@ def joined(conditions: Sequence[Condition], node: str, examined: Examined, *, ha
         luns=frozenset(_union(impact.luns for impact in impacts)),
         without_map=frozenset(_union(impact.without_map for impact in impacts)),
         lost={node: frozenset(_union(impact.lost.get(node, ()) for impact in impacts))},
+        onset=min((impact.onset for impact in impacts if impact.onset), default=None),
     )
     alone = (_LATE if has_store else _ALONE).format(node=node)
     certain = [problem for problem in problems_of(conditions) if _is_certain(problem)]

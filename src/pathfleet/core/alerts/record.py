@@ -61,6 +61,7 @@ class Interruption(Struct, frozen=True, omit_defaults=True):
     `silent`: the nodes without a report that it probably included, each with its first few last known guests.
     `awaits_queue`: it is not known yet whether the nodes hold that I/O. `other_luns`: the further LUNs of its cause.
     With `LUNS_KEPT` in both lists together, it can have more. `is_intermittent`: I/O ran again in between.
+    `is_start_unseen`, `is_end_unseen`: no node was watched just before that time, so the true one can be earlier.
     """
 
     start: Time
@@ -75,6 +76,8 @@ class Interruption(Struct, frozen=True, omit_defaults=True):
     awaits_queue: bool = False
     other_luns: tuple[str, ...] = ()
     is_intermittent: bool = False
+    is_start_unseen: bool = False
+    is_end_unseen: bool = False
 
 
 class Alert(Struct, frozen=True, omit_defaults=True):

@@ -46,7 +46,8 @@ class Now(Struct, frozen=True):
     `subjects` returns those of some conditions by id, the worst first.
     `history_page`: the address of the incidents in the web UI. `queue` returns what happens to the I/O of some
     conditions, and `aftermath` what is known of the I/O of an interruption. `replaced`: by id, when an admin marked
-    a part as replaced. `has_clock_stepped`: the time of day of this node has just been set.
+    a part as replaced. `has_clock_stepped`: the time of day of this node has just been set. `watched`: as in
+    `Onsets`.
     """
 
     time: int
@@ -69,6 +70,7 @@ class Now(Struct, frozen=True):
     aftermath: Callable[[Interruption], Aftermath] = lambda interruption: Aftermath(unwatched=interruption.nodes)
     replaced: Mapping[str, int] = {}
     has_clock_stepped: bool = False
+    watched: Mapping[str, int] = {}
 
 
 class Ending(Enum):

@@ -4,8 +4,10 @@ import pytest
 
 from pathfleet.core.alerts.aftermath import Aftermath, aftermath_of
 from pathfleet.core.alerts.impact import Impact
-from pathfleet.core.alerts.record import LUNS_KEPT, Interruption
+from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Interruption
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.situation import Now
+from pathfleet.core.alerts.text import outcome
 from pathfleet.core.doctor.problems.outputs import ProblemImpact
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.failed_io import FailedIo, Unchecked, both
@@ -100,6 +102,61 @@ def test_each_outage_of_a_flapping_last_path_has_its_own_countdown(pause, countd
         story.at(30)
     story.at(60, aftermath=lambda _: Aftermath())
     assert story.messages[-1].text.splitlines()[0] == first_line
+
+
+@pytest.mark.parametrize(
+    ("at_page", "at_end", "lines"),
+    [
+        (-900, -900, ["I/O of VM 102 was queued for about 61 s. None failed on the host."]),
+        (-5, -5, ["I/O of VM 102 was interrupted for at least 61 s.", UNKNOWN]),
+        (-900, 30, ["I/O of VM 102 was queued for about 61 s. None failed on the host."]),
+        (-900, 58, ["I/O of VM 102 was queued for up to about 61 s. None failed on the host."]),
+        (-5, 58, ["I/O of VM 102 was interrupted for an unknown time.", UNKNOWN]),
+    ],
+)
+def test_a_duration_is_only_a_bound_if_a_node_was_not_watched(at_page, at_end, lines):
+    story = Story()
+    start = story.time
+    story.at(0, LOST_PORT, queue=lambda _: QUEUED, watched={"a": start + at_page})
+    story.at(61, watched={"a": start + at_end})
+    story.at(60, aftermath=lambda _: Aftermath())
+    text = story.messages[-1].text
+    assert text.splitlines()[: len(lines)] == lines
+    assert ("after 1 min" in text) == ("for about" in text)
+
+
+def test_one_watched_node_times_an_outage():
+    story = Story()
+    for seconds, conditions in ((0, [replace(LOST_PORT, impact=replace(IMPACT, nodes=frozenset("ab")))]), (61, [])):
+        story.at(seconds, *conditions, watched={"a": 1, "b": story.time + seconds})
+    story.at(60)
+    assert story.messages[-1].text.startswith(INTERRUPTED)
+
+
+def test_an_outage_begins_with_its_onset_and_not_with_its_cause():
+    story = Story()
+    story.at(0, replace(LOST_PORT, since=story.time - 900, impact=replace(IMPACT, onset=story.time)))
+    story.at(61)
+    story.at(60)
+    assert story.messages[-1].text.startswith(INTERRUPTED)
+
+
+@pytest.mark.parametrize(
+    ("parts", "has_pause"),
+    [
+        pytest.param([(0, 30, False), (35, 60, False)], False, id="one after the other"),
+        pytest.param([(0, 30, False), (50, 60, False)], True, id="apart"),
+        pytest.param([(0, 90, True), (0, 20, False)], True, id="only the first outage is unbroken"),
+        pytest.param([(0, 90, True), (70, 90, False)], True, id="only the last"),
+        pytest.param([(10, 80, True), (0, 90, False)], False, id="another LUN had no pause"),
+    ],
+)
+def test_the_outages_of_several_causes_are_on_and_off_if_they_leave_a_gap(parts, has_pause):
+    story, rows = Story(), []
+    for start, end, is_intermittent in parts:
+        interruption = Interruption(NOW + start, ("a",), end=NOW + end, is_intermittent=is_intermittent)
+        rows.append(Alert("", "switch", "error", NOW, interruption=interruption))
+    assert ("on and off" in outcome.of(rows, Now(story.time, (), {})).sentences[0]) == has_pause
 
 
 def test_the_end_asks_about_the_luns_that_were_lost_after_the_page():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final, NamedTuple
 
@@ -10,6 +11,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts.aftermath import luns_of
 from pathfleet.core.alerts.conditions import Condition, makes_luns_unusable
 from pathfleet.core.alerts.impact import Impact
+from pathfleet.core.alerts.onsets import CATCH_UP_SECONDS
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Interruption
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.alerts.state import CLOSING, State, entered, state_of
@@ -40,8 +42,15 @@ def interruption_of(condition: Condition, row: Alert, now: Now) -> Interruption 
     impact = condition.impact
     if impact is None or not _interrupts(condition, impact):
         return row.interruption
-    current = _at_present(condition, impact, _start_of_outage(condition, row, now), now)
+    start = min(now.time, impact.onset or condition.since or row.since)
+    is_start_unseen = start - CATCH_UP_SECONDS < _watched_since(impact.nodes_without_io, now)
+    current = replace(_at_present(condition, impact, start, now), is_start_unseen=is_start_unseen)
     return _updated(row.interruption or current, current)
+
+
+def _watched_since(nodes: Iterable[str], now: Now) -> int:
+    """Return since when one of some nodes has been watched. That is enough to time their outage."""
+    return min((now.watched[node] for node in nodes if node in now.watched), default=0)
 
 
 def _interrupts(condition: Condition, impact: Impact) -> bool:
@@ -80,20 +89,14 @@ def _updated(earlier: Interruption, current: Interruption) -> Interruption:
     return whole
 
 
-def _start_of_outage(condition: Condition, row: Alert, now: Now) -> int:
-    """Return when the users of a problem lost their last path. With two causes, the later one took it."""
-    users = condition.impact.users if condition.impact else frozenset()
-    partners = (other for other in now.conditions if other.impact and other.impact.users == users)
-    return min(now.time, max((other.since or row.since for other in partners), default=row.since))
-
-
 def _joined(parts: Collection[Interruption]) -> Interruption:
     """Return several interruptions as one. It has an end only if all have one."""
     ends = [part.end for part in parts if part.end is not None]
     luns = sorted({wwid for part in parts for wwid in part.luns})[:LUNS_KEPT]
     other_luns = sorted({wwid for part in parts for wwid in part.other_luns}.difference(luns))
+    first = min(parts, key=lambda part: part.start)
     return Interruption(
-        start=min(part.start for part in parts),
+        start=first.start,
         nodes=tuple(in_order({node for part in parts for node in part.nodes})),
         guests=tuple(in_order({guest for part in parts for guest in part.guests})[: _GUESTS_NAMED + 1]),
         luns=tuple(luns),
@@ -103,8 +106,21 @@ def _joined(parts: Collection[Interruption]) -> Interruption:
         is_background=all(part.is_background for part in parts),
         silent=_joined_silent(part.silent for part in parts),
         other_luns=tuple(other_luns[: LUNS_KEPT - len(luns)]),
-        is_intermittent=all(part.is_intermittent for part in parts),
+        is_intermittent=_has_pause(parts),
+        is_start_unseen=first.is_start_unseen,
+        is_end_unseen=max(parts, key=lambda part: part.end or 0).is_end_unseen,
     )
+
+
+def _has_pause(parts: Collection[Interruption]) -> bool:
+    """Return whether the unbroken ones of some interruptions leave a gap in the time of all."""
+    unbroken = sorted((part for part in parts if not part.is_intermittent), key=lambda part: part.start)
+    covered: float = min(part.start for part in parts)
+    for part in unbroken:
+        if part.start - covered >= _APART_SECONDS:
+            return True
+        covered = max(covered, part.end or math.inf)
+    return any((part.end or math.inf) >= covered + _APART_SECONDS for part in parts if covered < math.inf)
 
 
 def _joined_silent(parts: Iterable[Mapping[str, Iterable[str]]]) -> dict[str, tuple[str, ...]]:
@@ -140,6 +156,9 @@ def _with_current_interruption(row: Alert, now: Now) -> Alert:
         return row
     if state_of(row) in (State.EASING, *CLOSING):
         end = interruption.end or entered(row)
+        if interruption.end is None:
+            is_end_unseen = _watched_since(interruption.nodes, now) > max(interruption.start, end - CATCH_UP_SECONDS)
+            interruption = replace(interruption, is_end_unseen=is_end_unseen)
         return replace(row, interruption=replace(interruption, end=end, was_queued=_was_queued_at(end, interruption)))
     if interruption.end and now.time - interruption.end >= _APART_SECONDS:
         # a path that returns ends the countdown of the queue, and the next outage has its own
@@ -217,14 +236,13 @@ def _of_recovered(interruption: Interruption, now: Now, *, is_timed: bool) -> Ou
     if aftermath.failed and harmed.isdisjoint(interruption.guests):  # "some of it failed" is not true of these
         interruption = replace(interruption, guests=())
     users = _users(interruption)
-    seconds = (interruption.end or now.time) - interruption.start
-    duration = f"about {_duration(seconds)}" if is_timed else "an unknown time, because a clock was set"
+    duration = _duration(interruption, now) if is_timed else "an unknown time, because a clock was set"
     extent = f"on and off for {duration}" if interruption.is_intermittent else f"for {duration}"
     interrupted = f"I/O {users} was interrupted {extent}."
     if aftermath.failed:
         sentences = interrupted, f"Some of it failed. {to_check(aftermath.failed)}", *_doubt(unwatched, silent)
         return Outcome(sentences, "I/O failed: check the guests and mounts")
-    if not unwatched and not interruption.was_queued:
+    if not unwatched and (interruption.is_start_unseen or not interruption.was_queued):
         unwatched = list(interruption.nodes)
     if unwatched or silent:
         return Outcome((interrupted, *_doubt(unwatched, silent)))
@@ -242,8 +260,14 @@ def _users(interruption: Interruption) -> str:
     return f"on {listed(interruption.nodes)}"
 
 
-def _duration(seconds: int) -> str:
-    return f"{max(seconds, 1)} s" if seconds <= _EXACT_SECONDS else duration_text(seconds)
+def _duration(interruption: Interruption, now: Now) -> str:
+    if interruption.is_start_unseen and interruption.is_end_unseen:
+        return "an unknown time"
+    seconds = (interruption.end or now.time) - interruption.start
+    text = f"{max(seconds, 1)} s" if seconds <= _EXACT_SECONDS else duration_text(seconds)
+    if interruption.is_start_unseen:
+        return f"at least {text}"
+    return f"up to about {text}" if interruption.is_end_unseen else f"about {text}"
 
 
 def _doubt(unwatched: Collection[str], silent: Mapping[str, Iterable[str]]) -> tuple[str, ...]:

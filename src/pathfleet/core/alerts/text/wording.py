@@ -287,6 +287,7 @@ def _end(alert: Alert, now: Now) -> str:
     if alert.kind == _ASTRAY:
         text += f".\nWrites may have reached the wrong volume. Check the data on {_mixed_up(alert)}"
     word = "Resolved" if ending is Ending.REPAIRED else "Closed"
-    if alert.is_narrowed or alert.is_mistimed:  # its start was lost when it was replaced, or the clock was set
+    is_unseen = alert.interruption and (alert.interruption.is_start_unseen or alert.interruption.is_end_unseen)
+    if alert.is_narrowed or alert.is_mistimed or is_unseen:  # a narrowed one lost its start when it was replaced
         return f"{text}.\n{word} at {time}."
     return f"{text}.\n{word} at {time}, after {duration_text(entered(alert) - alert.since)}."
