@@ -41,6 +41,6 @@ def test_two_outages_fail_io_twice(is_repaired_between, incidents):
         past = await admin.reads(f"history --outages {since}")
         assert [incident["harm"][0]["kind"] for incident in past["incidents"]] == ["io-failed"] * incidents
         assert sum(outage["id"] == "io-failed:cluster" for outage in past["outages"]) == 2
-        assert "failed I/O on pve1 (first error there at " in (await admin.types(f"history {since}")).out
+        assert "failed I/O on pve1 (first at " in (await admin.types(f"history {since}")).out
 
     rehearse('defaults = { no_path_retry = "12" }\n' + ONE_NODE, work)

@@ -110,7 +110,7 @@ def harm_text(harm: IncidentHarm, incident: Incident, most: int) -> str:
     if harm.start - incident.start <= TOGETHER_SECONDS:
         text += f" {place}"
     elif harm.kind == IO_FAILED:  # a long incident can have several failures, each with other guests
-        text += f" {place} (first error there at {clock(harm.start, incident.start)})"
+        text += f" {place} (first at {clock(harm.start, incident.start)})"
     else:
         text += f" from {clock(harm.start, incident.start)} {place}"
     guests = [*harm.guests[:most]]
