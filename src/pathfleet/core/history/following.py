@@ -173,9 +173,8 @@ def _is_another_fault(old: Episode, new: Episode) -> bool:
 
 
 def _of_failure(problem: Problem, failed: Mapping[str, FailedIo], now: int) -> Episode:
-    found_at = min(
-        now, *(io.until - SHOWN_SECONDS for io in failed.values())
-    )  # a failure that goes on keeps its start
+    # a failure that goes on keeps its start
+    found_at = min(now, *(io.until - SHOWN_SECONDS for io in failed.values()))
     start = max(min(now, *(io.start for io in failed.values())), found_at - _BACKDATED_SECONDS)
     ends = {node: min(max(start, io.end), now) for node, io in failed.items()}
     logged = [(node, event) for node, io in failed.items() for event in own_events(io)]
