@@ -6,6 +6,7 @@
   import Button from "../Button.svelte";
   import Dialog from "../Dialog.svelte";
   import Notice from "../Notice.svelte";
+  import Consent from "./Consent.svelte";
   import { keep, type Kept } from "./keep.svelte";
   import Outcome from "./Outcome.svelte";
   import PlanText from "./PlanText.svelte";
@@ -120,15 +121,7 @@
     {/if}
   </form>
   {#snippet actions()}
-    <div role="status">
-      {#if isBusy}
-        <span class="dim">{isPending ? t.goesOn : t.asking}</span>
-      {:else if isRefused}
-        <label><input type="checkbox" bind:checked={own.force} /> {plan?.dangers.length ? t.force : t.forceUnchecked}</label>
-      {:else if !isOver && plan?.question}
-        <strong>{plan.question}</strong>
-      {/if}
-    </div>
+    <Consent change={own} {isBusy} {isRefused} />
     <Button onclick={() => (open = false)}>{isPending || isOver || phase === "unknown" ? texts.close : texts.cancel}</Button>
     {#if !isBusy && !isOver && (isRefused || isStuck)}
       <Button onclick={() => (phase === "unknown" ? send(() => own.recheck()) : own.preview())}>{t.again}</Button>
@@ -140,11 +133,7 @@
 </Dialog>
 
 <style>
-  form,
-  div {
+  form {
     overflow-wrap: anywhere;
-  }
-  div {
-    flex: 1 1 18rem;
   }
 </style>
