@@ -33,7 +33,9 @@ RECORDED = [release for release in RELEASES if tuple(map(int, release.name.split
 
 @pytest.fixture
 def records(tmp_path_factory):
-    """The data of each such release. There is none until 0.8 is recorded."""
+    """The data of each such release."""
+    if not RECORDED:
+        pytest.skip("release 0.8 is not recorded yet")
     return [unpacked(release / "troubles.tar.xz", tmp_path_factory.mktemp("data")) for release in RECORDED]
 
 
