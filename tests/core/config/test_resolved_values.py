@@ -113,3 +113,13 @@ def test_an_unread_local_line_that_ends_queueing_needs_consent_in_any_file(place
 )
 def test_another_source_of_the_wwid_hides_a_map(before, after, is_sure):
     assert {wwid: cause.is_sure for wwid, cause in changed(before, after).hidden.items()} == is_sure
+
+
+@pytest.mark.parametrize("side", ["earlier", "later"])
+def test_a_local_line_in_a_section_that_lacks_its_keyword_has_no_effect(side):
+    queueing = section("overrides", "no_path_retry 18")
+    misplaced = {side: (device("PURE", "polling_interval 10"), lun(PURE, "path_checker readsector0"))}
+    for change in "verbosity 3", "polling_interval 1":
+        after = queueing + section("defaults", change)
+        assert changed(queueing, after, **misplaced).effects == changed(queueing, after).effects
+    assert any("19 s instead of 91 s" in effect.what for effect in changed(queueing, after, **misplaced).effects)

@@ -22,7 +22,7 @@ from pathfleet.core.config import (
 from pathfleet.core.config.failover_times import MapSettings
 from pathfleet.core.config.hiding import Hiding
 from pathfleet.core.config.language import fatal
-from pathfleet.core.config.language.effective import Resolver, Settings, layered, merged, of_node
+from pathfleet.core.config.language.effective import Resolver, Settings, accepted, layered, merged, of_node
 from pathfleet.core.config.map_names import Names, Renames
 from pathfleet.core.config.node_setup import Candidate, DropIns, MappedLun, Seen, Setup
 from pathfleet.core.config.outranking import Layers, Outranked
@@ -324,7 +324,7 @@ def _settings(setup: Setup, before: Configured, after: Configured) -> tuple[Sett
     files = *setup.names.earlier, before.drop_ins.baseline, before.drop_ins.overrides, *setup.names.later
     now = merged(files) if setup.effective is None else of_node(setup.effective, files)
     kept = {key: value for key, value in now.items() if key not in old}
-    return now, layered(kept, merged(setup.names.earlier), new, merged(setup.names.later))
+    return now, layered(kept, accepted(setup.names.earlier, now), new, accepted(setup.names.later, now))
 
 
 def _meaning(retry: str | None, polling: int) -> str:

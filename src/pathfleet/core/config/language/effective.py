@@ -11,7 +11,16 @@ from msgspec import Struct
 
 from pathfleet.core.config.language import reading
 from pathfleet.core.config.language.ere import why_refused
-from pathfleet.core.config.language.keywords import ALIASES, IDENTITY, REPEATABLE, Place, canonical
+from pathfleet.core.config.language.keywords import (
+    ALIASES,
+    DEVICE,
+    IDENTITY,
+    LUN,
+    REPEATABLE,
+    Place,
+    canonical,
+    places_of,
+)
 from pathfleet.core.config.language.pattern_search import Searcher
 from pathfleet.core.config.language.syntax import Section, Tree
 from pathfleet.core.maps.health import usable
@@ -62,6 +71,19 @@ def settings(tree: Tree) -> dict[tuple[str, ...], str]:
 def merged(texts: Iterable[str | None]) -> dict[tuple[str, ...], str]:
     """Return the settings of several files in the order in which multipathd reads them."""
     return layered(*(of_file(text) for text in texts if text))
+
+
+def accepted(texts: Iterable[str | None], running: Settings) -> Settings:
+    """Return the settings of files without those that multipathd ignores, because their section lacks the keyword.
+
+    What it shows in `running` counts anyway, since its release may be newer than our table.
+    """
+    return {key: value for key, value in merged(texts).items() if key in running or _is_in_place(key)}
+
+
+def _is_in_place(key: tuple[str, ...]) -> bool:
+    place = {"devices": DEVICE, "multipaths": LUN}.get(key[0], key[:1])
+    return place in REPEATABLE or place in places_of(key[-1])
 
 
 def layered(*layers: Settings) -> dict[tuple[str, ...], str]:
