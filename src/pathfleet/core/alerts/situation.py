@@ -18,7 +18,7 @@ from pathfleet.core.doctor.findings import COMPARED, SILENCE
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, Harm, ProblemImpact
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import POOL_NEARLY_FULL
-from pathfleet.core.doctor.rules.lun_contents import STALE_DEVICE
+from pathfleet.core.doctor.rules.lun_contents import MOVED_WHILE_OPEN, STALE_DEVICE
 from pathfleet.core.fabric.model.ids import LOGIN, CauseId, Mode, PartId, mode_of
 
 #: The kinds of problems that each node finds by itself.
@@ -90,6 +90,16 @@ class Ending(Enum):
     PARTLY = auto()
     UPGRADED = auto()
     UNCONTRADICTED = auto()
+    MAYBE_MOVED = auto()
+
+
+#: The kinds of alerts whose evidence also disappears without a repair.
+_UNPROVEN: Final = {
+    IO_FAILED: Ending.NOT_REPEATED,
+    POOL_NEARLY_FULL: Ending.NO_NOTICE,
+    STALE_DEVICE: Ending.UNCONTRADICTED,
+    MOVED_WHILE_OPEN: Ending.MAYBE_MOVED,
+}
 
 
 def item_of(name: str, alert: Alert, now: Now) -> Item:
@@ -155,12 +165,8 @@ def _is_remainder(condition: Condition, item: Item) -> bool:
 
 def ending_of(alert: Alert, now: Now) -> Ending:
     """Return how an alert that is over has ended."""
-    if alert.kind == IO_FAILED:
-        return Ending.NOT_REPEATED
-    if alert.kind == POOL_NEARLY_FULL:
-        return Ending.NO_NOTICE
-    if alert.kind == STALE_DEVICE:
-        return Ending.UNCONTRADICTED
+    if alert.kind in _UNPROVEN:
+        return _UNPROVEN[alert.kind]
     if alert.is_inherited:
         return Ending.UPGRADED
     if _may_end_by_removal(alert, now):

@@ -62,6 +62,13 @@ _ENDINGS: Final = {
         "Closed: ",
         "{title}.\nNo other node shows this now. Unless you have removed the device, it may still be stale",
     ),
+    Ending.MAYBE_MOVED: (
+        "Closed: ",
+        (
+            "{title}.\nThis no longer shows. If pvmove has moved the data, writes still go to the old place. "
+            "Back up the volume on the node that has it open before you stop or migrate its guest"
+        ),
+    ),
     Ending.NO_NOTICE: (
         failed_io_timing.PREFIX,
         "{title}.\nUnless you have added space, the pool is still nearly full",

@@ -24,6 +24,7 @@ from pathfleet.core.use.stale_devices import Device, Stale, leftovers
 from pathfleet.core.use.writers import Claim, conflicts, current_contents, last_contents
 
 STALE_DEVICE: Final = "stale-device"
+MOVED_WHILE_OPEN: Final = "moved-while-open"
 #: A command names no more devices. The problem then lasts, with the next ones.
 _MOST_IN_COMMAND: Final = 8
 #: dmeventd can extend a pool within this time, and writes wait twice as long before they fail.
@@ -208,7 +209,7 @@ def _steps_to_remove(items: Sequence[LunObject], *, is_certain: bool) -> Iterato
 
 
 @rule(
-    "moved-while-open",
+    MOVED_WHILE_OPEN,
     "error",
     "pvmove on one node is moving a volume that another node has open. That node goes on writing to the old place, so "
     "its writes are lost.",
