@@ -72,10 +72,16 @@ def shared(running: Cluster, luns: str) -> OnLun:
 
 
 @pytest.fixture(scope="session")
-def webhook(running: Cluster) -> Iterator[outages.Webhook]:
+def route(running: Cluster) -> Iterator[outages.Webhook]:
     """The only route of the cluster."""
     with outages.routed(running) as receiver:
         yield receiver
+
+
+@pytest.fixture(scope="module")
+def webhook(route: outages.Webhook) -> outages.Webhook:
+    """The route without the messages that other modules have caused."""
+    return outages.Webhook(route.guest, earlier=len(route.messages()))
 
 
 @pytest.fixture

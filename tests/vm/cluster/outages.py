@@ -22,13 +22,14 @@ CUT_FABRICS = "ip link set fabric-a down && ip link set fabric-b down"
 
 @dataclass(frozen=True)
 class Webhook:
-    """A receiver of alerts on the array's machine."""
+    """A receiver of alerts on the array's machine. It leaves out the `earlier` first messages."""
 
     guest: Guest
+    earlier: int = 0
 
     def messages(self) -> list[dict[str, Any]]:
         *whole_lines, _ = self.guest.get(MESSAGES).split(b"\n")
-        return [json.loads(line) for line in whole_lines]
+        return [json.loads(line) for line in whole_lines[self.earlier :]]
 
     def errors_about(self, node: Node) -> list[dict[str, Any]]:
         return [message for message in self.messages() if is_error_about(message, node)]
@@ -41,7 +42,7 @@ class Webhook:
 
     def wait_for_error(self, node: Node) -> dict[str, Any]:
         """Follow the messages. Polling would take processor time from the nodes."""
-        number = 1
+        number = self.earlier + 1
         while True:
             line = self.guest.run(f"tail --follow --lines +{number} {MESSAGES} | head -n 1", deadline=PATIENCE_SECONDS)
             message = json.loads(line.stdout)

@@ -104,6 +104,7 @@ def test_a_double_mount(cluster: Cluster, webhook: Webhook) -> None:
 def test_a_thin_pool_on_two_nodes_that_then_fills_up(cluster: Cluster, webhook: Webhook) -> None:
     _, first, second = cluster.nodes
     first.guest.run(
+        f"vgchange --setautoactivation y {GROUP} && "  # as in a group that LVM creates by default
         f"lvcreate --yes --size 8M --errorwhenfull y --thinpool pool {GROUP} && "
         f"lvcreate --yes --virtualsize 32M --name thin {GROUP}/pool",
         deadline=PATIENCE_SECONDS,
