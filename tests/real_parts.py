@@ -71,7 +71,7 @@ def run(repository: Path, parts: Mapping[str, float], directory: Path, processor
     results = {name: json.loads(file.read_text()) for name, file in files.items() if file.exists()}
     waiting, running = [name for name in parts if not results.get(name, {}).get("passed")], {}
     while waiting or running:
-        free = processors - sum(parts[name] for name, _, _ in running.values())
+        free = round(processors - sum(parts[name] for name, _, _ in running.values()), 1)
         if name := next((each for each in waiting if parts[each] <= free or not running), None):
             waiting.remove(name)
             process = _start(repository, name, directory)
