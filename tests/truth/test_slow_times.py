@@ -6,6 +6,7 @@ import time
 import pytest
 
 from pathfleet.api.client.forward import Peers
+from pathfleet.core.load.slow_watch import LASTING_SECONDS, ROUND_SECONDS
 from tests.truth.admin import rehearse, site
 
 
@@ -80,7 +81,8 @@ def test_a_guest_whose_writes_failed_is_not_called_as_fast_as_usual():
 def test_an_outage_after_a_slow_time_is_not_blamed_on_the_neighbor():
     async def work(admin):
         await asyncio.sleep(130)
-        await admin.breaks("vm1", "noisy", "pve1", wait=90)
+        # the guest can look slow a sample later than its LUN, and then waits for the next round of diagnoses
+        await admin.breaks("vm1", "noisy", "pve1", wait=LASTING_SECONDS + 2 * ROUND_SECONDS)
         await admin.repairs("vm1", "noisy", "pve1", wait=0)
         cut = int(time.time())
         await admin.breaks("array1", wait=40)
