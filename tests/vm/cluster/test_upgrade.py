@@ -1,4 +1,4 @@
-"""One node of a real cluster runs the package of the last release, and is upgraded during an outage."""
+"""Nodes of a real cluster run the package of the last release, and are upgraded during an outage or under I/O."""
 
 import json
 
@@ -11,6 +11,7 @@ from tests.upgrade import previous
 from tests.vm import installation
 from tests.vm.cluster.cluster import HEALTHY_SECONDS, all_are, say
 from tests.vm.cluster.outages import CUT_FABRICS, MOUNT_POINT, PATIENCE_SECONDS, in_use
+from tests.vm.cluster.writing import Writer
 from tests.vm.guest import target
 
 pytestmark = pytest.mark.usefixtures("shared", "webhook")
@@ -37,7 +38,7 @@ def restart_seconds(node):
 
 @pytest.fixture(scope="module")
 def old(running):
-    """The node with the last release. The last test upgrades it."""
+    """The node with the last release. The test of the outage upgrades it."""
     node = running.nodes[0]
     install(running, node, released_package(previous.COMMIT), previous.VERSION)
     return node
@@ -81,3 +82,22 @@ def test_an_outage_of_the_old_node_is_sent_once_although_it_is_upgraded(old, clu
     kinds = [alert["kind"] for page in further for alert in page["alerts"] if alert["severity"] == "error"]
     assert first == message
     assert kinds == [] or (kinds == ["last-report-failed"] and seconds >= SILENT_SECONDS)
+
+
+def test_a_writer_notices_nothing_of_an_upgrade(cluster, volume, webhook, tmp_path):
+    node, package = cluster.nodes[1], package_in(tmp_path)
+    install(cluster, node, released_package(previous.COMMIT), previous.VERSION)
+    cluster.wait_applied()
+    writer = Writer(node, node.pathfleet(f"storage activate {volume}").split()[-1])
+    # a failed path or a reloaded map raises the number of events
+    multipathing = "pidof multipathd; dmsetup table; dmsetup info --columns --options name,events"
+    with writer.writing():
+        writer.goes_on()
+        before = node.guest.run(multipathing).stdout
+        install(cluster, node, package, __version__)
+        cluster.wait_applied()
+        cluster.nodes[0].until(cluster.all_optimal(), HEALTHY_SECONDS)
+        writer.goes_on()
+        assert node.guest.run(multipathing).stdout == before
+    say(f"upgraded under I/O: {writer.found()}")
+    assert not webhook.errors_about(node)
