@@ -34,8 +34,7 @@ RECORDED = [release for release in RELEASES if tuple(map(int, release.name.split
 @pytest.fixture
 def records(tmp_path_factory):
     """The data of each such release."""
-    if not RECORDED:
-        pytest.skip("release 0.8 is not recorded yet")
+    assert RECORDED
     return [unpacked(release / "troubles.tar.xz", tmp_path_factory.mktemp("data")) for release in RECORDED]
 
 
