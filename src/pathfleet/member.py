@@ -317,6 +317,7 @@ class Member:
             self._plugin_disks.learn_from,
             own_report.has_new_users,
             contents=contents,
+            released=lambda: collector.failures.last_users.memory.released,
         )
         unused = partial(ask_unused, self._live, self._relay, self._settings.node)
         self._on_store["removals"] = partial(release_unused, collector, unused, self._wake)

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from pathfleet.agent.report.publish import Publisher
 from pathfleet.agent.use.last_users import LastUsers
+from pathfleet.agent.use.publisher import publish_users
 from pathfleet.core.logs.reader import Message
 from pathfleet.core.logs.tally import Tally
 from pathfleet.core.maps.maps import Daemon
@@ -207,6 +208,37 @@ def test_the_store_never_has_a_loss_with_a_user_that_left_before(steps, expected
     writes = timelapse.run(work())
     before_report = dict(writes[: [key for key, _ in writes].index(report.EXPECTED_KEY)])
     assert users.decode(before_report[users.KEY]).users == expected
+
+
+@pytest.mark.parametrize(("steps", "expected"), [("read unmount rescan loss", ()), ("read stop loss", (SRV,))])
+def test_a_slow_reading_does_not_bring_back_a_user_that_left_meanwhile(steps, expected):
+    async def work():
+        async with MemoryStore() as store:
+            publisher, is_late = Publisher(store), asyncio.Event()
+            last_users = publisher.failures.last_users
+
+            async def outlasts_the_loss(found, _snapshot):
+                await play(last_users, steps)
+                await publisher.publish(LOST, NodeInfo("running", 0, Versions()))
+                is_late.set()
+                return found
+
+            await store.put(users.KEY, users.encode([SRV], 0))
+            publishing = asyncio.create_task(
+                publish_users(
+                    store,
+                    lambda: LOST,
+                    lambda _: reading(SRV, NAMESPACE),
+                    outlasts_the_loss,
+                    released=lambda: last_users.memory.released,
+                )
+            )
+            await is_late.wait()
+            await asyncio.sleep(1)
+            publishing.cancel()
+            return dict(store.writes)[users.KEY]
+
+    assert users.decode(timelapse.run(work())).users == expected
 
 
 def test_a_file_system_has_ended_if_its_superblock_or_else_its_mount_point_is_gone(tmp_path):

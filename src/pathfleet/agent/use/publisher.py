@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Final
@@ -14,7 +14,7 @@ from pathfleet.agent.use.contents import ContentsPublisher
 from pathfleet.core.report import node, users
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import User, Users
-from pathfleet.core.use.ended import unusable_luns, with_ended
+from pathfleet.core.use.ended import unusable_luns, with_ended, without_released
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
 from pathfleet.system.process import deadlines
@@ -34,10 +34,12 @@ async def publish_users(
     wake: asyncio.Event | None = None,
     *,
     contents: ContentsPublisher | None = None,
+    released: Callable[[], Iterable[User]] = tuple,
 ) -> None:
     """Write the users whenever the store has others, until cancelled. `complete` adds to each reading.
 
-    `wake` ends the pause between two readings. `contents` writes what lies on the LUNs.
+    `wake` ends the pause between two readings. `contents` writes what lies on the LUNs. `released` returns the users
+    that have left in time, which a slow reading can still have.
     """
     wake = wake or asyncio.Event()
     pause, devices = 1.0, dict[str, str]()
@@ -54,7 +56,7 @@ async def publish_users(
                 found = await complete(found, current)
             with suppress(PathfleetError):  # the publisher of the report logs the errors of the store
                 stored = await store.values(store.node or "")
-                await _publish(store, stored, found, unusable_luns(snapshot() or current))
+                await _publish(store, stored, found, unusable_luns(snapshot() or current), released())
                 if contents and node.KEY in stored:
                     await contents.publish(store, stored, node.decode(stored[node.KEY]).start, found.contents)
 
@@ -88,10 +90,15 @@ async def _namespaces_change(snapshot: Callable[[], Snapshot | None], seconds: f
 
 
 async def _publish(
-    store: Store, stored: Mapping[str, bytes], found: Users, unusable: frozenset[str] = frozenset()
+    store: Store,
+    stored: Mapping[str, bytes],
+    found: Users,
+    unusable: frozenset[str] = frozenset(),
+    released: Iterable[User] = (),
 ) -> None:
     if unusable:  # the store also has those that ended before a restart of the agent
         found = with_ended(found, users.salvage(stored.get(users.KEY)).ended, unusable)
+        found = without_released(found, released, unusable)
     # other nodes can still have a value that this one has cleared, and would wait for a new one
     if node.KEY in stored and (found != Users() or users.KEY in stored or store.clears_return):
         start = node.decode(stored[node.KEY]).start
