@@ -2,11 +2,14 @@
 
 import asyncio
 import time
+from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.agent.io_errors.failed_io import Failures
 from pathfleet.agent.report.publish import Publisher
+from pathfleet.agent.report.without_store import OwnReport
 from pathfleet.agent.use.last_users import LastUsers
 from pathfleet.agent.use.publisher import publish_users
 from pathfleet.core.logs.reader import Message
@@ -237,6 +240,20 @@ def test_a_slow_reading_does_not_bring_back_a_user_that_left_meanwhile(steps, ex
             await asyncio.sleep(1)
             publishing.cancel()
             return dict(store.writes)[users.KEY]
+
+    assert users.decode(timelapse.run(work())).users == expected
+
+
+@pytest.mark.parametrize(("steps", "expected"), [("read unmount rescan loss", ()), ("read stop loss", (SRV,))])
+def test_a_node_without_its_store_reports_no_user_that_left_before_the_loss(steps, expected):
+    async def work():
+        agent = SimpleNamespace(snapshot=working(NAMESPACE), info=lambda _: NodeInfo("running", 0, Versions()))
+        failures = Failures()
+        own_report = OwnReport(lambda: agent, failures, lambda _: reading(SRV, NAMESPACE))
+        own_report.read_users(agent.snapshot.devices)
+        await play(failures.last_users, steps)
+        agent.snapshot = LOST
+        return own_report.values()[users.KEY]
 
     assert users.decode(timelapse.run(work())).users == expected
 

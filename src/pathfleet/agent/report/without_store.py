@@ -20,6 +20,7 @@ from pathfleet.core.report.examination import Examination
 from pathfleet.core.report.log import NodeLog
 from pathfleet.core.report.snapshot import Snapshot, contents
 from pathfleet.core.report.users import Users
+from pathfleet.core.use.ended import unusable_luns, without_released
 from pathfleet.core.wire import wire
 from pathfleet.system.process import deadlines
 
@@ -123,6 +124,7 @@ class OwnReport:
         inputs = (
             snapshot,
             self._users,
+            self._failures.last_users.memory.released,
             self._failures.published,
             self._log(),
             self._with_size_zero(),
@@ -140,7 +142,9 @@ class OwnReport:
             by_key[failed_io.KEY] = failed_io.content(failed)
         values = {key: wire.stamp(content, now) for key, content in by_key.items() if content is not None}
         if self._users:
-            values[users.KEY] = users.encode_report(replace(self._users, start=info.start))
+            released = self._failures.last_users.memory.released
+            remaining = without_released(self._users, released, unusable_luns(snapshot))
+            values[users.KEY] = users.encode_report(replace(remaining, start=info.start))
         if log := self._log():
             values[_log.KEY] = _log.encode(replace(log, start=info.start))
         if examined := self._with_size_zero():
