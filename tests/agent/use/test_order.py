@@ -156,6 +156,13 @@ def test_a_mount_on_a_map(steps, expected):
     [
         ("read close remove rescan loss", False),
         ("read close remove 1 loss 2 rescan", False),
+        pytest.param("read 5 rescan 5 gone read-none close remove loss", False, id="a reading precedes the uevents"),
+        pytest.param("read rescan gone read-none read-none close remove loss", False, id="two readings do"),
+        pytest.param("read rescan gone read-none remove close loss", True, id="it does so after the other order"),
+        pytest.param("read rescan failed-read gone read-none close remove loss", True, id="it does so after an error"),
+        pytest.param("read rescan gone read-none remove loss", True, id="it does so without a close"),
+        pytest.param("read rescan gone read-none read-none remove loss", True, id="two do so without a close"),
+        pytest.param("read gone read-none 30 close remove rescan loss", True, id="a close is too late to be queued"),
         ("read rescan remove close loss", True),
         ("read failed-read close remove rescan loss", True),
         pytest.param("read disconnect failed-request close remove loss", True, id="its request finds no path"),

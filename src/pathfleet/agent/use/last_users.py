@@ -49,6 +49,14 @@ class _Content(Struct, frozen=True, rename="kebab"):
     last_guests: Mapping[str, str] = {}
 
 
+class _Overtaken(Struct, frozen=True):
+    """The `users` of a device at `seen_at`. A later reading missed them before the uevents of a loss were heard."""
+
+    users: tuple[User, ...]
+    seen_at: float
+    until: float
+
+
 class LastUsers:
     """Follows the readings of users. `wants_reading` is set if the last one may be out of date when that matters."""
 
@@ -72,6 +80,7 @@ class LastUsers:
         self._unusable = frozenset[str]()
         #: By device, until when a reading of the maps may lack its failure.
         self._failing_until: dict[str | None, float] = {}
+        self._overtaken: dict[str | None, _Overtaken] = {}
         #: The last reading of the maps, which may not be published yet.
         self._collected: Snapshot | None = None
         #: Whether a disk exists now.
@@ -91,12 +100,16 @@ class LastUsers:
 
     def _hear_leaving(self, event: Uevent) -> None:
         """Release the users of a closed or removed device. A failure removes maps and disks, but no volume of LVM."""
-        users = self.memory.users_of(event.device)
+        with self._lock:
+            users, seen_at = self.memory.users_of(event.device), self.order.read_at
+            overtaken = self._overtaken.get(event.device)
+        if overtaken and time.monotonic() < overtaken.until:
+            users, seen_at = overtaken.users, overtaken.seen_at
         leaving = frozenset(user for user in users if user.kind in (GUEST, PROGRAM))
         if not (event.device and leaving and self._have_working_luns(leaving)):
             return
         if event.is_close:
-            self.order.note_close(event.device, leaving)
+            self.order.note_close(event.device, leaving, seen_at)
             later = asyncio.get_running_loop().call_later
             later(_OUTLAST_SECONDS, later, _QUEUED_SECONDS, self._judge_close, event.device, leaving)
         elif any(user.kind == GROUP for user in users):
@@ -158,12 +171,14 @@ class LastUsers:
     def completed(self, users: Users, snapshot: Snapshot, began: float | None = None) -> Users:
         """Add a reading of the users, and return it with those that have ended. Any thread may call it."""
         failing = [wwid for wwid, device in snapshot.devices.items() if self._is_failing(device)]
-        failing += self._removed_under(set(self.memory.last.users).difference(users.users), snapshot)
+        last = self.memory.last
+        removed = self._removed_under({*last.users, *last.ended}.difference(users.users), snapshot)
         with self._lock:
+            self._keep_for_uevents(set(removed).difference(failing))
             if self._lacks_former:
                 self.memory, self._lacks_former = without_records(snapshot), False
             began = began or time.monotonic()
-            self.memory = remembered(self.memory, users, snapshot, began, failing)
+            self.memory = remembered(self.memory, users, snapshot, began, failing + removed)
             self.order.see_users(users, began)
             return self.memory.last
 
@@ -171,6 +186,12 @@ class LastUsers:
         """Return the LUNs of these users whose disk is gone. A busy agent can read users before it hears that."""
         wwids = {wwid for user in left for wwid in user.luns}.intersection(snapshot.devices)
         return [wwid for wwid in wwids if not self.is_alive(snapshot.devices[wwid])]
+
+    def _keep_for_uevents(self, wwids: set[str]) -> None:
+        """Keep the users of the devices on removed LUNs, since a queued uevent can tell that they left in time."""
+        for device, users in self.memory.last.on_devices:
+            if any(user.luns & wwids for user in users):
+                self._overtaken[device] = _Overtaken(users, self.order.read_at, time.monotonic() + _NOTICED_SECONDS)
 
     async def keep(self) -> None:
         """Write the recent users if they have changed."""
@@ -194,7 +215,8 @@ class Order:
     def __init__(self, holds: Callable[[User], bool], release: Callable[[Iterable[User]], None]) -> None:
         self._holds = holds
         self._release = release
-        self._read_at = 0.0
+        #: The start of the last reading of the users.
+        self.read_at = 0.0
         #: The recent file systems, each with the start of the last reading that had it.
         self._mounted: dict[FileSystem, float] = {}
         #: By device, the closes that their LUNs have not outlasted yet.
@@ -212,11 +234,11 @@ class Order:
             if began - seen_at < KEPT_SECONDS and file_system.device not in current
         }
         self._mounted = earlier | dict.fromkeys(users.file_systems, began)
-        self._read_at = began
+        self.read_at = began
 
-    def note_close(self, device: str, users: frozenset[User]) -> None:
+    def note_close(self, device: str, users: frozenset[User], seen_at: float) -> None:
         """Note that a device was closed before any uevent told of a failure of its LUNs."""
-        self._closes[device] = Departure(users, device, self._read_at, is_unmount=False)
+        self._closes[device] = Departure(users, device, seen_at, is_unmount=False)
 
     def forget_close(self, device: str) -> None:
         """Drop a close that is judged."""
