@@ -163,6 +163,7 @@ def test_a_mount_on_a_map(steps, expected):
         pytest.param("read rescan gone read-none remove loss", True, id="it does so without a close"),
         pytest.param("read rescan gone read-none read-none remove loss", True, id="two do so without a close"),
         pytest.param("read gone read-none 30 close remove rescan loss", True, id="a close is too late to be queued"),
+        ("read disconnect failed-request gone read-none close 1 remove loss", True),
         ("read rescan remove close loss", True),
         ("read failed-read close remove rescan loss", True),
         pytest.param("read disconnect failed-request close remove loss", True, id="its request finds no path"),
@@ -263,6 +264,23 @@ def test_a_node_without_its_store_reports_no_user_that_left_before_the_loss(step
         return own_report.values()[users.KEY]
 
     assert users.decode(timelapse.run(work())).users == expected
+
+
+def test_a_user_that_only_seemed_to_leave_is_published_again_at_once():
+    async def work():
+        agent, failures = SimpleNamespace(snapshot=working(MAP)), Failures()
+        own_report = OwnReport(lambda: agent, failures, lambda _: reading(LEDGER, MAP))
+        failures.last_users.see(agent.snapshot)
+        own_report.read_users(agent.snapshot.devices)
+        failures.last_users.hear(Uevent("change", MAP, is_close=True, of_volume=True))
+        await asyncio.sleep(1)
+        assert LEDGER in failures.last_users.memory.released
+        following = asyncio.create_task(own_report.follow_changes())
+        await asyncio.sleep(1)
+        following.cancel()
+        return own_report.has_new_users.is_set()
+
+    assert timelapse.run(work())
 
 
 def test_a_file_system_has_ended_if_its_superblock_or_else_its_mount_point_is_gone(tmp_path):

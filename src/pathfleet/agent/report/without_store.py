@@ -174,14 +174,17 @@ class OwnReport:
 
     async def follow_changes(self) -> None:
         """Read the users as soon as a LUN is closed or becomes unusable, until cancelled."""
-        wanted = self._failures.last_users.wants_reading
+        last_users = self._failures.last_users
+        wanted = last_users.wants_reading
         while True:
             await wanted.wait()
             await asyncio.sleep(_BURST_SECONDS)
             wanted.clear()
-            snapshot, before = self._agent().snapshot, self._users
+            snapshot, before = self._agent().snapshot, (self._users, last_users.memory.released)
             if snapshot is None or snapshot.failing:
                 continue
-            if await deadlines.begun(partial(self.read_users, snapshot.devices)) != before:
+            found = await deadlines.begun(partial(self.read_users, snapshot.devices))
+            # a user that only seemed to leave may be withdrawn from the store
+            if (found, last_users.memory.released) != before:
                 self.has_new_users.set()
             await asyncio.sleep(_STEP_SECONDS)

@@ -103,15 +103,17 @@ class LastUsers:
         with self._lock:
             users, seen_at = self.memory.users_of(event.device), self.order.read_at
             overtaken = self._overtaken.get(event.device)
+        is_gone = False
         if overtaken and time.monotonic() < overtaken.until:
-            users, seen_at = overtaken.users, overtaken.seen_at
+            users, seen_at, is_gone = overtaken.users, overtaken.seen_at, True
         leaving = frozenset(user for user in users if user.kind in (GUEST, PROGRAM))
         if not (event.device and leaving and self._have_working_luns(leaving)):
             return
         if event.is_close:
             self.order.note_close(event.device, leaving, seen_at)
-            later = asyncio.get_running_loop().call_later
-            later(_OUTLAST_SECONDS, later, _QUEUED_SECONDS, self._judge_close, event.device, leaving)
+            if not is_gone:  # otherwise only the journal can tell
+                later = asyncio.get_running_loop().call_later
+                later(_OUTLAST_SECONDS, later, _QUEUED_SECONDS, self._judge_close, event.device, leaving)
         elif any(user.kind == GROUP for user in users):
             self._release(leaving)
 
