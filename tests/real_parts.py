@@ -35,11 +35,12 @@ class Part(NamedTuple):
 PARTS = {
     "traffic": Part(1.0, "tests/vm/traffic", f"{TWO_GUESTS} --dist loadgroup"),
     "remedies": Part(0.9, "tests/vm/remedies"),
-    "routine": Part(0.8, "tests/vm/routine", "-s -v"),
+    # its peak: a slower agent misses the deadline of its store, and then pages for a LUN that was removed on purpose
+    "routine": Part(1.4, "tests/vm/routine", "-s -v"),
     "reboot": Part(0.8, "tests/vm/reboot", "-s -v"),
     "cluster": Part(1.6, "tests/vm/cluster", "-s"),
     "load": Part(1.2, "tests/vm/load", "-s -v"),
-    "histories": Part(1.0, "tests/vm/san/test_histories.py", "-rA -n 3"),  # its guests mostly wait
+    "histories": Part(1.4, "tests/vm/san/test_histories.py", "-rA -n 3"),
     "verdicts": Part(1.3, "tests/vm/verdicts", TWO_GUESTS),
     "messages": Part(1.6, "tests/vm/messages", TWO_GUESTS),
     "deb": Part(1.8, "tests/packaging", f"{TWO_GUESTS} --ignore tests/packaging/test_rpm.py", ("lintian",)),
