@@ -28,7 +28,7 @@ finally:
 """
 
 
-def _audit(*sources: Path, expected: str = f"healthy: {MAPS} LUNs") -> tuple[float, float]:
+def _audit(*sources: Path, expected: str = f"healthy: {MAPS:,} LUNs") -> tuple[float, float]:
     command = [sys.executable, "-c", _MEASURED, "audit", *sources]
     ran = subprocess.run(command, capture_output=True, check=False)
     assert expected in " ".join(ran.stdout.decode().split())

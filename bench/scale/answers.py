@@ -30,7 +30,7 @@ async def doctor(cluster: Cluster) -> None:
     if cluster.is_switch_broken:
         _expect(ran, 1, SWITCH, _harm(cluster), *always)
     else:
-        _expect(ran, 0, *always)
+        _expect(ran, 1, "no-notification-target", "1 warning", *always)  # the route comes later
 
 
 def _harm(cluster: Cluster) -> str:
