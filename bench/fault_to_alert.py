@@ -140,7 +140,7 @@ class _Site:
         ran = await self._asked.run("status")
         status_seconds = time.monotonic() - began
         assert re.search(rf"{self._failing.name} has no path to .*: VM {guest}\n", ran.out), ran
-        assert re.findall(r"^(\w+) +failed ", ran.out, re.MULTILINE) == [map_.wwid], ran
+        assert re.findall(r"^\S+ +failed .* (\w+)$", ran.out, re.MULTILINE) == [map_.wwid], ran
         first, *_ = await until(lambda: self._messages(map_))
         assert (first.event, first.alerts[0].severity) == ("begin", "error"), first
         assert re.findall(r"\w+vm\d+", first.title) == [guest], first
