@@ -25,12 +25,12 @@ async def one_line(cluster: Cluster, **environment: str) -> None:
 
 
 async def doctor(cluster: Cluster) -> None:
-    """The advice comes from the examination of each node."""
-    ran, always = await cluster.model.run("doctor"), ("recheck-wwid-off", f" {cluster.size} nodes examined")
+    """The advice comes from the examination of each node. The route and the rollout come before the broken switch."""
+    ran, examined = await cluster.model.run("doctor"), f"{cluster.size} nodes examined"
     if cluster.is_switch_broken:
-        _expect(ran, 1, SWITCH, _harm(cluster), *always)
+        _expect(ran, 1, SWITCH, _harm(cluster), f"1 warning; {examined}")
     else:
-        _expect(ran, 1, "no-notification-target", "1 warning", *always)  # the route comes later
+        _expect(ran, 1, "no-notification-target", "recheck-wwid-off", f"1 warning 2 suggestions; {examined}")
 
 
 def _harm(cluster: Cluster) -> str:
