@@ -154,7 +154,7 @@ def write(file: Path, content: bytes, *, mode: int = 0o644) -> None:
 
 def compressed(content: bytes) -> bytes:
     """Return content in gzip, without a time."""
-    return gzip.compress(content, mtime=0)
+    return gzip.compress(content, compresslevel=9, mtime=0)  # the level that Debian Policy asks for
 
 
 def run(*command: str | Path) -> bytes:
