@@ -41,7 +41,7 @@ def started(name: str) -> Iterator[Callable[[], list[Row]]]:
 
         def result() -> list[Row]:
             try:
-                if status := process.wait(began + seconds - time.monotonic()):
+                if status := process.wait(max(0, began + seconds - time.monotonic())):
                     raise subprocess.CalledProcessError(status, name)
             except subprocess.TimeoutExpired:
                 raise subprocess.TimeoutExpired(name, seconds) from None
