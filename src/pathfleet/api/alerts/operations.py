@@ -103,7 +103,7 @@ async def add(call: Call, body: NewRoute) -> None:
     summary="Remove a notification target",
     tag="alerts",
 )
-async def remove(call: Call, name: str, query: RouteRemoval) -> list[Step] | None:
+async def remove(call: Call, name: Name, query: RouteRemoval) -> list[Step] | None:
     """Send nothing more to this notification target, not even waiting messages. Only a dry run returns steps."""
     await alert_routes.remove(call.service.store, name, call.consent)
     plan = call.consent.plan
@@ -117,7 +117,7 @@ async def remove(call: Call, name: str, query: RouteRemoval) -> list[Step] | Non
     summary="Send a test message to a notification target",
     tag="alerts",
 )
-async def test(call: Call, name: str) -> Sent:
+async def test(call: Call, name: Name) -> Sent:
     """Send a message from this node. The response comes after the server accepted it."""
     return await alert_routes.test(call.service.store, name, call.service.alerts.deliver, int(time.time()))
 
