@@ -37,14 +37,13 @@ lvm: vms
 """
 
 DOCUMENT = Path(__file__).parents[3] / "ui/openapi.json"
-#: The parameters with a rule that their own schema cannot state: printable characters, a WWID unless a LUN has that
-#: name, a time that has passed, and a flag that excludes another.
+#: The parameters with a rule that no schema can state: printable characters, a WWID unless a LUN has that name, and
+#: a time that has passed.
 IN_WORDS = {
     "POST /cluster/multipath/fabric/name": "name",
     "POST /storage": "wwid",
     "POST /cluster/multipath/alerts/routes": "url",
     "POST /cluster/multipath/maintenance": "reason",
-    "POST /cluster/multipath/maintenance/end": "no-outage",
     "GET /cluster/multipath/load/past": "at",
 }
 
