@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import Annotated, Final
+from typing import Annotated, ClassVar, Final
 
 from msgspec import Meta, Struct
 
@@ -66,6 +66,7 @@ class EndedWindow(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab
     no_outage: bool = False
     expect_outage: bool = False
     dry_run: DryRun = False
+    exclusive_flags: ClassVar = ("no-outage", "expect-outage")
 
 
 @operation("GET", _PATH, needs=Role.AUDITOR, summary="Maintenance windows and their progress", tag="cluster")

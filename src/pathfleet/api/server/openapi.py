@@ -70,6 +70,9 @@ def document(operations: Sequence[Operation]) -> Json:
             components.pop(operation.query.__name__, None)  # its fields become parameters
         if operation.body is not None:
             _allow_numbers(components[operation.body.__name__])
+        if flags := getattr(operation.body, "exclusive_flags", ()):
+            all_set = {"required": flags, "properties": {flag: {"enum": [True, 1]} for flag in flags}}
+            components[operation.body.__name__]["not"] = all_set
     paths: dict[str, Json] = {}
     for operation in operations:
         paths.setdefault(operation.path, {})[operation.method.lower()] = _operation(operation, of_type)
