@@ -152,5 +152,6 @@ async def test_each_outage_is_paged_across_clock_steps_and_an_emptied_store(tmp_
         assert routes.FILE in (await site.message("begin", "store-file-damaged"))["message"]
         inflict(san, "break", "array1")
         await site.message("begin", "lun")
-        assert await (await site.run("node2", "store", "repair")).wait() == 0
+        for host in ("node2", "node1"):  # only its writer may have a copy of a file from just before the loss
+            assert await (await site.run(host, "store", "repair")).wait() == 0
         await site.message("end", "store-file-damaged")
