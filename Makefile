@@ -8,7 +8,8 @@ UV_PYTHON ?= $(shell python3.15 -c '' 2>/dev/null && echo 3.15)
 PYTEST_WORKERS ?= $(shell expr $$(nproc) + 2)
 # A test that takes this long fails with the place where it hangs. The set-up of a guest does not count.
 HUNG_SECONDS ?= 900
-SYSTEM_LEVEL = --timeout $(HUNG_SECONDS) --dist loadgroup -m 'system and not (quick or real)'
+LONG_HUNG_SECONDS ?= 2400
+SYSTEM_LEVEL = --timeout $(HUNG_SECONDS) --dist loadgroup -m 'system and not (quick or long or real)'
 # The guests and their package. These run apart from the other tests, since a guest needs a whole processor.
 WITH_GUESTS := tests/vm tests/packaging
 FUZZ_EXAMPLES ?= 20000
@@ -24,7 +25,7 @@ BENCH ?=
 # Options of tools/system_deps.
 DEPS :=
 
-.PHONY: help demo format lint check test test-system test-real
+.PHONY: help demo format lint check test test-system test-long test-real
 .PHONY: truth truth-pairs causes meaning fuzz fault mutations bench
 .PHONY: dist deb rpm apt-repository release screenshots prepare-tests clean
 
@@ -36,6 +37,7 @@ help:
 	@echo "  make check         run only the quick tests"
 	@echo "  make test          set everything up, and run lint and the quick tests"
 	@echo "  make test-system   run the slower tests: browser, etcd, the last release, package and a virtual machine"
+	@echo "  make test-long     run the long simulations, such as nights, crash loops and a year"
 	@echo "  make test-real     break real SANs in virtual machines, for hours; PART=nvme runs one part"
 	@echo "  make screenshots   save pictures of the web UI in tests/ui/pictures, and renew docs/images"
 	@echo "Searches and measurements (docs/development/tests.md):"
@@ -87,6 +89,10 @@ test-system: .venv/ready
 	$(MAKE) --no-print-directory .venv/bin/promtool
 	$(RUN)pytest -n 2 $(SYSTEM_LEVEL) $(WITH_GUESTS)
 	$(RUN)pytest -n $(PYTEST_WORKERS) $(SYSTEM_LEVEL) $(WITH_GUESTS:%=--ignore %)
+
+test-long: .venv/ready
+	tools/system_deps
+	$(RUN)pytest -n $(PYTEST_WORKERS) --timeout $(LONG_HUNG_SECONDS) --dist loadgroup -m 'long and not quick'
 
 test-real: .venv/ready
 	$(RUN)python -m tests.real_parts $(PART)

@@ -6,6 +6,7 @@ import os
 import shutil
 import sys
 import tempfile
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -69,6 +70,8 @@ gc.disable()
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` reads the markers
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    _make_ids_unique(items)
+    _mark_long_cases(items)
     for item in items:
         name = item.nodeid.removeprefix("tests/")
         if name.startswith(REAL_FOLDERS):
@@ -79,6 +82,24 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.timeout(func_only=True))
     # A guest takes minutes. As the last test, it would leave the other processors idle.
     items.sort(key=lambda item: not item.nodeid.startswith("tests/vm/"))
+
+
+def _make_ids_unique(items: list[pytest.Item]) -> None:
+    """`--dist loadgroup` runs only one test of each id. With pytest 9.2, those of Schemathesis share one."""
+    counts = Counter(item.nodeid for item in items)
+    for item in items:
+        if counts[item.nodeid] > 1:
+            item._id = item.parent.id.child(item.name)
+
+
+def _mark_long_cases(items: list[pytest.Item]) -> None:
+    """Give each case of a `long_table` the marker `long`, except the first."""
+    tables = set()
+    for item in items:
+        if item.get_closest_marker("long_table"):
+            if item.function in tables:
+                item.add_marker(pytest.mark.long)
+            tables.add(item.function)
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, exitstatus: int) -> None:

@@ -21,7 +21,7 @@ jobs:
       fail-fast: false
       matrix:
         python: ["3.11", "3.13", "3.15"]
-        target: [test, test-system]
+        target: [test, test-system, test-long]
         include:
           - { python: "3.11", image: "debian:12" }
           - { python: "3.13", image: "debian:13" }

@@ -111,6 +111,7 @@ class Site:
         return sent
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("engine", ["sqlite", "etcd"])
 async def test_each_outage_is_paged_across_clock_steps_and_an_emptied_store(tmp_path, engine):
     san = San(san_file.load(SAN), sockets=lambda host: f"{tmp_path}/{host}.s", files=tmp_path / "etc", clock=Clock())

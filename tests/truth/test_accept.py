@@ -3,6 +3,8 @@
 import asyncio
 import time
 
+import pytest
+
 from tests.truth.accepting import ENDED, accepts, in_lab, muted, post
 from tests.truth.admin import FC, ISCSI, NVME
 
@@ -106,6 +108,7 @@ async def test_a_part_that_came_and_went_counts_as_replaced(admin):
     assert (await admin.verdict(), await muted(admin)) == ("OK", set())
 
 
+@pytest.mark.long
 @in_lab()
 async def test_an_acceptance_outlasts_reboots_and_wider_failures_but_not_its_problem(admin):
     await admin.breaks("pve2-hba0", wait=12)
@@ -174,6 +177,7 @@ async def test_a_finding_that_status_lacks_is_accepted_by_the_doctors_id(admin):
     assert [each["mute"]["accepted"] for each in await admin.problems("map-size-differs", of="doctor")] == ["warning"]
 
 
+@pytest.mark.long_table
 @in_lab(FC, NVME)
 async def test_a_port_without_link_is_muted_whatever_its_age(admin):
     await admin.breaks("cable:pve2-hba0", wait=640)
@@ -205,6 +209,7 @@ async def test_the_history_calls_only_a_repair_resolved(admin):
     assert await endings(admin) == [None, "no-longer-expected", "no-longer-expected"]
 
 
+@pytest.mark.long
 @in_lab()
 async def test_undo_takes_the_id_that_was_accepted(admin):
     await admin.breaks("pve2-hba0", "logout", wait=12)

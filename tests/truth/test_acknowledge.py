@@ -3,6 +3,7 @@
 import asyncio
 
 import httpx2
+import pytest
 
 from tests.truth.accepting import ENDED, accepts, in_lab, muted, post
 from tests.truth.admin import FC, NVME, rehearse, site
@@ -94,6 +95,7 @@ async def test_a_script_that_chooses_no_action_only_acknowledges(admin):
         assert (await post(admin, ROUTE, id=name, action="decommission", **field)).status_code == 409
 
 
+@pytest.mark.long_table
 @in_lab(FC, NVME)
 async def test_a_port_without_link_is_decommissioned_once_its_paths_are_gone(admin):
     await admin.breaks("cable:pve2-hba0", wait=12)

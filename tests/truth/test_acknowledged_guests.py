@@ -44,6 +44,7 @@ async def moves_into_outage(admin):
     await asyncio.sleep(90)
 
 
+@pytest.mark.long
 def test_a_further_guest_pages_until_it_is_acknowledged_too(receivers):
     async def work(admin):
         assert len(receivers.pages()) == 1
@@ -55,6 +56,7 @@ def test_a_further_guest_pages_until_it_is_acknowledged_too(receivers):
     in_outage(work)
 
 
+@pytest.mark.long
 @pytest.mark.system
 def test_a_restart_of_the_same_guest_or_agent_keeps_the_acknowledgment(receivers):
     async def work(admin):
@@ -69,6 +71,7 @@ def test_a_restart_of_the_same_guest_or_agent_keeps_the_acknowledgment(receivers
     in_outage(work)
 
 
+@pytest.mark.long
 @pytest.mark.system
 @pytest.mark.usefixtures("receivers")
 def test_a_further_guest_stays_critical_when_its_node_falls_silent():
@@ -108,6 +111,7 @@ async def test_which_users_an_acknowledgment_covers_with_and_without_a_cause(sit
             assert is_covered(examined, replace(mute, evidence=())), "as release 0.6 stores it"
 
 
+@pytest.mark.long
 @pytest.mark.system
 def test_a_node_without_the_store_pages_only_for_a_further_guest(receivers):
     async def work(admin):

@@ -146,6 +146,7 @@ async def test_a_login_that_the_boot_tried_keeps_its_cause(cluster):
     assert found["login:pve2"].title == "pve2 has not logged in to 10.100.0.1:3260 since its restart"
 
 
+@pytest.mark.long
 @on()
 async def test_a_controller_that_was_connected_since_the_boot_keeps_its_cause(cluster):
     await planted(cluster, ("manual", "flash-ct0", "pve2"))
@@ -229,6 +230,7 @@ async def test_a_path_that_is_down_does_not_count_as_returning(cluster):
     assert "LUNs erp and log have at most 3 of 4 paths" in answer
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("transport", ["fc", "iscsi"])
 def test_a_dead_port_stays_a_problem_while_the_map_is_missing(transport):
     site = SAN.replace('"iscsi" SHAPE', f'"{transport}"').replace("count = 2, size", "count = 1, size")

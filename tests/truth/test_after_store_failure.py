@@ -32,6 +32,7 @@ async def fail_io_twice(admin):
     await admin.repairs("store", "store", wait=100)
 
 
+@pytest.mark.long
 def test_a_failure_that_ends_before_its_alert_is_due_pages_no_one(receivers):
     async def work(admin):
         await add_pager(admin)
@@ -44,6 +45,7 @@ def test_a_failure_that_ends_before_its_alert_is_due_pages_no_one(receivers):
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_failed_io_pages_once_and_ends_as_a_warning(receivers, monkeypatch):
     hand_over = OwnAlerts._hand_over
 
@@ -62,6 +64,7 @@ def test_failed_io_pages_once_and_ends_as_a_warning(receivers, monkeypatch):
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("receivers")
 def test_every_node_has_what_another_saw_of_itself():
     async def work(admin):
@@ -73,6 +76,7 @@ def test_every_node_has_what_another_saw_of_itself():
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_failed_io_after_an_acknowledgment_pages_once(receivers):
     async def work(admin):
         await add_pager(admin)
@@ -96,6 +100,7 @@ def test_failed_io_after_an_acknowledgment_pages_once(receivers):
     rehearse(site(hosts=1), work)
 
 
+@pytest.mark.long
 def test_an_acknowledged_alert_does_not_cover_a_failure_just_before_the_store_fails(receivers):
     async def work(admin):
         await add_pager(admin)

@@ -60,6 +60,7 @@ def test_a_flapping_part_that_is_decommissioned_ends_as_replaced(receivers):
     admins.rehearse(admins.site(hosts=2), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.system
 @pytest.mark.parametrize(
     ("hosts", "luns", "back", "host", "remainder"),

@@ -3,6 +3,7 @@
 import re
 import time
 
+import pytest
 from msgspec.structs import replace
 
 from pathfleet.cluster.alerts.conditions import Conditions
@@ -13,6 +14,7 @@ from tests.truth.sender import now
 from tests.truth.site import ISCSI, in_lab
 
 
+@pytest.mark.long
 @in_lab()
 async def test_a_failed_switch_does_not_repeat_the_message_about_a_port_that_comes_and_goes(site):
     record, sent, start = Record(), {}, time.time()

@@ -69,6 +69,7 @@ def test_a_flapping_port_stands_only_under_its_own_array():
     rehearse(site(hosts=2) + SECOND.format(FC), work)
 
 
+@pytest.mark.long
 def test_the_report_of_a_forgotten_array_has_its_outage_and_its_names():
     async def work(admin):
         array, wwid = await array_of(admin, "other"), admin.wwid("other")
@@ -96,6 +97,7 @@ def test_the_report_of_a_forgotten_array_has_its_outage_and_its_names():
     rehearse(lasting + SECOND.format(FC).replace("in-use = false", ""), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("transport", [FC, ISCSI], ids=["fc", "iscsi"])
 def test_a_retired_array_is_forgotten_until_it_returns(transport):
     async def work(admin):

@@ -2,12 +2,15 @@
 
 import asyncio
 
+import pytest
+
 from tests.truth.admin import NVME, rehearse, site
 from tests.truth.receivers import CHAT
 
 SAN = site(NVME, hosts=2).replace("[[hosts]]", '[[hosts]]\nnetwork = "bond"')
 
 
+@pytest.mark.long
 def test_a_lost_interface_warns_once_and_outlasts_the_agent(receivers):
     async def work(admin):
         await admin.types(f"alerts routes add chat {CHAT}")

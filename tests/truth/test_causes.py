@@ -36,6 +36,7 @@ _CAUSES = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("transport", ["fc", "iscsi"])
 def test_a_cause_is_named_at_once_and_for_good(transport: str) -> None:
     with tempfile.TemporaryDirectory() as directory:

@@ -25,6 +25,7 @@ async def repair(admin, seconds):
     await admin.repairs("pve2-hba1", wait=seconds)
 
 
+@pytest.mark.long
 def test_the_outage_after_a_step_back_is_paged(receivers):
     async def work(admin):
         await add_pager(admin)
@@ -39,6 +40,7 @@ def test_the_outage_after_a_step_back_is_paged(receivers):
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("step", [-HOUR, HOUR])
 def test_an_outage_across_a_step_has_no_false_duration(receivers, step):
     async def work(admin):
@@ -58,6 +60,7 @@ def test_an_outage_across_a_step_has_no_false_duration(receivers, step):
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("step", [-HOUR, HOUR])
 def test_io_that_failed_just_before_a_step_is_paged(receivers, step):
     async def work(admin):

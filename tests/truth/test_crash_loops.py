@@ -20,6 +20,7 @@ async def _long_stall(scene):
     await outages._fault(scene, 130, "drop", [f"{scene.victim}-hba0"])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("outage", "background"),
     [("array-dead", "fast-flapping"), ("node-cut-off", "failed-store"), ("stall", "none")],

@@ -47,6 +47,7 @@ async def rows_on(services, nodes, days):
     return first
 
 
+@pytest.mark.long
 def test_all_nodes_have_the_same_days_after_a_stop_and_without_the_node_that_measured(services):
     async def work(admin):
         await next_morning()
@@ -105,6 +106,7 @@ def test_a_demo_has_trends_that_end_at_its_present(services):
     rehearse(site(), steps, lambda _, directory: furnished(directory))
 
 
+@pytest.mark.long
 def test_each_drop_of_a_flapping_port_counts_once_and_a_switch_counts_for_no_port(services):
     async def work(admin):
         await next_morning()

@@ -14,6 +14,7 @@ from tests.truth.deadlines.impacts import Impact
 OUTAGE = Impact("pve2", "36001", "VM 104", start=100, end=200)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(
     ("outage", "background"),
     [
@@ -35,6 +36,7 @@ def test_an_outage_pages_once_and_in_time_beside_another_fault(outage, backgroun
     assert not result.needless, "\n".join(result.log)
 
 
+@pytest.mark.long
 @pytest.mark.xdist_group("etcd")
 @pytest.mark.parametrize(
     ("background", "step"), [("stepped-clocks-etcd", "are set"), ("emptied-store-etcd", "database")]
@@ -46,6 +48,7 @@ def test_an_outage_pages_in_time_on_a_real_etcd(background, step):
     assert (bool(result.judged), result.violations) == (True, {}), "\n".join(result.log)
 
 
+@pytest.mark.long
 def test_the_subject_of_a_stall_names_its_guests_and_not_an_unused_dead_lun():
     result = cases.run(cases.Case("stall", "removed-lun"))
     assert (bool(result.judged), result.violations, dict(result.needless)) == (True, {}, {})
@@ -54,6 +57,7 @@ def test_the_subject_of_a_stall_names_its_guests_and_not_an_unused_dead_lun():
     assert "no path" not in page
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(
     ("outage", "background"),
     [

@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from pathfleet.agent.doctor.examination import PERIOD_SECONDS
 from pathfleet.agent.doctor.identities import TURN_SECONDS
 from pathfleet.cluster.alerts.conditions import Conditions
@@ -33,6 +35,7 @@ def codes(problems):
     return {each.code: each for each in problems}
 
 
+@pytest.mark.long
 @in_demo(LUNS + ZONES)
 async def test_a_node_that_depends_on_one_controller_or_port_is_a_problem(cluster):
     status, word, alerts = await cluster.after()
@@ -63,6 +66,7 @@ async def test_a_sound_cluster_that_boots_from_san_stays_quiet(cluster):
     assert (await cluster.command("doctor")).code == 0
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_a_lun_without_an_optimized_path_is_a_problem_until_it_has_one(cluster):
     inflict(cluster.san, "alua", "vm1", "array1=non-optimized")
@@ -73,6 +77,7 @@ async def test_a_lun_without_an_optimized_path_is_a_problem_until_it_has_one(clu
     assert (await cluster.after(60))[1:] == ("OK", set())
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_a_path_that_returns_with_another_lun_is_an_error(cluster):
     await cluster.after()
@@ -87,6 +92,7 @@ async def test_a_path_that_returns_with_another_lun_is_an_error(cluster):
     assert (cells["db"].state, cells["db"].flags, cells["log"].state) == ("degraded", ("other-lun",), "optimal")
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_a_change_without_any_sign_is_found_within_a_minute_and_the_value_stays_at_rest(cluster):
     await cluster.after()
@@ -117,6 +123,7 @@ async def test_advice_is_listed_apart_and_counts_only_in_the_doctor(cluster):
     assert (await cluster.command("doctor")).code == 1
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_luns_are_missing_after_a_boot_without_multipathd(cluster):
     await cluster.after()
@@ -139,6 +146,7 @@ async def test_luns_are_missing_after_a_boot_without_multipathd(cluster):
     assert (await cluster.after())[1] == "OK"
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_a_lun_that_loses_only_its_map_at_a_boot_blames_no_part_of_the_san(cluster):
     await cluster.after()
@@ -155,6 +163,7 @@ async def test_a_lun_that_loses_only_its_map_at_a_boot_blames_no_part_of_the_san
     assert "`multipathd reconfigure`" in problem.remedy
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_status_has_within_seconds_what_the_doctor_of_one_node_found(cluster):
     await cluster.after(120)
@@ -170,6 +179,7 @@ async def test_status_has_within_seconds_what_the_doctor_of_one_node_found(clust
     assert (accepted.code, word, status.problems[0].short_id) == (0, "OK", problem.short_id)
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_an_accepted_fault_in_a_file_does_not_hide_another_one(cluster):
     file = cluster.san.nodes["pve2"].directory / "conf.d/own.conf"
@@ -190,6 +200,7 @@ async def test_an_audit_of_all_nodes_names_the_controller_too(cluster):
     assert (found["no-optimized-path"].nodes, found["single-domain"].nodes) == (("pve3",), ("pve4",))
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_settings_that_differ_name_the_keyword_and_the_silent_node(cluster):
     await cluster.after()

@@ -27,6 +27,7 @@ def test_an_untidy_site_gets_advice():
     rehearse(site(f"{FC}\nserial-per-controller = true", hosts=2) + '[defaults]\nudev_dir = "/dev"', work)
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("receivers")
 def test_no_target_is_a_warning_for_admins_until_they_settle_it():
     async def warnings_after(admin, command):
@@ -53,6 +54,7 @@ def test_no_target_is_a_warning_for_admins_until_they_settle_it():
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_proxmox_ve_gets_the_alerts_until_a_target_is_added_or_removed(receivers, monkeypatch):
     monkeypatch.setattr(sqlite.SQLiteStore, "is_proxmox", True)
 
@@ -91,6 +93,7 @@ class WithoutExecutors(Demo):
         await super()._executor(node)
 
 
+@pytest.mark.long
 def test_nodes_without_executors_are_unknown_until_one_acknowledgment(receivers):
     async def gaps(admin):
         return [gap["node"] for gap in (await admin.reads("doctor"))["unexamined"] if gap["counts"]]
@@ -114,6 +117,7 @@ def test_nodes_without_executors_are_unknown_until_one_acknowledgment(receivers)
     rehearse(site(hosts=2), work, WithoutExecutors.prepared)
 
 
+@pytest.mark.long
 def test_default_names_are_one_piece_of_advice_until_a_guest_opens_one(monkeypatch, receivers):
     guests = {}
 
@@ -143,6 +147,7 @@ def test_default_names_are_one_piece_of_advice_until_a_guest_opens_one(monkeypat
     rehearse(site(hosts=2).replace("[[luns]]", first_lun, 1) + '[defaults]\nuser_friendly_names = "yes"', work)
 
 
+@pytest.mark.long
 def test_a_mount_on_one_path_is_a_warning_until_that_path_fails():
     async def work(admin):
         await admin.problem("component-device-in-use")

@@ -52,6 +52,7 @@ def test_the_guests_of_a_forgotten_node_keep_their_disks():
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_a_report_without_multipathd_rules_out_no_guest_until_the_node_is_back():
     async def work(admin):
         await admin.breaks("pve2", "dead", wait=70)

@@ -25,6 +25,7 @@ from tests.truth.site import FC, ISCSI, NVME, in_lab, topology
 from tests.truth.with_guest import with_guest
 
 
+@pytest.mark.long
 def test_commands_and_alerts_follow_a_guest():
     with tempfile.TemporaryDirectory() as directory:
         timelapse.run(_commands(Path(directory)))

@@ -22,6 +22,7 @@ outcome = partial(histories.outcome, chapters=["faults"])
 unwatched = partial(outcome, is_watched=False)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("shape", SHAPES)
 def test_outputs_stay_true_through_breaks_repairs_reboots_and_waits(shape, caplog):
     caplog.set_level(logging.CRITICAL)
@@ -42,6 +43,7 @@ def test_an_error_stays_when_its_node_stops_reporting(seed):
     assert not found.violations, "\n".join(found.log)
 
 
+@pytest.mark.long
 def test_a_controller_that_flaps_is_one_cause_with_its_port_that_has_no_luns():
     found = unwatched(1983, has_quirks=False)
     [line] = [line for line in found.log if line.startswith("flap box1-ct0:")]
@@ -61,6 +63,7 @@ def test_a_sas_disk_without_a_map_gets_no_working_part_blamed(seed, step):
     assert not found.violations, "\n".join(found.log)
 
 
+@pytest.mark.long
 def test_a_peer_with_one_port_does_not_make_two_vlans_on_one_interface_a_weakness():
     found = unwatched(1995)
     [line] = [line for line in found.log if line.startswith("start:")]
@@ -77,24 +80,28 @@ def test_a_replaced_alert_that_a_port_comes_and_goes_does_not_end_while_the_port
     assert not found.violations, "\n".join(found.log)
 
 
+@pytest.mark.long
 def test_the_printed_remedy_removes_a_deleted_namespace_under_a_map():
     found = outcome(122)
     assert any("$ pathfleet storage retire" in line and line.count("exit code 0") for line in found.log)
     assert not found.violations, "\n".join(found.log)
 
 
+@pytest.mark.long
 def test_the_ports_of_the_only_controller_with_luns_are_not_blamed_when_it_comes_and_goes():
     found = outcome(485)
     assert any("unsteady:array:" in line for line in found.log)
     assert not found.violations, "\n".join(found.log)
 
 
+@pytest.mark.long
 def test_the_last_lun_of_a_sas_array_has_a_way_out():
     found = outcome(884)
     assert any("$ pathfleet storage retire" in line and "--node n2: exit code 0" in line for line in found.log)
     assert not found.violations, "\n".join(found.log)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(
     ("chapter", "seed", "events"),
     [
@@ -115,6 +122,7 @@ def test_outputs_stay_true_through_outages_and_upgrades(chapter, seed, events):
     assert all(any(event in line for line in log) for event in events)
 
 
+@pytest.mark.long
 def test_only_open_devices_name_the_right_guests_after_disks_were_moved_and_added(monkeypatch):
     found = histories.outcome(33, chapters=["disks"])
     assert not found.violations, "\n".join(found.log)

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import msgspec
+import pytest
 
 from pathfleet.core.history.document import Entry, History
 from pathfleet.core.matrix.causes import CausesDocument
@@ -24,6 +25,7 @@ PORT = "open-hba0"
 SECONDS = 20
 
 
+@pytest.mark.long
 def test_a_port_that_comes_and_goes_is_a_cause_while_it_works_and_its_losses_are_counted() -> None:
     causes, history = outputs(*[PORT, ""] * 3)
     (cause,) = causes.causes
@@ -38,6 +40,7 @@ def test_a_port_that_comes_and_goes_is_a_cause_while_it_works_and_its_losses_are
     }
 
 
+@pytest.mark.long
 def test_a_port_behind_a_switch_that_fails_later_is_down_until_it_works_itself() -> None:
     _, history = outputs(PORT, f"{PORT} switch-a", PORT, "")
     port, switch, switch_end, port_end = (entry for entry in reversed(history) if entry.kind == "cause")

@@ -59,6 +59,7 @@ def test_a_guest_with_stalled_samples_is_not_told_that_its_io_continues(monkeypa
     admin.rehearse(site(24), work)
 
 
+@pytest.mark.long
 @pytest.mark.system
 @pytest.mark.usefixtures("_terminal")
 def test_the_stated_time_is_that_at_which_io_fails():
@@ -95,6 +96,7 @@ def test_without_a_countdown(retry, text):
     admin.rehearse(site(retry), work)
 
 
+@pytest.mark.long
 @pytest.mark.system
 @pytest.mark.usefixtures("_terminal")
 def test_a_namespace_has_the_time_that_its_agent_has_counted():
@@ -214,6 +216,7 @@ async def test_io_to_an_unmapped_lun_without_a_queue_fails_even_after_its_user_h
     assert queue_text(site, view) == "I/O fails now"
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("fault", ["hung", "dead"])
 def test_a_guest_without_a_path_is_not_idle_while_multipathd_does_not_work(fault):
     async def work(typist):

@@ -37,6 +37,7 @@ async def upgrades_with_all_entries(admin):
     await admin.problem("luns-missing")
 
 
+@pytest.mark.long
 def test_an_upgrade_after_the_import_misses_no_lun(monkeypatch):
     async def work(admin):
         await declares_second_array(admin)
@@ -53,6 +54,7 @@ def test_an_upgrade_after_the_import_misses_no_lun(monkeypatch):
     rehearse_before_9_3(SAN, work, monkeypatch)
 
 
+@pytest.mark.long
 def test_the_migration_repairs_existing_entries(monkeypatch):
     async def work(admin):
         await declares_second_array(admin)
@@ -69,6 +71,7 @@ def test_the_migration_repairs_existing_entries(monkeypatch):
     rehearse_before_9_3(SAN, work, monkeypatch)
 
 
+@pytest.mark.long
 def test_the_migration_takes_no_entry_from_a_silent_node(monkeypatch):
     async def work(admin):
         await upgrades_with_all_entries(admin)

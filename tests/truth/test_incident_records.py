@@ -31,6 +31,7 @@ async def incident_ids(admin, options=""):
     return [incident["id"].split(":")[0] for incident in reversed(incidents)]
 
 
+@pytest.mark.long
 def test_a_component_has_the_incidents_of_its_parts_and_they_keep_who_acted(monkeypatch):
     async def work(admin):
         await asyncio.sleep(30)
@@ -78,6 +79,7 @@ def test_a_component_has_the_incidents_of_its_parts_and_they_keep_who_acted(monk
     rehearse(site(), work)
 
 
+@pytest.mark.long
 def test_a_full_array_and_a_lost_node_are_two_incidents():
     async def work(admin):
         await asyncio.sleep(30)

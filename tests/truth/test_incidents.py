@@ -21,6 +21,7 @@ def _accepting_routes(monkeypatch):
     accept_any_url(monkeypatch)
 
 
+@pytest.mark.long
 def test_each_name_of_a_double_fault_leads_to_its_incident(monkeypatch):
     async def work(admin):
         async def output(line, **options):
@@ -72,6 +73,7 @@ def test_each_name_of_a_double_fault_leads_to_its_incident(monkeypatch):
         time.tzset()
 
 
+@pytest.mark.long
 def test_a_night_has_one_row_for_each_incident(monkeypatch):
     async def work(admin):
         await admin.types("alerts routes add pager json://127.0.0.1:1")

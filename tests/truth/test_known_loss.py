@@ -76,6 +76,7 @@ async def test_with_an_agent_that_keeps_no_last_paths(site):
     assert await answers(site, "fabric:B") == {"no"}
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("age", [15, 700])
 def test_the_commands_name_the_dead_port_and_the_guest(age):
     async def work(typist):
@@ -93,6 +94,7 @@ def test_the_commands_name_the_dead_port_and_the_guest(age):
     admin.rehearse(admin.site(hosts=2).replace("9G", "500G"), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(("array", "fault"), [(admin.FC, "hung"), (admin.ISCSI, "dead")])
 def test_the_loss_of_all_connections_stays_an_error_until_multipathd_works(array, fault):
     async def loses(typist, *ports, seconds=40):

@@ -9,6 +9,7 @@ from tests.truth.admin import rehearse, site
 pytestmark = pytest.mark.system
 
 
+@pytest.mark.long
 def test_status_mentions_an_outage_whose_io_was_only_queued():
     async def work(admin):
         async def page(guest=""):

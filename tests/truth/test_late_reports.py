@@ -524,6 +524,7 @@ async def flapping_switch_narrows_to_a_port(night):
     return switch
 
 
+@pytest.mark.long
 def test_a_flapping_switch_does_not_stay_open_for_the_port_of_the_only_node_that_reported(run):
     async def story(night):
         ends = []

@@ -39,6 +39,7 @@ async def reboot(scene):
 WORK = (acts.restart_agents, acts.restart_iscsid, acts.step_clock, acts.update_controllers, reboot, restart_store)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("work", WORK, ids=lambda work: work.__name__)
 def test_routine_work_beside_a_dead_unused_lun_pages_no_one(work):
     async def play(directory):

@@ -93,6 +93,7 @@ async def fill(admin):
     await asyncio.sleep(90)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("content", [None, b"", bytes(100)], ids=["missing", "empty", "damaged"])
 def test_each_file_pages_changes_no_node_and_is_repaired(receivers, content):
     async def work(admin):
@@ -125,6 +126,7 @@ def test_each_file_pages_changes_no_node_and_is_repaired(receivers, content):
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_the_files_that_pathfleet_keeps_for_itself_change_no_node_and_page_if_emptied(receivers):
     async def work(admin):
         await fill(admin)
@@ -146,6 +148,7 @@ def test_the_files_that_pathfleet_keeps_for_itself_change_no_node_and_page_if_em
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("remedy", ["repair", "restore {}/backup.json --yes"], ids=["repair", "restore"])
 def test_agents_that_start_with_an_empty_store_report_that_and_the_next_outage(receivers, remedy):
     async def work(admin):
@@ -177,6 +180,7 @@ def test_agents_that_start_with_an_empty_store_report_that_and_the_next_outage(r
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_decisions_are_no_loss_even_for_a_node_that_missed_them(receivers):
     async def work(admin):
         await admin.types(f"store backup {admin.directory}/first.json")

@@ -13,6 +13,7 @@ async def ends(admin, code):
     await admin.until(lambda problems: all(problem["code"] != code for problem in problems), seconds=60)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("fault", ["mount", "thin"])
 @pytest.mark.parametrize("head_start", [0, 47, 200])
 def test_two_writers_page_within_45_seconds(fault, head_start, receivers):
@@ -36,6 +37,7 @@ def test_two_writers_page_within_45_seconds(fault, head_start, receivers):
     rehearse(site(), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("is_killed", [False, True])
 def test_a_failover_is_never_two_writers(is_killed, receivers):
     async def work(admin):
@@ -92,6 +94,7 @@ def test_a_full_pool_is_named_until_it_has_space(receivers):
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_a_failed_pool_is_an_error_until_it_is_writable():
     async def work(admin):
         await admin.breaks("vm1", "thin", "pve2", wait=0)
@@ -127,6 +130,7 @@ def subjects_of_ends(receivers, kind):
     return [sent.title for sent in ends]
 
 
+@pytest.mark.long
 def test_a_writer_that_falls_silent_is_no_repair(receivers):
     async def work(admin):
         await admin.types(f"alerts routes add chat {CHAT}")
@@ -145,6 +149,7 @@ def test_a_writer_that_falls_silent_is_no_repair(receivers):
     rehearse(site(), work)
 
 
+@pytest.mark.long
 def test_a_stale_device_whose_evidence_is_gone_is_not_called_resolved(receivers):
     async def work(admin):
         await admin.types(f"alerts routes add chat {CHAT}")

@@ -433,6 +433,7 @@ async def test_a_window_that_outlasts_the_timer_warns_and_its_nodes_are_one_prob
     assert problems.named("nvme-controller-gone:pve2", found).nodes == ("pve2",)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("title", re.findall(r"^### (.*)", PAGE, re.MULTILINE))
 def test_the_procedures_of_the_manual_work(title):
     lines = PAGE.partition(f"### {title}")[2].split("```")[1].splitlines()[1:]

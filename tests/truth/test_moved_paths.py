@@ -73,6 +73,7 @@ def play(story, transport, first, then):
     simulate(run, "while paths move")
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("transport", ["fc", "iscsi"])
 def test_a_volume_move_leaves_nothing_to_clear_and_the_next_loss_warns(transport):
     async def story(site):
@@ -98,6 +99,7 @@ def test_a_logout_from_the_old_ports_leaves_nothing_to_clear():
     play(story, "iscsi", OLD, OLD + NEW)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("transport", ["fc", "iscsi"])
 def test_old_ports_that_vanish_warn_until_the_first_step_of_the_remedy(transport):
     async def story(site):
@@ -114,6 +116,7 @@ def test_old_ports_that_vanish_warn_until_the_first_step_of_the_remedy(transport
     play(story, transport, OLD, OLD + NEW)
 
 
+@pytest.mark.long
 def test_the_removal_of_the_newer_paths_warns_and_names_the_command_that_ends_that():
     async def story(site):
         site.present_at(OLD)
@@ -127,6 +130,7 @@ def test_the_removal_of_the_newer_paths_warns_and_names_the_command_that_ends_th
     play(story, "fc", OLD, OLD + NEW)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(
     ("first", "loss"),
     [
@@ -147,6 +151,7 @@ def test_a_loss_after_paths_were_added_for_redundancy_stays_a_warning(first, los
     play(story, "fc", first, OLD)
 
 
+@pytest.mark.long
 def test_a_namespace_that_the_first_of_two_controllers_drops_stays_a_warning():
     async def story(site):
         site.present_at(OLD[1:])
@@ -155,6 +160,7 @@ def test_a_namespace_that_the_first_of_two_controllers_drops_stays_a_warning():
     play(story, "nvme", OLD[:1], OLD)
 
 
+@pytest.mark.long
 def test_failed_ports_that_return_without_their_disks_stay_a_warning():
     async def story(site):
         site.fleet.inflict("break", OLD)

@@ -92,6 +92,7 @@ def assert_nothing_is_said_twice(sent):
         assert [sentence for sentence, count in sentences.items() if count > 1 and "Resolved at" not in sentence] == []
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("name", NIGHT)
 def test_a_page_has_the_first_step_in_five_lines_and_one_end_with_the_outcome(name):
     expected_events, lines, outcome = NIGHT[name]
@@ -110,6 +111,7 @@ def test_a_page_has_the_first_step_in_five_lines_and_one_end_with_the_outcome(na
     assert ("I/O failed" in end.title) == ("Check VM 107 (wiki) on pve3" in end.text) == (name == "other-nic")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("seconds", "is_restarted"), [(100, True), (100, False), (45, False)])
 def test_the_end_names_the_guests_of_a_node_whose_agent_was_dead(seconds, is_restarted):
     async def scenario(scene):
@@ -153,6 +155,7 @@ async def _without_agent(fleet, seconds_away, seconds_back):
     fleet.repair("unmap", ["vm1"], "pve2")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("play", "outcome"),
     [
@@ -170,6 +173,7 @@ def test_the_end_has_the_duration_of_the_outage_or_a_bound(play, outcome):
     assert re.search(outcome, end.text), end.text
 
 
+@pytest.mark.long
 def test_failed_io_that_becomes_a_warning_wakes_no_one_but_reaches_programs():
     fleet = fleet_after("full-pool")
     assert events(messages(fleet, "mail")) == ["error", "warning", "end"]

@@ -27,6 +27,7 @@ def on_san(*arrays):
     return decorate
 
 
+@pytest.mark.long_table
 @on_san(ISCSI, NVME)
 async def test_a_declaration_ends_the_error_of_an_unused_lun_until_it_is_undone(admin):
     await admin.breaks("spare", "detach", "pve2", wait=5)
@@ -50,6 +51,7 @@ async def test_a_declaration_ends_the_error_of_an_unused_lun_until_it_is_undone(
     assert (await missing(admin))[0] == {"spare"}
 
 
+@pytest.mark.long_table
 @on_san(ISCSI, NVME)
 async def test_a_declaration_covers_only_its_array_and_no_lun_that_a_file_expects(admin):
     await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n\tnodes pve1,pve2\n")
@@ -69,6 +71,7 @@ async def test_a_declaration_covers_only_its_array_and_no_lun_that_a_file_expect
     assert (await admin.reads("fabric list"))["on-demand"] == [first]
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("reboots", [False, True])
 def test_the_end_of_a_window_does_not_overlook_connections_without_luns(reboots):
     async def work(admin):
@@ -109,6 +112,7 @@ async def test_a_namespace_that_is_taken_from_a_running_guest_has_a_way_out(lab)
     assert not lab.live.view.problems(time.time())
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("array", [ISCSI, NVME, 'transport = "fc"'], ids=["iscsi", "nvme", "fc"])
 def test_one_lun_that_stays_mapped_reveals_a_dead_port_also_after_a_reboot(array):
     async def dead_ports(admin):

@@ -165,6 +165,7 @@ async def test_a_name_is_in_the_texts_and_changes_nothing_else(site):
     assert not any("fast" in each.remedy + each.action for each in (*status.problems, *alerts))
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("array", [FC, NVME], ids=["fc", "nvme"])
 def test_the_commands_show_a_lun_by_its_name_and_the_ports_of_parts(array, monkeypatch):
     monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda err=False: None if err else 80)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
 from tests.truth.admin import ISCSI, add_file, rehearse, site
 from tests.truth.receivers import PAGER
 
@@ -26,6 +28,7 @@ def hide(admin, host, lun):
     add_file(admin, host, f"blacklist {{\n wwid {admin.wwid(lun)}\n}}\n")
 
 
+@pytest.mark.long
 def test_a_blacklisted_map_is_one_row_that_one_acknowledgment_silences():
     codes = "unmanaged-map", "lun-blacklisted"
 
@@ -50,6 +53,7 @@ def test_a_blacklisted_map_is_one_row_that_one_acknowledgment_silences():
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_an_alert_ends_only_with_its_fact_when_another_row_takes_over(receivers):
     async def work(admin):
         await admin.types(f"alerts routes add ops {PAGER}")
@@ -88,6 +92,7 @@ def test_a_lun_that_grew_on_one_node_is_one_row():
     rehearse(site(), work)
 
 
+@pytest.mark.long
 def test_a_local_file_that_overrides_the_cluster_is_one_row():
     codes = "local-config-conflict", "config-drifted"
 
@@ -114,6 +119,7 @@ def test_a_possible_volume_of_longhorn_is_one_row():
     rehearse(san.replace("controllers = 2", "controllers = 1").replace("ports = 2", "ports = 1"), work)
 
 
+@pytest.mark.long
 def test_an_acknowledged_conflict_covers_fewer_keywords_but_no_further_one():
     async def is_acknowledged_after(admin, change):
         with admin.hurrying():

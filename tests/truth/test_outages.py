@@ -20,6 +20,7 @@ def _accepting_routes(monkeypatch):
     accept_any_url(monkeypatch)
 
 
+@pytest.mark.long
 def test_a_node_loses_its_last_port_while_a_switch_is_down(monkeypatch):
     async def work(admin):
         await admin.types("alerts routes add pager json://127.0.0.1:1")
@@ -62,6 +63,7 @@ def test_a_node_loses_its_last_port_while_a_switch_is_down(monkeypatch):
     rehearse(site(), work)
 
 
+@pytest.mark.long
 def test_a_silent_node_has_its_last_guests_and_they_stay_after_a_move():
     async def work(admin):
         await admin.breaks("pve2", "agent", wait=90)
@@ -78,6 +80,7 @@ def test_a_silent_node_has_its_last_guests_and_they_stay_after_a_move():
     rehearse(site(), work)
 
 
+@pytest.mark.long
 def test_a_silent_node_and_the_store_that_fails_meanwhile_are_one_outage_each():
     async def work(admin):
         await admin.types("alerts routes add pager json://127.0.0.1:1")
@@ -96,6 +99,7 @@ def test_a_silent_node_and_the_store_that_fails_meanwhile_are_one_outage_each():
     rehearse(site(), work)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(3))
 def test_what_status_showed_for_a_while_is_in_the_history_of_that_time(seed):
     faults = [("pve2", "agent"), ("store", "store"), ("switch-a",), ("pve3-hba1",), ("vm1", "suspend", "pve3")]
@@ -125,6 +129,7 @@ def test_what_status_showed_for_a_while_is_in_the_history_of_that_time(seed):
     rehearse(site(), work)
 
 
+@pytest.mark.long
 def test_each_failure_of_io_has_its_own_time_guests_and_alert():
     async def fails(admin, *parts, wait):
         start = time.time()
@@ -169,6 +174,7 @@ def test_a_retired_lun_is_found_by_its_given_name():
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_the_second_controller_fails_during_a_window_while_a_multipathd_hangs():
     async def work(admin):
         await admin.types("alerts routes add pager json://127.0.0.1:1")

@@ -50,6 +50,7 @@ async def metrics(admin, node):
     return text.decode()
 
 
+@pytest.mark.long
 def test_an_outage_without_the_store_is_shown_and_sent_and_ended(receivers):
     async def work(admin):
         await add_pager(admin)
@@ -74,6 +75,7 @@ def test_an_outage_without_the_store_is_shown_and_sent_and_ended(receivers):
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_an_outage_that_outlasts_the_failure_of_the_store_pages_once_for_each_node(receivers):
     async def work(admin):
         await add_pager(admin)
@@ -89,6 +91,7 @@ def test_an_outage_that_outlasts_the_failure_of_the_store_pages_once_for_each_no
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_an_outage_that_the_cluster_has_sent_is_not_repeated(receivers):
     async def work(admin):
         await add_pager(admin)
@@ -141,6 +144,7 @@ def test_a_node_sends_while_only_its_own_store_fails(receivers, monkeypatch, met
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_a_route_that_was_down_for_all_nodes_gets_the_outage_once(receivers):
     async def work(admin):
         await add_pager(admin)
@@ -170,6 +174,7 @@ def test_a_single_node_with_a_full_disk_sends_its_outage_and_has_it_in_the_histo
     rehearse(site(hosts=1), work)
 
 
+@pytest.mark.long
 def test_a_node_sends_if_no_sender_can_write_the_record(receivers, monkeypatch):
     async def work(admin):
         await add_pager(admin)
@@ -183,6 +188,7 @@ def test_a_node_sends_if_no_sender_can_write_the_record(receivers, monkeypatch):
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(
     ("repaired_seconds", "alone_seconds"),
     [pytest.param(45, 0, id="its alert is ending"), pytest.param(0, 60, id="its alert is open")],
@@ -202,6 +208,7 @@ def test_the_outdated_record_of_a_node_without_quorum_hides_no_second_outage(
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("is_store_late", [False, True])
 def test_an_agent_that_returns_does_not_repeat_what_another_has_sent_meanwhile(receivers, is_store_late):
     async def work(admin):
@@ -265,6 +272,7 @@ def test_an_agent_that_starts_slowly_stops_trusting_the_record_when_the_store_fa
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_the_open_alert_of_a_node_whose_reports_hang_hides_no_second_outage(receivers, monkeypatch):
     async def work(admin):
         await add_pager(admin)
@@ -277,6 +285,7 @@ def test_the_open_alert_of_a_node_whose_reports_hang_hides_no_second_outage(rece
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_an_acknowledged_outage_lends_its_age_to_no_later_one(receivers):
     async def work(admin):
         await add_pager(admin)
@@ -292,6 +301,7 @@ def test_an_acknowledged_outage_lends_its_age_to_no_later_one(receivers):
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("failed", [["array1"], ["switch-a", "switch-b"]], ids=["array", "switches"])
 def test_an_acknowledged_outage_that_returns_after_its_end_was_sent_pages_again(receivers, failed):
     async def work(admin):
@@ -311,6 +321,7 @@ def test_an_acknowledged_outage_that_returns_after_its_end_was_sent_pages_again(
     rehearse(site(hosts=2) + '[defaults]\nno_path_retry = "queue"', work)
 
 
+@pytest.mark.long
 def test_a_further_outage_that_hits_only_a_program_is_sent_without_the_store(receivers):
     second_array = """
         [[arrays]]
@@ -336,6 +347,7 @@ def test_a_further_outage_that_hits_only_a_program_is_sent_without_the_store(rec
     rehearse(site(hosts=2).replace("size =", 'array = "array1"\nsize =') + second_array, work)
 
 
+@pytest.mark.long
 def test_agents_that_start_without_the_store_report_it_and_its_end(receivers):
     async def work(admin):
         await add_pager(admin)
@@ -353,6 +365,7 @@ def test_agents_that_start_without_the_store_report_it_and_its_end(receivers):
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("is_unmapped_first", [True, False])
 def test_a_node_whose_reports_hang_does_not_page_in_turn_with_the_others(receivers, monkeypatch, is_unmapped_first):
     async def work(admin):
@@ -372,6 +385,7 @@ def test_a_node_whose_reports_hang_does_not_page_in_turn_with_the_others(receive
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_failed_io_is_sent_although_the_agent_restarts_before_the_store_has_it(receivers):
     async def work(admin):
         await add_pager(admin)

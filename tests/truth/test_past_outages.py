@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from tests.truth.accepting import in_lab, post
 
 WORK = "maintenance start switch:A/1 --for 1h --reason update --yes"
@@ -18,6 +20,7 @@ async def work_with_outage(admin):
     assert (await admin.types("maintenance end", code=None)).code
 
 
+@pytest.mark.long
 @in_lab()
 async def test_the_refusal_lasts_until_its_printed_command_runs(admin):
     await work_with_outage(admin)
@@ -40,6 +43,7 @@ async def test_the_refusal_lasts_until_its_printed_command_runs(admin):
     await admin.types(WORK)
 
 
+@pytest.mark.long
 @in_lab()
 async def test_the_notice_stands_only_under_what_the_outage_hit(admin):
     await admin.types(WORK)
@@ -58,6 +62,7 @@ async def test_the_notice_stands_only_under_what_the_outage_hit(admin):
         assert (problem["title"] in page) == (guest["node"] == "pve1"), page
 
 
+@pytest.mark.long
 @in_lab()
 async def test_the_api_clears_the_outage(admin):
     await work_with_outage(admin)

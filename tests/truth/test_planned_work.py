@@ -51,6 +51,7 @@ async def test_an_early_end_does_not_release_the_other_switch(admin):
     assert "pve2 lacks the path" in (await ends(admin, "--no-outage", code=2)).out
 
 
+@pytest.mark.long
 @on()
 async def test_a_repeated_command_changes_nothing(admin):
     await admin.types("maintenance start switch:A/1 --for 1h --reason update", code=69)
@@ -92,6 +93,7 @@ async def test_a_node_with_guests_is_refused(admin):
     await starts(admin, "pve2")
 
 
+@pytest.mark.long
 @on()
 async def test_a_silent_node_is_refused_unless_it_is_off(admin):
     await admin.breaks("pve2", "agent", wait=60)
@@ -128,6 +130,7 @@ def test_a_reboot_must_not_take_away_what_the_node_needs(array, fault, text, cod
     rehearse(site(array), work)
 
 
+@pytest.mark.long
 @on(site(), site(ISCSI))
 async def test_both_fabrics_are_updated_while_a_node_stays_off(admin):
     await empties(admin, "pve3")
@@ -165,6 +168,7 @@ def test_only_a_disabled_executor_is_no_obstacle(monkeypatch, is_enabled, code):
     rehearse(site(), work)
 
 
+@pytest.mark.long
 @on(HIDDEN_DEPENDENCY)
 async def test_a_script_that_is_run_again_does_not_repeat_an_outage(admin):
     await starts(admin, "switch:A/1")
@@ -173,6 +177,7 @@ async def test_a_script_that_is_run_again_does_not_repeat_an_outage(admin):
     await ends(admin, "1", code=1)
 
 
+@pytest.mark.long
 @on(HIDDEN_DEPENDENCY)
 async def test_the_end_names_an_outage_that_is_long_over(admin):
     await starts(admin, "switch:A/1")
@@ -188,6 +193,7 @@ async def test_the_end_names_an_outage_that_is_long_over(admin):
     await ends(admin, "--force", code=1)
 
 
+@pytest.mark.long
 @on(HIDDEN_DEPENDENCY)
 async def test_an_outage_stays_known_after_the_window_has_expired(admin):
     await starts(admin, "switch:A/1", "--for 1min")
@@ -196,6 +202,7 @@ async def test_an_outage_stays_known_after_the_window_has_expired(admin):
     assert [outage["luns"] for outage in await outages(admin)] == [[admin.wwid("backup")]]
 
 
+@pytest.mark.long
 @on(site(FC), site(ISCSI), site(NVME))
 async def test_an_outage_counts_although_the_store_was_down(admin):
     await starts(admin, "fabric:A")
@@ -208,6 +215,7 @@ async def test_an_outage_counts_although_the_store_was_down(admin):
     assert (outage["nodes"], admin.wwid("vm1") in outage["luns"]) == (["pve2"], True)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("fault", "kind"), [(("unmap", "pve3"), "no-path"), (("full", ""), "failed-io")])
 def test_an_outage_on_working_connections_counts(fault, kind):
     async def work(admin):
@@ -220,6 +228,7 @@ def test_an_outage_on_working_connections_counts(fault, kind):
     rehearse(site(), work)
 
 
+@pytest.mark.long
 @on(site(FC), site(ISCSI), site(NVME))
 async def test_neither_earlier_harm_nor_a_planned_reboot_is_an_outage(admin):
     await restarts(admin, "array1", seconds=200)
@@ -237,6 +246,7 @@ async def test_neither_earlier_harm_nor_a_planned_reboot_is_an_outage(admin):
     await ends(admin, "fabric:A")
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(("seconds", "is_outage"), [(15, False), (120, True)])
 def test_a_logout_of_another_node_is_an_outage_if_it_lasts_longer_than_in_a_shutdown(seconds, is_outage):
     async def work(admin):
@@ -256,6 +266,7 @@ def test_a_logout_of_another_node_is_an_outage_if_it_lasts_longer_than_in_a_shut
     rehearse(site(ISCSI), work)
 
 
+@pytest.mark.long
 @on(site(ISCSI))
 async def test_a_logout_before_the_window_does_not_date_an_outage_in_it(admin):
     await empties(admin, "pve2")

@@ -72,6 +72,7 @@ async def guest(admin):
     return (await admin.reads("status 200"))["guests"][0]
 
 
+@pytest.mark.long_table
 @transports
 def test_a_lun_that_a_shutdown_detaches_is_not_missing_after_the_boot(transport):
     async def work(admin, workload):
@@ -88,6 +89,7 @@ def test_a_lun_that_a_shutdown_detaches_is_not_missing_after_the_boot(transport)
     with_guest(work, transport)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("is_declared_before", [True, False])
 def test_a_declared_array_covers_what_a_shutdown_detaches(is_declared_before):
     async def work(admin, workload):
@@ -106,6 +108,7 @@ def test_a_declared_array_covers_what_a_shutdown_detaches(is_declared_before):
     with_guest(work)
 
 
+@pytest.mark.long_table
 @transports
 def test_after_a_crash_only_the_other_luns_of_the_array_are_missing(transport):
     async def work(admin, workload):
@@ -162,6 +165,7 @@ def test_sizes_tell_the_disks_of_a_guest_apart(store, transport):
     with_guest(work, transport, ("disk", "data"))
 
 
+@pytest.mark.long
 def test_configurations_are_read_only_until_they_have_the_added_disk(store):
     async def work(admin, workload):
         workload.add_disk(200, "data", by_plugin=True)
@@ -195,6 +199,7 @@ async def retiring(admin, lun, options="--yes"):
     return " ".join((ran.out + ran.err).split())
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(
     ("transport", "seconds"), [(FC, 0), (ISCSI, 0), (NVME, 0), (FC, 60), (ISCSI, 60), (NVME, 60), (NVME, 700)]
 )
@@ -214,6 +219,7 @@ def test_the_outage_of_an_array_lasts_over_a_reboot_until_its_repair(transport, 
     on_own_array(work, transport)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("transport", [ISCSI, NVME], ids=["iscsi", "nvme"])
 def test_the_outage_of_an_array_lasts_over_a_power_cut_of_two_nodes(transport):
     async def work(admin, workload):
@@ -257,6 +263,7 @@ def test_a_failed_lun_is_released_once_its_guest_runs_elsewhere():
     on_own_array(work, ISCSI)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("transport", [ISCSI, NVME], ids=["iscsi", "nvme"])
 def test_a_guest_may_be_deleted_while_a_node_with_its_lun_is_off(store, transport):
     async def work(admin, workload):
@@ -299,6 +306,7 @@ def test_a_detached_disk_is_refused_and_a_reassigned_one_is_unchecked(store):
     with_guest(work, luns=("disk", "data"))
 
 
+@pytest.mark.long
 def test_a_shared_storage_with_only_stopped_guests_keeps_its_lun(store):
     async def work(admin):
         san, workload = admin.demo.san, admin.demo.workload

@@ -20,6 +20,7 @@ def _sound(seed):
     return found
 
 
+@pytest.mark.long
 def test_the_procedures_are_safe_and_many_finish():
     counts = sum((_sound(seed).procedures for seed in range(20, 20 + len(SHAPES))), Counter())
     assert counts["tried"] == counts["finished"] + counts["refused"] + counts["timed out"] + counts["harmed"]

@@ -77,6 +77,7 @@ async def running(array=FC):
             yield site
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(("array", "fault"), [(ISCSI, "logout"), (NVME, "break")])
 @in_simulated_time
 async def test_a_reboot_with_early_logouts_and_late_storage_is_only_shown(array, fault):
@@ -95,6 +96,7 @@ async def test_a_reboot_with_early_logouts_and_late_storage_is_only_shown(array,
         assert await site.shown() == []
 
 
+@pytest.mark.long
 @in_simulated_time
 async def test_a_node_is_unknown_at_once_and_alerts_after_15_minutes():
     async with running() as site:
@@ -107,6 +109,7 @@ async def test_a_node_is_unknown_at_once_and_alerts_after_15_minutes():
         assert await site.sent_within(30) == [("begin", "warning", "report:pve2")]
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("failure", [Failure.READ_ONLY, Failure.REFUSES], ids=["pmxcfs", "etcd"])
 @in_simulated_time
 async def test_a_quorum_that_a_clean_shutdown_takes_pages_only_if_the_node_stays_away(failure):
@@ -143,6 +146,7 @@ async def test_any_other_silence_alerts_as_usual(how):
         assert await site.sent_within(160) == [("begin", "warning", "report:pve2")]
 
 
+@pytest.mark.long
 @in_simulated_time
 async def test_storage_that_stays_away_pages_3_minutes_after_the_boot_although_the_agent_restarts():
     async with running() as site:
@@ -191,6 +195,7 @@ async def test_an_outage_under_a_guest_keeps_its_deadline(victim):
         assert [sent[:2] for sent in await site.sent_within(60)] == [("begin", "error")], "\n".join(site.log)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(("cables", "severity"), [(1, "warning"), (2, "error")])
 @in_simulated_time
 async def test_a_reboot_ends_no_open_alert(cables, severity):

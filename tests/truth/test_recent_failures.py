@@ -2,6 +2,7 @@
 
 import time
 
+import pytest
 from msgspec.structs import replace
 
 from pathfleet.cluster.view.live import look
@@ -14,6 +15,7 @@ async def failed_parts(admin, part):
     return [failure["part"] for failure in (await admin.reads(f"impact {part}"))["recent-failures"]]
 
 
+@pytest.mark.long
 @in_lab()
 async def test_the_answer_stays_yes_and_names_the_switch_that_crashed(admin):
     await admin.types("name set switch:A/1 san-a")
@@ -57,6 +59,7 @@ async def test_an_outage_counts_for_a_day_unless_a_window_planned_it(admin):
         assert [failure.part for failure in failures] == expected
 
 
+@pytest.mark.long
 @in_lab()
 async def test_a_cable_that_keeps_failing_during_the_work_on_its_switch_is_a_caution(admin):
     async def cautions_after_work(*lost_parts):

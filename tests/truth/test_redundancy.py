@@ -62,6 +62,7 @@ def on_idle_node(array, work):
     rehearse(san(array), prepared)
 
 
+@pytest.mark.long_table
 @TRANSPORTS
 def test_a_port_without_link_is_one_warning_before_and_after_a_lun_arrives(array):
     async def work(admin):
@@ -103,6 +104,7 @@ def test_a_window_explains_the_port_of_an_idle_node_and_waits_for_its_link(array
     on_idle_node(array, work)
 
 
+@pytest.mark.long_table
 @TRANSPORTS
 def test_a_port_that_is_unused_for_good_can_be_forgotten(array):
     async def work(admin):
@@ -119,6 +121,7 @@ def test_a_port_that_is_unused_for_good_can_be_forgotten(array):
     on_idle_node(array, work)
 
 
+@pytest.mark.long_table
 @TRANSPORTS
 def test_a_lun_that_arrives_without_a_target_port_is_degraded_until_that_is_decommissioned(array):
     async def work(admin):

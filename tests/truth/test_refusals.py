@@ -37,6 +37,7 @@ def undated(title):
     return re.sub(r"\d{4}-\d\d-\d\d ", "", title)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(
     ("array", "store_failure"), [(admin.FC, None), (admin.NVME, Failure.REFUSES)], ids=["fc", "nvme"]
 )
@@ -92,6 +93,7 @@ async def test_a_full_pool_pages_once_beside_a_flapping_cable(tmp_path, array, s
         assert (outage["events"][0]["kind"], outage["told"]) == ("pool-full", "sent")
 
 
+@pytest.mark.long
 @in_simulated_time
 async def test_no_command_reassures_about_a_lun_whose_io_fails_or_stalls(tmp_path):
     async with running(admin.FC, tmp_path, has_route=False) as fleet:
@@ -119,6 +121,7 @@ async def test_no_command_reassures_about_a_lun_whose_io_fails_or_stalls(tmp_pat
         assert "I/O continues" in await output(fleet, f"maps {fleet.admin.wwid('vm2')}")
 
 
+@pytest.mark.long
 @in_simulated_time
 async def test_only_an_acknowledgment_with_a_date_holds_while_errors_go_on(tmp_path):
     accept = "accept io-failed:cluster --acknowledge --yes"
@@ -145,6 +148,7 @@ async def test_only_an_acknowledgment_with_a_date_holds_while_errors_go_on(tmp_p
         assert len(fleet.received) == 3
 
 
+@pytest.mark.long
 @in_simulated_time
 async def test_a_route_that_is_added_late_gets_one_page(tmp_path):
     async with running(admin.FC, tmp_path, has_route=False) as fleet:
@@ -178,6 +182,7 @@ async def test_a_full_pool_probably_hits_the_guests_of_a_silent_node(tmp_path):
         assert "VM 102 (mail) is started on pve2: had I/O errors" in await output(fleet, "status 102")
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("store_failure", [None, Failure.REFUSES])
 @in_simulated_time
 async def test_only_a_lasting_suspension_pages(tmp_path, store_failure):
@@ -209,6 +214,7 @@ async def test_only_a_lasting_suspension_pages(tmp_path, store_failure):
         assert fleet.received == [page]
 
 
+@pytest.mark.long
 @in_simulated_time
 async def test_a_rejected_login_has_its_reason_in_status_alert_and_history(tmp_path):
     reason = "the array rejects the CHAP name or secret"

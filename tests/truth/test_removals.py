@@ -3,9 +3,12 @@
 import logging
 from collections import Counter
 
+import pytest
+
 from tests.truth import histories
 
 
+@pytest.mark.long
 def test_no_guest_loses_its_disk_and_no_interrupted_work_is_hidden(caplog):
     caplog.set_level(logging.CRITICAL)
     counts = Counter()

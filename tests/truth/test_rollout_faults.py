@@ -52,6 +52,7 @@ async def rolling_out(directory, *, faults, is_harmful=False, array=admin.ISCSI,
             yield fleet, attempts
 
 
+@pytest.mark.long
 @in_simulated_time
 async def test_it_waits_while_a_port_flaps_and_continues_after_the_repair(tmp_path):
     async with rolling_out(tmp_path, faults=1) as (fleet, attempts):
@@ -68,6 +69,7 @@ async def test_it_waits_while_a_port_flaps_and_continues_after_the_repair(tmp_pa
         assert {sent.message.severity for sent in fleet.received} == {"warning"}
 
 
+@pytest.mark.long
 @in_simulated_time
 async def test_it_does_not_wait_for_a_port_that_failed_later(tmp_path):
     async with rolling_out(tmp_path, faults=1) as (fleet, _):

@@ -6,6 +6,7 @@ from tests.truth.routine import chapter
 from tests.truth.routine.sites import HABITS
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(
     ("seed", "habits", "acts"),
     [

@@ -20,6 +20,7 @@ SAN = """
 """
 
 
+@pytest.mark.long
 def test_a_boot_without_logins_is_sent_at_once_and_resolved_beside_other_faults(receivers):
     async def work(admin):
         await add_pager(admin)
@@ -39,6 +40,7 @@ def test_a_boot_without_logins_is_sent_at_once_and_resolved_beside_other_faults(
     rehearse(SAN, work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("fault", ["logout", "break"])
 def test_an_outage_keeps_its_cause_and_its_guests_when_multipathd_fails(receivers, fault):
     async def work(admin):

@@ -16,6 +16,7 @@ async def with_program(admin):
     await asyncio.sleep(70)
 
 
+@pytest.mark.long
 def test_an_unused_lun_is_one_warning_until_it_gets_a_user(receivers):
     async def work(admin):
         await admin.types(f"alerts routes add chat {CHAT}")

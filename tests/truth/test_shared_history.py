@@ -43,6 +43,7 @@ async def reconnect(admin, node, *, wait):
     await admin.repairs(f"{node}-hba1", wait=wait)
 
 
+@pytest.mark.long
 def test_a_node_that_was_off_has_the_history_of_its_peers_and_its_reboot():
     async def work(admin):
         await asyncio.sleep(20)
@@ -66,6 +67,7 @@ def test_a_node_that_was_off_has_the_history_of_its_peers_and_its_reboot():
     rehearse(site(), work)
 
 
+@pytest.mark.long
 def test_a_hanging_peer_delays_no_recording_and_an_older_one_fills_the_gap_while_a_port_flaps(monkeypatch):
     answer = Recorder.copy
 
@@ -102,6 +104,7 @@ def test_a_hanging_peer_delays_no_recording_and_an_older_one_fills_the_gap_while
     rehearse(site(), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("is_fenced", [False, True])
 def test_an_outage_without_the_store_is_in_every_history_afterward(is_fenced):
     async def work(admin):
@@ -124,6 +127,7 @@ def test_an_outage_without_the_store_is_in_every_history_afterward(is_fenced):
     rehearse(site(hosts=2), work)
 
 
+@pytest.mark.long
 def test_a_node_that_lost_the_store_alone_gets_the_outages_of_that_time(monkeypatch):
     isolated = set()
 
@@ -152,6 +156,7 @@ def test_a_node_that_lost_the_store_alone_gets_the_outages_of_that_time(monkeypa
     rehearse(site(), work)
 
 
+@pytest.mark.long
 def test_each_outage_without_an_alert_has_its_reason():
     async def reason(admin, kind="host-port"):
         return of_kind(await outages(admin), kind)[0]["no-alert-reason"]
@@ -187,6 +192,7 @@ def test_each_outage_without_an_alert_has_its_reason():
     rehearse(site(), work)
 
 
+@pytest.mark.long
 def test_no_filter_changes_who_was_told():
     async def work(admin):
         await admin.types(ADD_PAGER)
@@ -212,6 +218,7 @@ def test_no_filter_changes_who_was_told():
     rehearse(site(), work)
 
 
+@pytest.mark.long
 def test_outages_and_their_alerts_follow_a_clock_that_was_a_year_ahead():
     async def work(admin):
         await admin.types(ADD_PAGER)

@@ -43,6 +43,7 @@ async def codes(admin):
     return [problem["code"] for problem in (await admin.reads("status"))["problems"]]
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("array", [FC, NVME], ids=["fc", "nvme"])
 def test_a_node_that_never_had_the_lun_is_a_warning_until_the_storage_is_restricted(array):
     async def work(admin, _):
@@ -68,6 +69,7 @@ def test_a_node_that_never_had_the_lun_is_a_warning_until_the_storage_is_restric
     without_pve3(work, array)
 
 
+@pytest.mark.long
 def test_the_expectation_outlasts_the_last_guest_and_every_agent():
     async def work(admin, stop_guest):
         stop_guest()
@@ -83,6 +85,7 @@ def test_the_expectation_outlasts_the_last_guest_and_every_agent():
     without_pve3(work)
 
 
+@pytest.mark.long
 def test_a_retired_lun_is_expected_nowhere():
     async def work(admin, stop_guest):
         stop_guest()
@@ -141,6 +144,7 @@ async def usability(admin, name, code):
     return states
 
 
+@pytest.mark.long
 def test_the_status_of_a_storage_tells_where_it_is_usable():
     async def work(admin, _):
         assert await usability(admin, "prod", 1) == ["usable", "usable", "unusable"]
@@ -158,6 +162,7 @@ def test_the_status_of_a_storage_tells_where_it_is_usable():
     without_pve3(work)
 
 
+@pytest.mark.long
 def test_a_storage_whose_io_failed_in_an_outage_is_critical_until_that_is_acknowledged():
     async def work(admin):
         await write(admin, "storage.cfg", SHARED_LVM)

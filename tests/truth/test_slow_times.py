@@ -10,6 +10,7 @@ from pathfleet.core.load.slow_watch import LASTING_SECONDS, ROUND_SECONDS
 from tests.truth.admin import rehearse, site
 
 
+@pytest.mark.long
 def test_a_noisy_neighbor_in_the_first_minutes_is_known_on_a_node_that_was_stopped(monkeypatch):
     asked_for_load = []
 
@@ -65,6 +66,7 @@ def test_a_noisy_neighbor_in_the_first_minutes_is_known_on_a_node_that_was_stopp
     rehearse(site(), work)
 
 
+@pytest.mark.long
 def test_a_guest_whose_writes_failed_is_not_called_as_fast_as_usual():
     async def work(admin):
         await asyncio.sleep(40)
@@ -78,6 +80,7 @@ def test_a_guest_whose_writes_failed_is_not_called_as_fast_as_usual():
     rehearse(site(), work)
 
 
+@pytest.mark.long
 def test_an_outage_after_a_slow_time_is_not_blamed_on_the_neighbor():
     async def work(admin):
         await asyncio.sleep(130)

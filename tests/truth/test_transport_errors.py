@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from tests.truth import admin
 from tests.truth.timelapse import in_simulated_time
 from tests.truth.two_hosts import messages_about, output, running
@@ -25,6 +27,7 @@ async def logs(fleet, text_by_host, minutes):
         await asyncio.sleep(30)
 
 
+@pytest.mark.long
 @in_simulated_time
 async def test_dropped_frames_send_one_alert_that_ends(tmp_path):
     async with running(admin.FC, tmp_path) as fleet:
@@ -41,6 +44,7 @@ async def test_dropped_frames_send_one_alert_that_ends(tmp_path):
         assert title in await output(fleet, "history --changes")
 
 
+@pytest.mark.long
 @in_simulated_time
 async def test_timeouts_of_two_nodes_name_their_target_port(tmp_path):
     async with running(admin.FC, tmp_path) as fleet:
@@ -53,6 +57,7 @@ async def test_timeouts_of_two_nodes_name_their_target_port(tmp_path):
         assert " to target port " in problem["title"]
 
 
+@pytest.mark.long
 @in_simulated_time
 async def test_timeouts_during_an_outage_are_no_second_problem(tmp_path):
     async with running(admin.FC, tmp_path) as fleet:

@@ -38,6 +38,7 @@ _CASES_A_CLUSTER = 2
 _MEMORY = Path("/dev/shm")
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("part", range(_PARTS))
 @pytest.mark.parametrize("name", _SANS)
 def test_every_reader_shows_the_truth_during_and_after_faults(

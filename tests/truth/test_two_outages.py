@@ -25,6 +25,7 @@ def test_an_outage_that_ends_soon_after_the_start_of_the_agent_stays(seconds):
     rehearse('defaults = { no_path_retry = "queue" }\n' + ONE_NODE, work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(("is_repaired_between", "incidents"), [(True, 2), (False, 1)])
 def test_two_outages_fail_io_twice(is_repaired_between, incidents):
     async def work(admin):

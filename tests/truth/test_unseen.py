@@ -4,6 +4,8 @@ import asyncio
 import json
 from pathlib import Path
 
+import pytest
+
 from pathfleet.core.alerts import routes
 from pathfleet.lab.fabric.faults import inflict, relieve
 from pathfleet.settings import load
@@ -23,6 +25,7 @@ async def healths(cluster, *words):
     return [(row["alias"], row["health"], row["other-lun"]) for row in rows]
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_a_map_with_a_path_to_another_lun_is_not_optimal_in_any_list(cluster):
     await cluster.after()
@@ -49,6 +52,7 @@ async def test_a_map_with_a_path_to_another_lun_is_not_optimal_in_any_list(clust
     assert "stalls, I/O errors and paths to another LUN may not be shown: cannot reach the agent" in warning
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_lists_name_a_node_that_does_not_report(cluster):
     said = {
@@ -71,6 +75,7 @@ async def test_lists_name_a_node_that_does_not_report(cluster):
     assert "pve2: is not scanned" in (await cluster.command("storage", "rescan", "--dry-run")).out
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_luns_are_not_absent_while_multipathd_does_not_run(cluster):
     await cluster.after()
@@ -81,6 +86,7 @@ async def test_luns_are_not_absent_while_multipathd_does_not_run(cluster):
     assert [row.split()[-1] for row in rows] == ["?"] * 4
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_the_history_says_that_it_lacks_the_latest_changes(cluster):
     await cluster.after(90)
@@ -112,6 +118,7 @@ async def test_the_history_lists_an_error_before_it_is_written(cluster):
     assert (await listed())[0] == errors
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_unreadable_expected_paths_are_named_with_and_without_an_agent(cluster):
     await cluster.after()
@@ -124,6 +131,7 @@ async def test_unreadable_expected_paths_are_named_with_and_without_an_agent(clu
         inflict(cluster.san, "agent", "pve1")
 
 
+@pytest.mark.long
 @in_demo(LUNS)
 async def test_unknown_alert_routes_are_not_absent_and_old_ones_are_not_current(cluster):
     await cluster.after()

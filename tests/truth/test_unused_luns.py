@@ -165,6 +165,7 @@ def test_a_lun_that_vanishes_together_with_its_user_is_an_outage(receivers, tran
     rehearse(site(transport), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("transport", ["fc", "nvme"])
 @pytest.mark.parametrize(("records", "severity"), [("{}", "warning"), ("damaged", "error")])
 def test_a_lun_that_is_absent_after_a_boot_pages_if_its_former_users_are_unknown(
@@ -181,6 +182,7 @@ def test_a_lun_that_is_absent_after_a_boot_pages_if_its_former_users_are_unknown
     rehearse(site(transport), work)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("ending", ["storage retire {wwid}", "accept {id} --decommission --reason gone"])
 def test_a_namespace_that_a_guest_used_last_is_a_warning_until_an_admin_ends_it(ending):
     async def work(admin):
@@ -235,6 +237,7 @@ def test_decommissioning_a_controller_keeps_the_lost_namespace_of_another_subsys
     rehearse(site("nvme"), work)
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize("fault", ["dead", "hung"])
 def test_a_dead_unused_lun_stays_a_warning_while_multipathd_does_not_work(receivers, fault):
     async def work(admin):
@@ -247,6 +250,7 @@ def test_a_dead_unused_lun_stays_a_warning_while_multipathd_does_not_work(receiv
     rehearse(site("fc", hosts=2), work)
 
 
+@pytest.mark.long
 def test_an_outage_soon_after_the_loss_of_an_unused_lun_gets_one_page_that_names_it(receivers):
     async def work(admin):
         await admin.types(f"alerts routes add chat {CHAT}")

@@ -14,6 +14,7 @@ async def uses(admin, lun, code=0):
     return [node["use"] for node in (await admin.reads(f"status {admin.wwid(lun)}", code=code))["nodes"]]
 
 
+@pytest.mark.long
 def test_a_program_that_the_failure_ended_counts_until_the_lun_works_again():
     async def work(admin):
         await asyncio.sleep(60)

@@ -43,6 +43,7 @@ async def plant_secrets(admin):
     return secrets
 
 
+@pytest.mark.long_table
 @pytest.mark.usefixtures("receivers")
 @pytest.mark.parametrize("transport", [FC, ISCSI], ids=["fc", "iscsi"])
 def test_a_case_has_the_evidence_of_each_node_and_no_secret(transport):
@@ -102,6 +103,7 @@ def test_a_case_has_the_evidence_of_each_node_and_no_secret(transport):
     rehearse(site(transport), work)
 
 
+@pytest.mark.long
 def test_a_case_has_the_host_nqns_and_no_reason_of_planned_work():
     async def work(admin):
         san = await admin.reads("impact")
@@ -115,6 +117,7 @@ def test_a_case_has_the_host_nqns_and_no_reason_of_planned_work():
     rehearse(site(NVME), work)
 
 
+@pytest.mark.long
 def test_an_array_has_the_outage_that_switches_caused_but_not_the_blame():
     async def work(admin):
         array = await array_of(admin, "vm1")

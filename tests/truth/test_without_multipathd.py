@@ -25,6 +25,7 @@ def san(transport, controllers=1):
     """
 
 
+@pytest.mark.long_table
 @pytest.mark.parametrize(
     ("transport", "fault", "command"),
     [("iscsi", "dead", "`systemctl enable --now multipathd`"), ("fc", "hung", KILL)],

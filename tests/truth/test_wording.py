@@ -12,6 +12,7 @@ from tests.truth import markers, wording
 pytestmark = pytest.mark.system
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", [0, 1, 3])
 def test_names_that_are_words_of_our_messages_change_no_output(seed, caplog):
     caplog.set_level(logging.CRITICAL)
@@ -19,6 +20,7 @@ def test_names_that_are_words_of_our_messages_change_no_output(seed, caplog):
     assert not found, "\n".join(found)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", [0, 1])
 def test_markers_in_place_of_our_sentences_change_no_output(seed, caplog):
     caplog.set_level(logging.CRITICAL)

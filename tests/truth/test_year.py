@@ -22,6 +22,7 @@ _ERRORS = {
 }
 
 
+@pytest.mark.long
 def test_each_node_tells_the_truth_about_13_months():
     answers = answers_after_year(_SEED)
     assert complaints(answers) == []

@@ -109,6 +109,7 @@ async def test_a_search_follows_the_paths_and_enter_repeats_it(page: Page, lab: 
     await expect(match).not_to_contain_text("usable")
 
 
+@pytest.mark.long
 async def test_an_incident_ends_with_its_repair(page: Page, lab: Demo) -> None:
     await click(page, "History")
     inflict(lab.san, "break", "switch-a")

@@ -9,6 +9,7 @@ import re
 import sys
 from pathlib import Path
 
+import pytest
 from playwright.async_api import Locator, Page, expect
 
 from tests.core.fabric.san import topology
@@ -39,6 +40,7 @@ async def visit(page: Page, demo: Running, address: str) -> None:
     await page.evaluate("address => { location.hash = address }", address)
 
 
+@pytest.mark.long
 async def test_two_switches_take_their_turns(page: Page, demo: Running, tmp_path: Path) -> None:
     await visit(page, demo, "#/fabric")
     panel, step, dialog = (
@@ -139,6 +141,7 @@ async def test_an_import_shows_what_a_device_section_changes(page: Page, demo: R
     await picture(page, "job-import-device")
 
 
+@pytest.mark.long
 async def test_an_outage_during_a_window_stays_until_its_cause_is_gone(
     page: Page, demo: Running, tmp_path: Path
 ) -> None:
@@ -259,6 +262,7 @@ async def test_a_closed_panel_does_not_repeat_its_request(page: Page, demo: Runn
     assert len(held) == 1
 
 
+@pytest.mark.long
 async def test_a_lun_is_added_from_the_scan_to_its_storage(page: Page, demo: Running, tmp_path: Path) -> None:
     wwid = next(lun.wwid for lun in topology("demo").luns if lun.name == "new")
     await page.set_viewport_size({"width": 1366, "height": 768})

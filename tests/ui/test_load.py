@@ -3,6 +3,7 @@
 import re
 import time
 
+import pytest
 from playwright.async_api import expect
 
 from pathfleet.agent.load.recorder import NAME
@@ -25,6 +26,7 @@ def prepared(tmp_path, monkeypatch):
     return Demo.prepared(san_file.load(ALIASED), tmp_path)
 
 
+@pytest.mark.long
 async def test_a_slow_guest_leads_to_its_lun_and_its_noisy_neighbor(page, tmp_path, monkeypatch):
     demo = prepared(tmp_path, monkeypatch)
     for host in demo.san.nodes:

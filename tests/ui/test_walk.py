@@ -232,6 +232,7 @@ async def save(walk: Walk, form: Form | Button, mishap: Mishap) -> None:
     return None
 
 
+@pytest.mark.long_table
 @pytest.mark.usefixtures("san_file")
 @pytest.mark.parametrize("mishap", [with_a_lost_answer, with_cancel, beside_another_admin])
 async def test_every_form_saves_on_its_second_visit(page: Page, demo: Running, tmp_path: Path, mishap: Mishap) -> None:

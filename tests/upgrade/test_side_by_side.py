@@ -163,6 +163,7 @@ async def test_both_releases_share_matrix_and_causes(cluster):
         assert (ran.code, ran.err, bool(ran.out)) == (code, "", True), words
 
 
+@pytest.mark.long_table
 @either_first
 async def test_a_change_of_either_release_rolls_out_to_both(cluster):
     members = (cluster.old, cluster.new)
@@ -175,6 +176,7 @@ async def test_a_change_of_either_release_rolls_out_to_both(cluster):
             assert f"no_path_retry {number}" in effective
 
 
+@pytest.mark.long_table
 @either_first
 async def test_an_outage_pages_and_either_release_acknowledges_it(cluster):
     async def errors(member):
