@@ -3,6 +3,7 @@
 import asyncio
 from pathlib import Path
 
+import pytest
 from playwright.async_api import Page, expect
 
 from tests.cli.commands import run
@@ -10,6 +11,7 @@ from tests.ui.pages import accessible, open_problems, picture
 from tests.ui.running_demo import SOON_MS, Running, all_are
 
 
+@pytest.mark.long
 async def test_only_decommissioning_makes_luns_optimal(page: Page, demo: Running, tmp_path: Path) -> None:
     await page.goto(demo.link)
     await all_are(page, "optimal")

@@ -41,6 +41,7 @@ async def test_a_problem_shows_the_state_of_its_alert_and_the_routes_that_take_i
     await expect(warning).not_to_contain_text("Notification target pager")
 
 
+@pytest.mark.long
 async def test_an_admin_adds_tests_and_removes_a_route(page: Page, here: Site) -> None:
     await signed_in(page, here, "#/problems/alerts", token=here.tokens[Role.ADMIN])
     await page.get_by_role("button", name="Add target…").click()

@@ -4,6 +4,7 @@ import asyncio
 import re
 from dataclasses import replace
 
+import pytest
 from playwright.async_api import Page, Route, expect
 
 from pathfleet.cluster.config import config_files
@@ -343,6 +344,7 @@ async def test_a_long_list_is_shortened_and_searchable(here: Site, page: Page) -
     await expect(page.get_by_role("button", name=f"Add {wwids[-1]}")).to_be_visible()
 
 
+@pytest.mark.long
 async def test_a_lun_of_a_storage_needs_a_confirmation_to_leave_the_allowlist(here: Site, page: Page) -> None:
     await as_admin(page, here, f"luns/{scene.wwid(0)}")
     await page.get_by_role("button", name="Remove from allowlist").click()
@@ -355,6 +357,7 @@ async def test_a_lun_of_a_storage_needs_a_confirmation_to_leave_the_allowlist(he
     assert scene.wwid(0) not in (await stored(here)).wwids
 
 
+@pytest.mark.long
 async def test_the_linter_marks_lines_while_typing(here: Site, page: Page) -> None:
     await as_admin(page, here, "overrides")
     editor = page.get_by_role("textbox", name="Custom configuration")

@@ -1,5 +1,6 @@
 """The past of a plain demo in the web UI."""
 
+import pytest
 from playwright.async_api import expect
 
 from tests.ui.pages import picture
@@ -8,6 +9,7 @@ from tests.ui.running_demo import SOON_MS, opened
 DEMO_OPTIONS = ()
 
 
+@pytest.mark.long
 async def test_the_history_and_the_charts_are_marked_as_simulated(page, demo):
     await opened(page, demo)
     await page.evaluate("location.hash = '#/cluster'")

@@ -82,6 +82,7 @@ def optimal(where: Locator) -> Locator:
     return where.get_by_text("optimal", exact=True)
 
 
+@pytest.mark.long
 async def test_the_maps_of_an_offline_node_are_dated_and_unknown(page: Page, lab: Demo) -> None:
     await click(page, "Nodes", "pve2")
     maps = page.get_by_role("region", name="Maps of pve2")
@@ -168,6 +169,7 @@ async def test_a_new_digest_is_never_applied_before_a_node_reports_it(page: Page
     await expect(rollout).to_contain_text("applied on 1 of 4 nodes")
 
 
+@pytest.mark.long
 async def test_a_volume_of_another_client_appears(page: Page, tmp_path: Path) -> None:
     san = San({"pve1": Host()}, volumes={"scratch": GIB // 2}, free=GIB // 2)
     async with served(tmp_path, san, "pve1") as there:

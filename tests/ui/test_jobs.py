@@ -93,6 +93,7 @@ async def test_two_switches_take_their_turns(page: Page, demo: Running, tmp_path
     await expect(page.get_by_label("Maintenance of switch 2")).to_contain_text("not safe", timeout=SOON_MS)
 
 
+@pytest.mark.long
 async def test_an_import_writes_what_it_previewed_and_the_command_would(
     page: Page, demo: Running, tmp_path: Path
 ) -> None:
@@ -177,6 +178,7 @@ async def test_an_outage_during_a_window_stays_until_its_cause_is_gone(
     await expect(window).not_to_contain_text("Find the cause")
 
 
+@pytest.mark.long
 async def test_a_lun_grows_and_retires_from_its_page(page: Page, demo: Running, tmp_path: Path) -> None:
     wwid = next(lun.wwid for lun in topology("demo").luns if lun.name == "backup1")
     await visit(page, demo, f"#/luns/{wwid}?node=pve2")
@@ -219,6 +221,7 @@ async def test_a_lun_grows_and_retires_from_its_page(page: Page, demo: Running, 
     await expect(dialog).to_contain_text(re.compile(rf"array now\. It is number \d+ on array .+ WWID {wwid}"))
 
 
+@pytest.mark.long
 async def test_the_page_of_a_failed_lun_has_its_array_its_guests_and_the_time_left(
     page: Page, demo: Running, tmp_path: Path
 ) -> None:
@@ -246,6 +249,7 @@ async def test_the_page_of_a_failed_lun_has_its_array_its_guests_and_the_time_le
     await expect(panel.get_by_role("list", name="Paths")).to_contain_text(re.compile(r"failed\s+0/4 paths"))
 
 
+@pytest.mark.long
 async def test_a_closed_panel_does_not_repeat_its_request(page: Page, demo: Running) -> None:
     held = []
     await page.route("**/impact?*", lambda route: held.append(route))  # noqa: PLW0108 - it takes no builtin

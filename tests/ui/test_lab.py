@@ -13,6 +13,7 @@ from tests.ui.pages import accessible, picture, signed_in
 from tests.ui.running_demo import SOON_MS, Running, all_are, opened
 
 
+@pytest.mark.long
 async def test_a_broken_switch_degrades_the_matrix_until_it_is_repaired(page: Page, demo: Running) -> None:
     panel = await opened(page, demo)
     await panel.get_by_role("button", name="Break switch-a").click()
@@ -26,6 +27,7 @@ async def test_a_broken_switch_degrades_the_matrix_until_it_is_repaired(page: Pa
     await all_are(page, "optimal")
 
 
+@pytest.mark.long
 async def test_other_faults_can_be_chosen_with_their_values(page: Page, demo: Running) -> None:
     panel = await opened(page, demo)
     await expect(panel.get_by_role("button", name="Break pve1", exact=True)).to_be_disabled()
@@ -47,6 +49,7 @@ async def test_other_faults_can_be_chosen_with_their_values(page: Page, demo: Ru
     await all_are(page, "optimal")
 
 
+@pytest.mark.long
 async def test_a_phone_shows_the_matrix_beside_the_panel(page: Page, demo: Running) -> None:
     await page.emulate_media(color_scheme="dark")
     await page.set_viewport_size({"width": 390, "height": 800})

@@ -1,5 +1,6 @@
 """The page of a LUN shows what lies on it."""
 
+import pytest
 from playwright.async_api import expect
 
 from pathfleet.lab.fabric.faults import inflict
@@ -7,6 +8,7 @@ from tests.lab.demos import furnished
 from tests.ui.pages import accessible_in_both_themes, picture
 
 
+@pytest.mark.long
 async def test_two_writers_and_a_stale_device_are_marked(page, tmp_path):
     demo = furnished(tmp_path)
     for fault, host in (("mount", "pve1"), ("mount", "pve2"), ("stale", "pve3")):

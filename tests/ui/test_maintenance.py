@@ -3,6 +3,7 @@
 import re
 import time
 
+import pytest
 from playwright.async_api import expect
 
 from pathfleet import __version__
@@ -35,6 +36,7 @@ async def choose(page, served, part):
     await page.get_by_label("Can a component be taken out now?").select_option(part)
 
 
+@pytest.mark.long
 async def test_a_named_switch_goes_through_maintenance(page):
     async with site(name="pve1", memory=await stored()) as served:
         await signed_in(page, served, "#/fabric?part=switch:A/1", token=served.tokens[Role.ADMIN])

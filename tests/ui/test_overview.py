@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+import pytest
 from playwright.async_api import Page, expect
 
 from pathfleet.cluster.store.tokens import Role
@@ -57,6 +58,7 @@ async def test_two_faults_with_the_same_impact_state_it_once(page: Page) -> None
         await expect(causes(page).get_by_role("group").filter(has_text="on their last path")).to_have_count(2)
 
 
+@pytest.mark.long
 async def test_green_needs_evidence(page: Page) -> None:
     healthy = scene.Speech(digest=None)
     green = page.locator("svg.optimal, td.optimal")

@@ -2,6 +2,7 @@
 
 import re
 
+import pytest
 from playwright.async_api import expect
 
 from pathfleet.core.storage import lun_file as file
@@ -11,6 +12,7 @@ from tests.ui.pages import accessible_in_both_themes, fits, picture
 from tests.ui.running_demo import all_are, opened
 
 
+@pytest.mark.long
 async def test_a_line_of_the_kernel_leads_to_the_lun_and_the_port(page, demo):
     await page.set_viewport_size({"width": 1366, "height": 768})
     panel = await opened(page, demo)
@@ -33,6 +35,7 @@ async def test_a_line_of_the_kernel_leads_to_the_lun_and_the_port(page, demo):
     await expect(page.get_by_role("complementary")).to_contain_text("pve2")
 
 
+@pytest.mark.long
 async def test_a_storage_that_nodes_lack_is_a_warning(page, demo, tmp_path):
     await opened(page, demo)
     lun = next(lun for lun in san_file.find("demo").luns if lun.hosts)

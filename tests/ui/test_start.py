@@ -41,6 +41,7 @@ async def states(page: Page, *wanted: str) -> None:
     await expect(page.get_by_role("region").get_by_role("status")).to_have_text(list(wanted))
 
 
+@pytest.mark.long
 async def test_the_steps_show_what_they_found_and_lead_to_their_places(here: Site, page: Page) -> None:
     await signed_in(page, here, token=here.tokens[Role.ADMIN])
     methods: set[str] = set()

@@ -1,4 +1,4 @@
-"""One guest for all tests of this directory. Each test leaves its SAN healthy."""
+"""One guest in each worker for the tests of this directory. Each test leaves its SAN healthy."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,7 +17,8 @@ OLDEST_PYTHON = (3, 11)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if item.path.is_relative_to(HERE):
-            item.add_marker(pytest.mark.xdist_group("vm"))
+            half = "apply" if item.path.name == "test_apply.py" else "rest"  # they take about as long
+            item.add_marker(pytest.mark.xdist_group(f"vm-{half}"))
 
 
 @pytest.fixture(scope="session")
