@@ -1,12 +1,13 @@
-"""The two rules of consent, for a request to the API and for a command."""
+"""The rules of consent, for a request to the API and for a command."""
 
 import click
 import pytest
 from click.testing import CliRunner
+from msgspec.structs import replace
 
 from pathfleet.cli.terminal import confirm
 from pathfleet.cluster.change.consent import Consent
-from pathfleet.core.text.plan import ChangePlan, Dangerous
+from pathfleet.core.text.plan import ChangePlan, Dangerous, PlanChanged
 from pathfleet.errors import Refused
 
 HARMLESS = ChangePlan(changes=("name it",))
@@ -64,3 +65,67 @@ def test_a_request_answers_the_question_but_overrides_no_danger():
     assert not Consent(dry_run=True).allows(DANGER)
     with pytest.raises(Dangerous, match=r"^nothing was changed: VM 100 uses it$"):
         Consent().allows(DANGER)
+
+
+SHOWN = ChangePlan(
+    changes=("free vm:a of 8 MiB", "hold 20:00:00:25:b5:00:10:11 until 2027-01-09 23:59 UTC", "queue I/O for 60 s"),
+    affected=("VM 100", "VM 101"),
+    dangers=("pve2 has had no path for 59 s, since 22:10:05",),
+    question="Free it?",
+    identity=("uuid-1",),
+)
+
+
+def reworded(old, new):
+    changes = tuple(step.replace(old, new) for step in SHOWN.changes)
+    return replace(SHOWN, changes=changes, dangers=(SHOWN.dangers[0].replace(old, new),))
+
+
+@pytest.mark.parametrize(
+    ("second", "news"),
+    [
+        (SHOWN, None),
+        (reworded("2027-01-09 23:59", "2027-01-10 00:01"), None),
+        (reworded("59 s", "1 h 2 min"), None),
+        (reworded("22:10:05", "22:10:06"), None),
+        (replace(SHOWN, warnings=("pve3 is in maintenance",)), None),
+        (replace(SHOWN, changes=SHOWN.changes[:1], affected=("VM 101",), dangers=()), None),
+        (DONE, None),
+        (reworded("8 MiB", "64 MiB"), "free vm:a of 64 MiB"),
+        (reworded("10:11", "10:12"), "hold 20:00:00:25:b5:00:10:12"),
+        (reworded("60 s", "5 s"), "queue I/O for 5 s"),
+        (reworded("pve2", "pve3"), "pve3 has had no path"),
+        (replace(SHOWN, unchecked=("pve3 was not checked",)), "pve3 was not checked"),
+        (replace(SHOWN, affected=("VM 102",)), "it affects VM 102"),
+        (replace(SHOWN, identity=("uuid-2",)), "no longer the same"),
+        (replace(SHOWN, question="Free it and its snapshots?"), "its snapshots"),
+    ],
+)
+@pytest.mark.parametrize("reader", [{"yes": False}, {"digest": SHOWN.digest}], ids=["person", "request"])
+def test_a_yes_covers_only_the_plan_that_was_shown(second, news, reader):
+    consent = Consent(force=True, **reader)
+    assert consent.allows(SHOWN)
+    if news:
+        with pytest.raises(PlanChanged, match=f"(?s)^nothing was changed.*again.*{news}"):
+            consent.check(second)
+    else:
+        consent.check(second)
+
+
+def test_a_client_that_has_read_no_plan_is_stopped_only_by_a_danger_or_an_open_question():
+    other = ChangePlan(changes=("name it twice",), affected=("VM 100",))
+    for consent, first in ((Consent(), ASKING), (Consent(yes=False), HARMLESS)):
+        assert consent.allows(first)
+        consent.check(other)
+        with pytest.raises(Dangerous):
+            consent.check(DANGER)
+    with pytest.raises(PlanChanged, match="it asks: Free it"):
+        consent.check(ASKING)
+
+
+def test_a_request_is_refused_unless_its_digest_names_the_plan():
+    assert Consent(force=True, digest=SHOWN.digest).allows(reworded("59 s", "1 min"))
+    assert not Consent(digest=SHOWN.digest).allows(DONE)
+    with pytest.raises(PlanChanged) as refusal:
+        Consent(digest=SHOWN.digest).allows(ASKING)
+    assert refusal.value.plan == ASKING

@@ -235,7 +235,7 @@ async def test_a_user_that_comes_during_the_question_stops_it() -> None:
 
     async with opened(san := San(), storages="") as store:
         with pytest.raises(Dangerous, match="volume group vms"):
-            await retire(store, san, WWID, Slow(), Told())
+            await retire(store, san, WWID, Slow(yes=False), Told())
     assert san.steps(*CHANGES) == []
 
 

@@ -303,7 +303,7 @@ async def test_a_declined_storage_gets_no_base() -> None:
     san, new = San(), replace(PLAN, base=WWID, adds_base=True)
     async with opened(san, storages="") as store:
         with pytest.raises(Refused, match="Add storage vms"):
-            await add_lvm(store, san, new, Declining())
+            await add_lvm(store, san, new, Declining(yes=False))
         assert (await storage.read(store)).content == b""
         await add_lvm(store, san, new, Consent())
         assert [*(await storage.read(store)).storages.storages] == ["luns", "vms"]

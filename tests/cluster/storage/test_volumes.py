@@ -356,7 +356,7 @@ async def test_a_danger_that_arises_during_the_question_keeps_the_volume() -> No
 
     async with opened(san) as store:
         with pytest.raises(Dangerous, match="VM web"):
-            await free(Volumes(store, san, "a"), "vms:data", Slow(), Told())
+            await free(Volumes(store, san, "a"), "vms:data", Slow(yes=False), Told())
     assert [*san.volumes] == ["data"]
 
 

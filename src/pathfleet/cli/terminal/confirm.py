@@ -57,9 +57,7 @@ class Asking(Consent):
                 render.tell(f"forced: {objection}")
 
     def ask(self, question: str) -> None:
-        """Raise Refused unless `--yes` or a person answers with yes."""
-        if self.yes:
-            return
+        """Raise Refused unless a person answers with yes."""
         if not self.can_ask:
             raise Refused(f"nothing was changed, because no one answered: {question} Confirm that with --yes")
         if not confirmed(question):
@@ -78,7 +76,7 @@ def changes(*, force: str | None = None) -> Callable[[Command], Command]:
             consent = Asking(force=force, dry_run=dry_run, yes=yes, output=str(more.get("output", "table")))
             command(*arguments, consent=consent, **more)
             for plan in consent.previewed:
-                consent.check(plan)
+                consent.refuse_dangers(plan)
 
         decorated = _dry_run_option(_yes_option(with_consent))
         return click.option("--force", is_flag=True, help=force)(decorated) if force else decorated

@@ -1,44 +1,82 @@
 """Decide whether a planned change may go ahead. No other module does.
 
-Each function that changes something takes a `Consent`, makes its plan without a lock, and then:
+A "yes" covers the plan that was shown, and a person can take long to answer. So a function that changes something
+takes a `Consent`, and gives it the function that makes its plan:
 
-    if not consent.allows(plan):
+    if not await consent.allows_current(plan_it):
         return
 
-A person can take long to answer. If the state can change meanwhile, the function plans again under its lock, and
-passes that plan to `check`.
+A function with a lock or a compare-and-swap puts its first plan to `allows`, without the lock. It then plans again
+under the lock, passes that plan to `check`, and carries it out. Only a plan that never asks needs no second one.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass, field
 
-from pathfleet.core.text.plan import ChangePlan, Dangerous
+from pathfleet.core.text.plan import ChangePlan, Dangerous, PlanChanged
 
 
 @dataclass(kw_only=True)
 class Consent:
     """What a client allows, and the last `plan` that was put to it.
 
-    A request to the API is itself the answer to a plan's question. Commands use a subclass that asks.
+    `yes`: each question is answered already, as by a request to the API. Commands use a subclass that asks.
+    `digest`: that of the plan which the client has read in a dry run, and confirms.
     """
 
     force: bool = False
     dry_run: bool = False
+    yes: bool = True
+    digest: str | None = None
     plan: ChangePlan | None = None
+    _confirmed: ChangePlan | None = field(default=None, init=False)
 
     def allows(self, plan: ChangePlan) -> bool:
         """Return whether to make the change: not in a dry run, and not if it is done. Raises Refused."""
         self.plan = plan
+        self._confirmed = None
         self.show(plan)
         if self.dry_run or plan.no_change:
             return False
-        self.check(plan)
-        if plan.question:
+        self.refuse_dangers(plan)
+        if self.digest is not None:
+            if self.digest != plan.digest:
+                raise PlanChanged(plan, [])
+            self._confirmed = plan
+        if plan.question and not self.yes:
             self.ask(plan.question)
+            self._confirmed = plan
+        return True
+
+    async def allows_current(self, plan_it: Callable[[], Awaitable[ChangePlan]]) -> bool:
+        """Return what `allows` does, but plan again after a question, and check that plan. Raises Refused."""
+        plan = await plan_it()
+        if not self.allows(plan):
+            return False
+        if not plan.question or self.yes:
+            return True  # no time has passed
+        current = await plan_it()
+        if current.no_change:
+            return self.allows(current)
+        self.check(current)
         return True
 
     def check(self, plan: ChangePlan) -> None:
+        """Check the second plan of an allowed change. Raises Dangerous, or PlanChanged if it exceeds the consent.
+
+        A client that has read no plan has agreed to any plan without dangers.
+        """
+        self.refuse_dangers(plan)
+        if plan.no_change:
+            return
+        is_unanswered = bool(plan.question) and not self.yes
+        shown = self._confirmed or (self.plan if is_unanswered else None)
+        if shown and (news := plan.beyond(shown)):
+            raise PlanChanged(plan, news)
+
+    def refuse_dangers(self, plan: ChangePlan) -> None:
         """Raise Dangerous for a danger or an unfinished check, unless the change is forced."""
         if plan.objections and not self.force:
             raise Dangerous(plan)

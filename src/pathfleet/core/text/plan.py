@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
+import hashlib
+import re
+from typing import Final
+
 from msgspec import Struct
 
-from pathfleet.errors import Busy
+from pathfleet.errors import Busy, Refused
+
+#: Words that change while a person reads them: a date or a time of day, and an age such as `2 h 5 min`.
+_CLOCK: Final = re.compile(r"(?<![\w:.-])(\d{4}-\d\d-\d\d( \d\d:\d\d(:\d\d)?)?|\d\d:\d\d(:\d\d)?)(?!\w|[:.-]\w)")
+_AGE: Final = re.compile(r"\b\d+ (d \d+ h|h \d+ min|min|s)\b")
 
 
 class ChangePlan(Struct, frozen=True, kw_only=True, rename="kebab"):
@@ -13,6 +21,7 @@ class ChangePlan(Struct, frozen=True, kw_only=True, rename="kebab"):
     `changes`: its steps. `affected`: the guests, mounts or clients that it touches. `warnings` need no consent.
     `dangers`: harm that is known. `unchecked`: checks that did not finish. Either refuses the change without `force`.
     `question`: what a person must confirm, or null for a harmless change. `no-change`: why nothing is left to do.
+    `identity`: what the sentences leave open, such as the UUID of a volume that the change destroys.
     """
 
     changes: tuple[str, ...] = ()
@@ -22,11 +31,49 @@ class ChangePlan(Struct, frozen=True, kw_only=True, rename="kebab"):
     unchecked: tuple[str, ...] = ()
     question: str | None = None
     no_change: str | None = None
+    identity: tuple[str, ...] = ()
 
     @property
     def objections(self) -> tuple[str, ...]:
         """The reasons why the change needs `force`."""
         return (*self.dangers, *self.unchecked)
+
+    @property
+    def digest(self) -> str:
+        """A checksum of all that a consent to this plan covers."""
+        return hashlib.sha256(repr(sorted(self._terms())).encode()).hexdigest()[:16]
+
+    def beyond(self, confirmed: ChangePlan) -> list[str]:
+        """Return a sentence for each thing that this plan does and a `confirmed` one did not. It may do less."""
+        covered = confirmed._terms()
+        news = [sentence for term, sentence in self._terms().items() if term not in covered]
+        return list(dict.fromkeys(news))
+
+    def _terms(self) -> dict[str, str]:
+        """Return what needs consent: each sentence, by a form of it that stays while time passes."""
+        terms = {}
+        for step in self.changes:
+            terms[f"step {_CLOCK.sub('', step)}"] = step.strip()  # a duration in a step is a value that it sets
+        for user in self.affected:
+            terms[f"user {user}"] = f"it affects {user}"
+        for objection in self.objections:
+            terms[f"objection {_AGE.sub('', _CLOCK.sub('', objection))}"] = objection
+        for identity in self.identity:
+            terms[f"identity {identity}"] = "what it changes is no longer the same"
+        if self.question:
+            terms[f"question {self.question}"] = f"it asks: {self.question}"
+        return terms
+
+
+class PlanChanged(Refused, code="plan-changed", status=409):
+    """A change was refused, because its `plan` is no longer the one that was confirmed. `news`: what differs."""
+
+    next_step = "review"
+
+    def __init__(self, plan: ChangePlan, news: list[str]) -> None:
+        text = "nothing was changed, because the plan has changed meanwhile; run this again to review the new plan"
+        super().__init__("\n  ".join((f"{text}:" if news else text, *news)))
+        self.plan = plan
 
 
 class Dangerous(Busy, code="dangerous"):
