@@ -16,6 +16,8 @@ import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
+from tests.failures import pytest_configure  # noqa: F401 (a hook)
+
 #: All tests in these folders have the marker `system`, or `real`.
 SYSTEM_FOLDERS = ("fault/", "meaning/", "packaging/", "truth/", "ui/", "upgrade/", "vm/")
 REAL_FOLDERS = (
