@@ -1,4 +1,4 @@
-"""Run an emulated guest on a snapshot of an image, and commands in it over SSH on a loopback port.
+"""Run a guest on a snapshot of an image, and commands in it over SSH on a loopback port.
 
 The guest has no access to other networks. Its cards connect only to the forwarded port and to LANs of other guests.
 All its changes are lost when it is closed.
@@ -22,6 +22,7 @@ from typing import Self
 
 from tests.ports import free_ports
 from tests.vm.image import Image, copy_out, replay_journal
+from tests.vm.kvm import accelerator
 
 TOOLS = ("qemu-system-x86_64", "ssh", "setpriv")
 BOOT_SECONDS = 600
@@ -227,15 +228,17 @@ class Machine(Guest):
         lans: Sequence[Lan] = (),
         options: Sequence[str] = (),
         connected: bool = True,
+        is_emulated: bool = False,
     ) -> None:
         """Start a guest. Without `connected`, call `connect` to wait for it.
 
         `code_mib`: the most memory for translated code. When it is full, the emulator translates all code again.
         The guest has one CPU. A second costs a quarter more time, and can crash a kernel that patches its own code.
-        `options` are further ones of the emulator.
+        `options` are further ones of the emulator. A test that needs a slow guest sets `is_emulated`, to avoid KVM.
         """
         super().__init__(image, Path(tempfile.mkdtemp(prefix="pathfleet-vm-")), free_ports(1)[0])
-        self._hardware = (memory_mib, code_mib, name, lans)
+        self._hardware = (memory_mib, name, lans)
+        self._accelerator = accelerator(image.kernel, code_mib, is_emulated=is_emulated)
         self._options = options
         self._qemu = self._start(*self._hardware)
         try:
@@ -267,7 +270,7 @@ class Machine(Guest):
         _end(self._qemu)
         shutil.rmtree(self.directory, ignore_errors=True)
 
-    def _start(self, memory_mib: int, code_mib: int, name: str, lans: Sequence[Lan]) -> subprocess.Popen[bytes]:
+    def _start(self, memory_mib: int, name: str, lans: Sequence[Lan]) -> subprocess.Popen[bytes]:
         # With random addresses, the emulator would translate the same libraries again for each process.
         boot = "root=/dev/nvme0n1 rw console=ttyS0 net.ifnames=0 mitigations=off norandmaps quiet panic=-1"
         boot += f" systemd.hostname={name} {self.words}"
@@ -276,7 +279,7 @@ class Machine(Guest):
         command = [
             *("setpriv", "--pdeathsig", "TERM"),
             *("qemu-system-x86_64", "-nodefaults", "-no-user-config", "-no-reboot", "-name", name),
-            *("-display", "none", "-accel", f"tcg,thread=multi,tb-size={code_mib}"),
+            *("-display", "none", *self._accelerator),
             *("-m", str(memory_mib)),
             *("-kernel", str(self._image.kernel), "-append", " ".join((boot, *_LEAN_KERNEL))),
             *self._storage(),
@@ -308,10 +311,12 @@ class Machine(Guest):
 class RebootingMachine(Machine):
     """A guest that keeps its disks until it is closed, and boots the initramfs on its own disk."""
 
-    def __init__(self, image: Image, *, memory_mib: int, wwns: Sequence[str] = (), words: str = "") -> None:
+    def __init__(
+        self, image: Image, *, memory_mib: int, wwns: Sequence[str] = (), words: str = "", is_emulated: bool = False
+    ) -> None:
         """Start a guest of a `rebooting` image. Each of `wwns` is a disk with two paths, as behind two HBAs."""
         self._wwns, self.words = wwns, words
-        super().__init__(image, memory_mib=memory_mib)
+        super().__init__(image, memory_mib=memory_mib, is_emulated=is_emulated)
 
     def boot_again(self, seconds: float) -> bool:
         """Wait for the shutdown, start the guest and log in. Raises MachineError.

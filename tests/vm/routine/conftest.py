@@ -11,7 +11,8 @@ from tests.vm.routine.host import WorkingHost
 @pytest.fixture(scope="session")
 def installed(package, tmp_path_factory):
     built = image.with_package(image.image("trixie", rebooting=True, more=PACKAGES), package)
-    with RebootingMachine(built, memory_mib=2048) as machine:
+    # busy loops make only a slow agent late
+    with RebootingMachine(built, memory_mib=2048, is_emulated=True) as machine:
         started = WorkingHost(machine, built.key, tmp_path_factory.mktemp("routine"))
         with started.explaining():
             started.set_up()
