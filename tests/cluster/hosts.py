@@ -70,6 +70,8 @@ class San:
     more_disks: tuple[Disk, ...] = ()
     partial: bool = False
     free: int = 100 * GIB
+    #: It starts the UUID of each volume.
+    uuid_prefix: str = "0"
     #: The command of Proxmox VE, in a cluster that it configures.
     pvesh: Pvesh | None = None
 
@@ -203,7 +205,8 @@ class San:
 
     def _volume(self, host: Host, name: str) -> LogicalVolume:
         path = f"/dev/vms/{name}"
-        return LogicalVolume(name, self.volumes[name], name in host.active, name in host.open, path, uuid=f"0-{name}")
+        uuid = f"{self.uuid_prefix}-{name}"
+        return LogicalVolume(name, self.volumes[name], name in host.active, name in host.open, path, uuid=uuid)
 
     def _groups(self, wwid: str) -> tuple[Holder, ...]:
         if self.disk is None or wwid != WWID:

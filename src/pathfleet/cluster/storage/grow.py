@@ -123,6 +123,7 @@ async def _plan(
         ),
         warnings=bad_time,
         question="Grow the LUN now?" if bad_time else None,
+        identity=(wwid,),
     )
     foresee(await outlook_of(store, usage, steps, plan, refusals, force=force))
     if usage.silent:

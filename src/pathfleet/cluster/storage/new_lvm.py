@@ -86,19 +86,21 @@ async def add_lvm(
             return None
         return await _finish_earlier_run(store, nodes, new, *done, without=without)
     wwid = await _fitting(store, new, digest)
-    plan = await _plan(store, nodes, new, wwid, without)
+    title = await lun_names.title(store, wwid)  # under the lock, reading the reports takes too long
+    plan_it = partial(_plan, store, nodes, new, wwid, title=title, without=without)
+    plan = await plan_it()
     current = await storages.read(store)
     if lacks_base := _with_base(store, new, current.text) != current.text:
         plan = replace(plan, changes=(f"add the multipath storage {_BASE_STORAGE}", *plan.changes))
     if not consent.allows(replace(plan, warnings=(*strangers, *plan.warnings))):
         return None
+    consent.check(await plan_it())  # a node that began to hang would outlast the lock
     if lacks_base:
         await storages.write(store, nodes, partial(_with_base, store, new))
-    await _plan(store, nodes, new, wwid, without)  # a node that began to hang would outlast the lock
     view = await live.look(store)
     async with tracked(store, _work(new)), locks.of_lun(store, wwid) as held, locks.of_group(store, new.vgname):
         await _fitting(store, new, digest)
-        plan = await _plan(store, nodes, new, wwid, without, view=view)
+        plan = await plan_it(view=view)
         consent.check(plan)
         held.begin()
         made = await nodes.do(new.node, tasks.CreateGroup(wwid, new.vgname))
@@ -114,7 +116,14 @@ async def add_lvm(
 
 
 async def _plan(
-    store: Store, nodes: Nodes, new: NewLvm, wwid: str, without: Collection[str], *, view: live.Live | None = None
+    store: Store,
+    nodes: Nodes,
+    new: NewLvm,
+    wwid: str,
+    *,
+    title: str,
+    without: Collection[str],
+    view: live.Live | None = None,
 ) -> ChangePlan:
     """Raise InUse if any node or guest uses the LUN, because the blank disk of a guest looks like an unused one."""
     (usage,) = await guard.who_may_use(store, nodes, [Target((wwid,), keeping=new.vgname)], without=without, view=view)
@@ -122,7 +131,6 @@ async def _plan(
     if usage.offering:
         raise InUse(f"nothing was changed: {guard.offered(usage)}, or else choose another LUN")
     use = usage.uses.get(new.node, tasks.MapUse(None))
-    title = wwid if view else await lun_names.title(store, wwid)  # under the lock, reports take too long
     lun = f"LUN {title}" + (f" of {size_text(use.size)}" if use.size else "")
     if new.vgname in use.groups:
         step = f"use the existing group {new.vgname} on {lun}"
@@ -133,6 +141,7 @@ async def _plan(
         changes=(f"{new.node}: {step}", f"add storage {new.name}"),
         warnings=(*plan.warnings, *_lacking(new, wwid, usage.uses)),
         question=f"Add storage {new.name}?",
+        identity=(wwid,),
     )
 
 

@@ -86,6 +86,9 @@ async def retire(
         return None
     scope = await scope_of(store, wwid, without=without, only=only)
     usage, plan = await plan_retirement(store, nodes, wwid, scope, force=consent.force)
+    if plan.no_change:  # another admin has retired it
+        consent.allows(plan)
+        return None
     consent.check(plan)
     alias = (await config_files.read(store)).configuration.aliases.get(wwid)
     what = f"retired LUN {f'{alias} ({wwid})' if alias else wwid}" + (f" on {', '.join(scope.where)}" if only else "")

@@ -110,6 +110,7 @@ async def plan_retirement(
         dangers=(*plan.dangers, *filter(None, [await _danger_to_data(store, usage, scope)])),
         warnings=(*await cautions(store), *plan.warnings, *remarks_of(usage)),  # all LUNs: each node reconfigures
         question=f"Remove LUN {await lun_names.title(store, wwid)} from {_where(scope)}?",
+        identity=(wwid,),
     )
     if not (refusals or silence or plan.dangers or await _has_trace(store, usage)):
         absent = f"LUN {wwid} is not on the allowlist, and no node has it or misses it"

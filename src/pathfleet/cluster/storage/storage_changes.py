@@ -31,6 +31,11 @@ def _in_words(storage: Storage) -> dict[str, str]:
     return values
 
 
+def _identity(storage: Storage) -> tuple[str, ...]:
+    """Return what distinguishes a storage from a later one with its name. No change of a storage alters it."""
+    return storage.kind, storage.vgname or "", storage.base or ""
+
+
 async def add_multipath(
     store: Store, nodes: Nodes, name: str, values: Mapping[str, str], consent: Consent, *, digest: str | None = None
 ) -> Current:
@@ -79,6 +84,7 @@ async def change(
             changes=(f"change storage {name}: {', '.join(changed_values(_in_words(before), _in_words(after)))}",),
             warnings=(*warnings, *harm.warnings),
             question=f"Change storage {name}?" if harm.objections or harm.affected else None,
+            identity=_identity(before),
         )
 
     return await _write_planned(store, nodes, plan, edit, consent, digest=digest)
@@ -99,6 +105,7 @@ async def remove(store: Store, nodes: Nodes, name: str, consent: Consent, *, dig
             await harm_of(store, nodes, known[name], None),
             changes=(f"{what}; its data stays, but guests with a disk in it can no longer start or migrate",),
             question=f"Remove storage {name}?",
+            identity=_identity(known[name]),
         )
 
     return await _write_planned(store, nodes, plan, edit, consent, digest=digest)
@@ -121,6 +128,7 @@ async def _write_planned(
         current = await unchanged(store, digest)
         second = await plan(current)
         if second.no_change:
+            consent.allows(second)
             return current
         consent.check(second)
     return await write(store, nodes, edit, digest=digest)

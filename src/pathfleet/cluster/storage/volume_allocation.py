@@ -87,6 +87,7 @@ async def allocate(here: Volumes, storage: str, wanted: Wanted, consent: Consent
             volume = planned.volume
             if planned.plan.no_change:
                 return volume
+            consent.check(planned.plan)
             summary = f"allocated volume {place.id}:{volume.name} of {size_text(volume.size)}"
             if not zeroing.is_zeroed(here.store, place):
                 await record.enter_async_context(noted(here.store, summary))
@@ -150,6 +151,7 @@ async def resize(
     async with AsyncExitStack() as record:
         async with locks.of_group(here.store, group) as held:
             planned = await _plan_growth(here, place, name, size, without)
+            consent.check(planned.plan)
             total = planned.volume.size + planned.added
             # a node where it is active rejects the growth if its map is too small
             is_elsewhere = planned.active and here.node not in planned.active
@@ -224,6 +226,7 @@ async def _plan_growth(here: Volumes, place: Storage, name: str, size: str, with
         changes=tuple(changes),
         warnings=(*objections, *left_out),
         question="Resize only the volume anyway?" if objections else None,
+        identity=(volume.uuid,),
     )
     return _Growth(plan, volume, added, tuple(luns), tuple(active), temporaries.leftovers)
 

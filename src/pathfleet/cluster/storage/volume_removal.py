@@ -28,7 +28,7 @@ from pathfleet.core.text.quantities import size_text
 from pathfleet.core.text.words import listed
 from pathfleet.core.use import libvirt
 from pathfleet.core.use.guests.usage import Target
-from pathfleet.errors import Malformed
+from pathfleet.errors import Conflict, Malformed
 
 
 class _Removal(Struct, frozen=True):
@@ -63,8 +63,10 @@ async def free(
     view = await live.look(here.store)  # reading all reports can outlast the lock
     async with AsyncExitStack() as record:
         async with locks.of_group(here.store, group) as held:
+            await _refuse_changed(here, place)
             removal = await _plan(here, place, name, without, view)
             if removal.volume is None:
+                consent.allows(removal.plan)
                 return steps
             consent.check(removal.plan)
             name = removal.volume.name
@@ -87,6 +89,13 @@ async def free(
                 await here.do(tasks.RemoveVolume(group, doomed))
     done(Step(here.node, f"overwrote and freed volume {name}"))
     return steps
+
+
+async def _refuse_changed(here: Volumes, planned: Storage) -> None:
+    """Raise Conflict if the storage no longer frees volumes in the planned group, or in the planned way."""
+    place = await storages.on_node(here.store, planned.id, here.node)
+    if place.vgname != planned.vgname or _overwrites(place) != _overwrites(planned):
+        raise Conflict(f"storage {place.id} has changed meanwhile, nothing was freed; run the same command again")
 
 
 def _freeing(place: Storage, name: str) -> Work:
@@ -122,6 +131,7 @@ async def _plan(here: Volumes, place: Storage, name: str, without: tuple[str, ..
         plan,
         changes=(f"{verb} {what} of {size_text(volume.size)}{whose}; its data is lost",),
         question=f"Free {what}?",
+        identity=(volume.uuid,),  # another volume can get the same name and size
     )
     return _Removal(plan, volume)
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import re
+import secrets
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final
@@ -58,6 +59,7 @@ class Volume(Struct, eq=False):
     active: set[str] = set()
     guest: bool = False
     ranges: tuple[Range, ...] = ()
+    uuid: str = msgspec.field(default_factory=lambda: secrets.token_hex(16))
 
     @property
     def owner(self) -> int:
@@ -317,7 +319,7 @@ class Tools:
                 "lv_name": volume.name, "lv_size": volume.size, "lv_active": "active" if volume in active else "",
                 "lv_device_open": "open" if volume in active and volume.guest else "",
                 "lv_path": volumes.volume_path(group.name, volume.name), "lv_tags": ",".join(volume.tags),
-                "lv_attr": "-wi-a-----" if volume in active else "-wi-------", "lv_uuid": volume.name,
+                "lv_attr": "-wi-a-----" if volume in active else "-wi-------", "lv_uuid": volume.uuid,
             }
             for group in groups
             for active in [self.active(group)]
