@@ -10,9 +10,11 @@ from pathfleet.core.logs.selection import selected
 from pathfleet.core.report import lun_contents
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.lun_contents import LUN, VOLUME, LunContents, LunObject, Range
-from pathfleet.core.use.writers import conflicts
+from pathfleet.core.use.writers import conflicts, rivals_of
 from pathfleet.core.wire.wire import VALUE_LIMIT
 from pathfleet.errors import Malformed
+from tests.core.tables import table
+from tests.core.use import objects
 
 
 def mounted(since, until, wwid="36001", rivals=()):
@@ -34,6 +36,20 @@ def mounted(since, until, wwid="36001", rivals=()):
 )
 def test_an_overlap_needs_proof(first, second, is_proven):
     assert bool([*conflicts({"a": first, "b": second})]) == is_proven
+
+
+@table(
+    ("own", "other", "rivals"),
+    {
+        "two writers": (objects.mounted(), objects.mounted(since=50), [(50,)]),
+        "a reader sees a writer": (objects.mounted(is_read_only=True), objects.mounted(since=50), [(50,)]),
+        "two readers": (objects.mounted(is_read_only=True), objects.mounted(is_read_only=True), []),
+        "a clone": (objects.mounted(), objects.mounted(wwid="x"), []),
+        "a cluster file system": (objects.mounted("gfs2"), objects.mounted("gfs2"), []),
+    },
+)
+def test_a_node_names_the_start_of_each_conflicting_claim(own, other, rivals):
+    assert list(rivals_of(objects.contents(own), [objects.contents(other)]).values()) == rivals
 
 
 def test_the_message_of_a_full_pool_does_not_expire():

@@ -1,0 +1,156 @@
+"""Problems with what lies on a LUN whose paths all work."""
+
+import pytest
+
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.problems.examined import Captured
+from pathfleet.core.doctor.rules import lun_contents as rules
+from tests.core.matrix.columns import NOW
+from tests.core.matrix.reports import agent
+from tests.core.tables import table
+from tests.core.use.objects import DISK, holding, mounted, pool_message, thin_pool, volume, zfs_pool
+
+RULES = (
+    rules.two_writers,
+    rules.mounted_beside_writer,
+    rules.stale_device,
+    rules.moved_while_open,
+    rules.volume_active_elsewhere,
+    rules.thin_pool_full,
+    rules.thin_pool_failed,
+)
+SHUT_DOWN = agent(stopped=True, shut_down=True)
+WRITER = holding("a", mounted())
+READER = mounted(is_read_only=True)
+FULL = pool_message("thin-pool-full")
+MOVING = volume("san-pvmove0", "MMMMMM")
+REPLACED = volume(uuid="BBBBBB", start=500, guest="VM 101")
+
+
+def matches(*columns, **more):
+    examined = Examined(NOW, {column.node: column for column in columns}, **more)
+    return [(rule, match) for rule in RULES for match in rule.matches(examined)]
+
+
+def problems(*columns, **more):
+    return [f"{match.severity or rule.severity} {rule.code}" for rule, match in matches(*columns, **more)]
+
+
+def remedy(*columns):
+    ((rule, match),) = matches(*columns)
+    return rule.remedy_of(match)
+
+
+@table(
+    ("a", "b", "expected"),
+    {
+        "ext4 on one node": ([mounted()], [], []),
+        "ext4 on two nodes": ([mounted()], [mounted()], ["error two-writers"]),
+        "XFS on two nodes": ([mounted("xfs")], [mounted("xfs")], ["error two-writers"]),
+        "Btrfs on two nodes": ([mounted("btrfs")], [mounted("btrfs")], ["error two-writers"]),
+        "GFS2 on two nodes": ([mounted("gfs2")], [mounted("gfs2")], []),
+        "OCFS2 on two nodes": ([mounted("ocfs2")], [mounted("ocfs2")], []),
+        "a thin pool on two nodes": ([thin_pool()], [thin_pool()], ["error two-writers"]),
+        "a ZFS pool on two nodes": ([zfs_pool()], [zfs_pool()], ["error two-writers"]),
+        "a clone on another node": ([mounted()], [mounted(wwid="x")], []),
+        "a reader and a writer": ([mounted()], [READER], ["warning mounted-beside-writer"]),
+        "two readers": ([READER], [READER], []),
+        "a live migration": ([volume(guest="VM 101")], [volume(guest="VM 101")], []),
+        "a replaced volume": ([volume()], [REPLACED], ["warning stale-device"]),
+        "pvmove below a guest": ([volume(guest="VM 101")], [MOVING], ["error moved-while-open"]),
+        "a volume without its guest": ([volume()], [volume(guest="VM 101")], ["info volume-active-elsewhere"]),
+    },
+)
+def test_the_problem_of_what_two_nodes_have(a, b, expected):
+    assert problems(holding("a", *a), holding("b", *b)) == expected
+
+
+@table(
+    ("other", "expected"),
+    {
+        "a silent writer may still write": (holding("b", mounted(), online=False), ["error two-writers"]),
+        "a writer has shut down": (holding("b", mounted(), online=False, info=SHUT_DOWN), []),
+        "a silent reader": (holding("b", READER, online=False), []),
+    },
+)
+def test_only_the_error_outlasts_the_report_of_a_node(other, expected):
+    assert problems(WRITER, other) == expected
+
+
+@pytest.mark.parametrize(("seconds_apart", "severity"), [(600, "error"), (601, "warning")])
+def test_distant_captures_may_show_a_failover_instead_of_two_writers(seconds_apart, severity):
+    captures = {"a": Captured(NOW), "b": Captured(NOW - seconds_apart), "unrelated": Captured(NOW - 9000)}
+    assert problems(WRITER, holding("b", mounted()), captures=captures) == [f"{severity} two-writers"]
+
+
+@table(
+    ("a", "b", "leaving"),
+    {
+        "the second writer is b": (mounted(since=100), mounted(since=200), "b"),
+        "the second writer is a": (mounted(since=200), mounted(since=100), "a"),
+        "the reader came first": (READER, mounted(since=200), "a"),
+        "the reader came last": (mounted(since=50), READER, "b"),
+        "guests run in the later pool": (thin_pool(), thin_pool(since=200, is_open=True), "a"),
+        "guests run in both pools": (thin_pool(is_open=True), thin_pool(since=200, is_open=True), "b"),
+    },
+)
+def test_the_node_that_loses_least_must_let_go(a, b, leaving):
+    ((_, match),) = matches(holding("a", a), holding("b", b))
+    assert match.nodes == ("a", "b")
+    assert match.placeholders["NODE"] == leaving
+
+
+def test_a_reader_beside_two_writers_does_not_end_the_error_by_leaving():
+    ((rule, match),) = matches(
+        WRITER, holding("b", mounted(since=200)), holding("c", mounted(since=300, is_read_only=True))
+    )
+    assert (rule.code, match.placeholders["NODE"]) == ("two-writers", "b")
+
+
+def test_each_object_of_a_lun_is_a_problem_of_its_own():
+    both = matches(holding("a", thin_pool(), zfs_pool()), holding("b", thin_pool(), zfs_pool()))
+    assert len({match.subject for _, match in both}) == 2
+
+
+@table(
+    ("a", "b", "command"),
+    {
+        "file system": (mounted(), mounted(since=200, place="/mnt/b"), "`umount --all-targets /mnt/b`"),
+        "thin pool": (thin_pool(), thin_pool(), "`lvchange -an --select 'lv_name=pool || pool_lv=pool' san`"),
+        "ZFS pool": (zfs_pool(), zfs_pool(), "`zpool export tank`"),
+        "stale device": (volume(), REPLACED, f"`dmsetup remove {DISK}`"),
+        "pvmove": (volume(guest="VM 101"), MOVING, "On b, run `pvmove --abort`"),
+        "idle volume": (volume(), volume(guest="VM 101"), "On a, run `lvchange -an san/vm-101-disk-0`"),
+    },
+)
+def test_the_remedy_has_the_whole_command(a, b, command):
+    assert command in remedy(holding("a", a), holding("b", b))
+
+
+@table(
+    ("a", "b", "must_check"),
+    {
+        "closed beside an open one": (volume(), REPLACED, False),
+        "both closed": (volume(), volume(uuid="BBBBBB", start=500), True),
+        "both open": (volume(guest="VM 101"), REPLACED, True),
+    },
+)
+def test_the_admin_compares_uuids_unless_the_stale_device_is_certain(a, b, must_check):
+    rule, match = matches(holding("a", a), holding("b", b))[0]
+    assert ("lv_uuid" in rule.remedy_of(match)) == must_check
+
+
+@table(
+    ("event", "state", "expected"),
+    {
+        "full": (FULL, {}, ["error thin-pool-full"]),
+        "failed": (pool_message("thin-pool-failed"), {}, ["error thin-pool-failed"]),
+        "extended since": (pool_message("thin-pool-full", is_over=True), {}, []),
+        "an earlier pool had its number": (pool_message("thin-pool-full", is_former=True), {}, []),
+        "a pool on a local disk": (pool_message("thin-pool-full", "252:9"), {}, []),
+        "full on a silent node": (FULL, {"online": False}, ["error thin-pool-full"]),
+        "full before a shutdown": (FULL, {"online": False, "info": SHUT_DOWN}, []),
+    },
+)
+def test_a_thin_pool_is_a_problem_while_the_message_of_the_kernel_holds(event, state, expected):
+    assert problems(holding("a", thin_pool(), events=[event], **state)) == expected
