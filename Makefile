@@ -17,6 +17,8 @@ FAULT_SECONDS ?= 240
 IMPORT_CASES ?= 1000
 TRUTH_PAIRS ?= 400
 HISTORIES ?= 2000
+# The first seed of an earlier `make truth`, to repeat it.
+FIRST ?=
 SEED ?= 1
 MUTATIONS ?= 50
 PRETTIER := node_modules/.bin/prettier --cache --log-level warn src *.ts *.js
@@ -117,7 +119,7 @@ fuzz: .venv/ready
 	PATHFLEET_FUZZ_EXAMPLES=$(FUZZ_EXAMPLES) $(RUN)pytest -n $(PYTEST_WORKERS) tests/fuzz tests/api/server/test_schemathesis.py
 
 truth: .venv/ready
-	$(RUN)python -m tests.truth.histories $(HISTORIES) --jobs $$(nproc)
+	$(RUN)python -m tests.truth.histories $(HISTORIES) $(FIRST:%=--first %) --jobs $$(nproc)
 
 truth-pairs: .venv/ready
 	PATHFLEET_TRUTH_PAIRS=$(TRUTH_PAIRS) $(RUN)pytest -n $(PYTEST_WORKERS) tests/truth

@@ -24,7 +24,7 @@ class Excuse(Enum):
     REFUSED = 772, "the service refuses that very message"
     STAYS_DOWN = 4, "a part that came and went now stays down, and the alert about that is open"
     END_UNKNOWN = 438, "a node of the alert does not report, so its end is unknown"
-    STILL_FAILS = 911, "the paths of the alert still fail, as part of another failure"
+    STILL_FAILS = 911, "the paths of the alert still fail, and a listed failure has some of them"
     UNSEEN_HARM = 54, "no agent could read the LUN while its I/O failed"
     UNNOTED_HARM = 5, "only an agent of release 0.3 read the LUN while its I/O failed"
     OLD_NAME_CONFLICT = 6, "an agent of release 0.3 runs, for which equal names of boot LUNs are a conflict"
@@ -48,8 +48,8 @@ class Excuse(Enum):
         return self._reason
 
     def allowed_in(self, histories):
-        """Return the ceiling for a run. A short one has the whole ceiling, since it can have all the rare cases."""
-        return self.ceiling * max(histories, _HISTORIES) // _HISTORIES
+        """Return the ceiling for a run of so many histories."""
+        return _scaled(self.ceiling, histories)
 
     def allowed_with_disks(self, histories):
         """Return the ceiling for the chapter `disks`, which every third history has.
@@ -57,4 +57,14 @@ class Excuse(Enum):
         It keeps unmapping LUNs, so its faults overlap more often. The rules of 0.6 need that excuse equally often.
         """
         ceiling = 462 if self is Excuse.STILL_FAILS else math.ceil(self.ceiling / 3)
-        return ceiling * max(histories, _HISTORIES) // _HISTORIES
+        return _scaled(ceiling, histories)
+
+
+def _scaled(ceiling, histories):
+    """Return the share of a ceiling. A short run gets three standard deviations more, since its count varies more."""
+    if histories >= _HISTORIES:
+        return ceiling * histories // _HISTORIES
+    rate = ceiling / _HISTORIES
+    # that of a sample from 2,000 histories, of which `ceiling` need the excuse
+    variance = histories * rate * (1 - rate) * (1 - histories / _HISTORIES)
+    return min(ceiling, math.ceil(histories * rate + 3 * math.sqrt(variance)))

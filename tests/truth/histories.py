@@ -6,7 +6,7 @@ In a third, admins remove disks and nodes, and are interrupted.
 Some histories have a chapter in which the store fails and multipathd hangs, or one in which nodes are upgraded.
 Others have a case of `deadlines`, `routine` work at an untidy site, or guests whose disks are moved and added.
 
-`python -m tests.truth.histories 2000` runs the first 2,000, and `--seed N` shows one step by step.
+`python -m tests.truth.histories 2000` runs 2,000 new ones and the pinned ones, and `--seed N` shows one step by step.
 """
 
 from __future__ import annotations
@@ -40,6 +40,7 @@ from tests.truth.messages import Reader
 from tests.truth.releases import ReaderOfReleases, Releases
 from tests.truth.remedies import Desk
 from tests.truth.routine import chapter as routine
+from tests.truth.seeds import new_seeds, with_pinned
 from tests.truth.shapes import SHAPES, drawn, with_quirks
 from tests.truth.stepped import Stepped, stepped
 from tests.upgrade import previous, released
@@ -514,7 +515,7 @@ def outcome(seed, *, has_quirks=True, is_watched=True, chapters=CHAPTERS, releas
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("count", type=int, nargs="?", default=100)
-    parser.add_argument("--first", type=int, default=0)
+    parser.add_argument("--first", type=int, help="repeat the run that printed this seed")
     parser.add_argument("--seed", type=int)
     parser.add_argument("--jobs", type=int, default=1)
     parser.add_argument("--only", choices=CHAPTERS)
@@ -529,21 +530,30 @@ def main():
         excuses = found.excuses | found.excuses_of_disks
         print(*found.log, *sorted(f"excused: {excuse}" for excuse in excuses), sep="\n")
         return bool(found.violations)
-    seeds = range(options.first, options.first + options.count)
+    new = new_seeds(options.count, options.first)
+    repetition = f"first seed {new.start}; repeat with `make truth HISTORIES={options.count} FIRST={new.start}`"
+    print(repetition, flush=True)
+    seeds = with_pinned(new)
     with ProcessPoolExecutor(options.jobs, get_context("fork")) as pool:
-        return summarize(seeds, pool.map(run, seeds))
+        has_failed = summarize(seeds, pool.map(run, seeds), sample=new)
+    print(repetition)
+    return has_failed
 
 
-def summarize(seeds, outcomes):
-    """Print the violations and the totals. Return whether there is one. An excuse above its ceiling is one too."""
+def summarize(seeds, outcomes, *, sample):
+    """Print the violations and the totals. Return whether there is one. An excuse above its ceiling is one too.
+
+    Only the excuses of the seeds in `sample` count, because pinned histories were chosen for their rare events.
+    """
     rules, excuses, of_disks, total = Counter(), Counter(), Counter(), Outcome()
     for seed, found in zip(seeds, outcomes, strict=True):
         total.answers += found.answers
         total.procedures += found.procedures
         total.removals += found.removals
         total.deadlines += found.deadlines
-        excuses.update(found.excuses)
-        of_disks.update(found.excuses_of_disks)
+        if seed in sample:
+            excuses.update(found.excuses)
+            of_disks.update(found.excuses_of_disks)
         rules.update(found.violations.keys())
         for rule, text in found.violations.items():
             print(f"{seed} ({[*SHAPES][seed % len(SHAPES)]}): {rule}: {text}", flush=True)
@@ -552,7 +562,7 @@ def summarize(seeds, outcomes):
     kinds = ("histories", excuses, Excuse.allowed_in), ("chapters `disks`", of_disks, Excuse.allowed_with_disks)
     for what, counts, allowed in kinds:
         for excuse, count in counts.most_common():
-            ceiling = allowed(excuse, len(seeds))
+            ceiling = allowed(excuse, len(sample))
             print(f"{count} {what} (at most {ceiling}) have the excuse {excuse.name}: {excuse}")
             if count > ceiling:
                 rules[f"{excuse.name} above its ceiling"] += 1

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from pathfleet.cluster.alerts import routes
 from pathfleet.cluster.alerts.store_failure import Elsewhere
 from pathfleet.cluster.change.consent import Consent
+from pathfleet.core.alerts.record import LUNS_KEPT
 from pathfleet.core.alerts.routes import Route
 from pathfleet.system.alerts.deliver import NotDelivered
 from tests.cluster.senders import Alerts
@@ -493,8 +494,22 @@ class Reader:
                 for (host, lun), left in cells
                 if host in nodes and lun.wwid in item.luns
             )
-        is_included = any(nodes & {*each.nodes} for each in problems if item.severity in (each.severity, "warning"))
+        is_included = any(self._includes(problem, item) for problem in problems if nodes & {*problem.nodes})
         return is_so and is_included and Excuse.STILL_FAILS
+
+    def _includes(self, problem, item):
+        """Return whether a problem on a node of an alert may be the larger failure that hides it."""
+        if item.severity == "error" and problem.severity != "error":
+            return False
+        of_alert = self._connections.get(_part(item.cause or ""))
+        of_problem = self._connections.get(_part(problem.cause or ""))
+        if of_alert and of_problem:
+            if of_alert & of_problem:
+                return True
+            if item.severity == "warning":  # only an outage goes on when another part takes its LUNs
+                return False
+        are_luns_known = 0 < len(item.luns) < LUNS_KEPT and problem.luns
+        return not are_luns_known or not {*item.luns}.isdisjoint(problem.luns)
 
     def _unnamed(self, service):
         """While a LUN has no path, its error may count the users. After that, each must have been named."""

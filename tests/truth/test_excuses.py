@@ -361,6 +361,38 @@ def test_the_alert_of_a_flapping_part_must_stay_just_as_long_as_the_part_stays_d
     assert violation in outcome.violations if violation else not outcome.violations
 
 
+@pytest.mark.parametrize(
+    ("broken", "luns", "is_excused"),
+    [
+        pytest.param("switch-a", None, True, id="its switch"),
+        pytest.param("pve1-hba1", None, False, id="the other port of its node"),
+        pytest.param(None, "own", True, id="its LUN"),
+        pytest.param(None, "other", False, id="another LUN of its node"),
+    ],
+)
+def test_only_a_failure_of_the_same_paths_hides_the_alert_of_a_port_that_is_down(broken, luns, is_excused, tmp_path):
+    async def run():
+        async with stepped(_topology(None), tmp_path, has_files=True) as cluster:
+            site = _Site(cluster, tmp_path)
+            await site.reader.start()
+            await cluster.after(1, 35)
+            await site.last_alert_about("pve1-hba0")
+            (alert,) = site.reader.mail.opened.values()
+            (problem,) = cluster.live.view.problems(time.time())
+            if broken:
+                site.repair("pve1-hba0")
+                site.begin("break", broken)
+                await site.passes()
+                (problem,) = cluster.live.view.problems(time.time())
+                site.begin("break", "pve1-hba0")
+            else:
+                wwids = alert.luns if luns == "own" else ("3600",)
+                problem = SimpleNamespace(**msgspec.structs.asdict(problem) | {"cause": None, "luns": wwids})
+            return site.reader._why_open(alert, [problem])
+
+    assert (timelapse.run(run()) is Excuse.STILL_FAILS) == is_excused
+
+
 @pytest.mark.parametrize("unmet", [None, "window", "no guests", "silence", "other node"])
 def test_the_end_may_leave_out_only_a_silent_node_without_guests_in_its_own_window(unmet, tmp_path):
     async def run():
@@ -386,12 +418,12 @@ def test_the_end_may_leave_out_only_a_silent_node_without_guests_in_its_own_wind
 def test_the_chapter_of_every_third_history_has_its_own_ceilings(beyond):
     needed = Excuse.UNSEEN_HARM.ceiling // 3 + beyond
     outcomes = (Outcome(excuses_of_disks={Excuse.UNSEEN_HARM} if seed < needed else set()) for seed in range(2000))
-    assert histories.summarize(range(2000), outcomes) == bool(beyond)
+    assert histories.summarize(range(2000), outcomes, sample=range(2000)) == bool(beyond)
 
 
 @pytest.mark.parametrize(("count", "beyond"), [(2000, 0), (2000, 1), (4000, 0), (4000, 1)])
 def test_a_run_fails_if_too_many_histories_need_an_excuse(count, beyond, capsys):
     needed = Excuse.LATER_FAULT.ceiling * count // 2000 + beyond
     outcomes = (Outcome(excuses={Excuse.LATER_FAULT} if seed < needed else set()) for seed in range(count))
-    assert histories.summarize(range(count), outcomes) == bool(beyond)
+    assert histories.summarize(range(count), outcomes, sample=range(count)) == bool(beyond)
     assert f"{count} histories, {beyond} violations" in capsys.readouterr().out
