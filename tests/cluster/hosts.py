@@ -140,7 +140,7 @@ class San:
                 return tasks.Paths(gone)
             case tasks.KeepRetired():
                 return tasks.Paths(())
-            case tasks.NoticeGroup():
+            case tasks.NoticeGroup() | tasks.CheckNewGroup():
                 return tasks.Done()
             case tasks.CreateGroup():
                 return tasks.MadeGroup(self._group(), adopted=False)

@@ -101,8 +101,11 @@ def test_a_dry_run_changes_nothing_and_json_has_each_step(monkeypatch):
         again = await admin.reads(add, code=0)
         assert (again["change"], again["storage"]["adopted"]) == (None, True)
         assert "to rename it" in (await admin.reads("storage add lun db --alias other", code=69))["error"]
-        checked = await admin.reads("storage add lvm other --base db --dry-run")
-        assert (await admin.reads("storage add lun db --storage other --dry-run"))["planned"][2:] == checked
+        await admin.types("storage remove dbs --yes")
+        for line in ("lvm other --base db --yes", "lvm other --base db --dry-run", "lun db --storage other --dry-run"):
+            assert "belongs to group dbs" in (await admin.types(f"storage add {line}", code=69)).err
+        checked = await admin.reads("storage add lvm dbs --base db --dry-run")
+        assert (await admin.reads("storage add lun db --storage dbs --dry-run"))["planned"][2:] == checked
 
     rehearse(site(hosts=2), work)
 

@@ -26,6 +26,7 @@ TASKS = (
     tasks.Holders("3600a"),
     tasks.DeletePaths("3600a", (PathSeen("sda", "0:0:0:1", 1),)),
     tasks.CreateGroup("3600a", "vms"),
+    tasks.CheckNewGroup("3600a", "vms"),
     tasks.CreateVolume("vms", "vm-100-disk-0", 1 << 20, ("pve-vm-100",)),
     tasks.ZeroVolume("vms", "del-a", 512),
     tasks.ActivateMap("3600a", 1.5),

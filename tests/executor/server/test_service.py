@@ -376,23 +376,25 @@ async def test_unused_paths_without_a_map_are_listed(host: Host) -> None:
 
 
 @pytest.mark.parametrize("maps", [SINGLE, DEAD, reply()])
-async def test_no_group_is_made_on_a_single_path(host: Host, maps: bytes) -> None:
+@pytest.mark.parametrize("task", [tasks.CreateGroup, tasks.CheckNewGroup])
+async def test_no_group_is_made_on_a_single_path(host: Host, maps: bytes, task) -> None:
     host.daemon.replies["show maps json"] = maps
     with pytest.raises(Refused, match="at least 2"):
-        await host.executor.do(tasks.CreateGroup(WWID, "vms"))
+        await host.executor.do(task(WWID, "vms"))
 
 
-async def test_no_group_is_made_on_data(host: Host) -> None:
+@pytest.mark.parametrize("task", [tasks.CreateGroup, tasks.CheckNewGroup])
+async def test_no_group_is_made_on_data(host: Host, task) -> None:
     host.tools.ends["blkid"] = Ended(0, "TYPE=xfs\n", "")
     with pytest.raises(Busy, match=r"has a signature \(xfs\); nothing was changed"):
-        await host.executor.do(tasks.CreateGroup(WWID, "vms"))
+        await host.executor.do(task(WWID, "vms"))
     host.tools.ends["pvs"] = report("pv", disk(WWID, "others"))
     with pytest.raises(Busy, match="belongs to group others"):
-        await host.executor.do(tasks.CreateGroup(WWID, "vms"))
+        await host.executor.do(task(WWID, "vms"))
     host.node.process(12, "dd", "dm-3")
     host.tools.ends["pvs"] = report("pv")
     with pytest.raises(Busy, match="dd"):
-        await host.executor.do(tasks.CreateGroup(WWID, "vms"))
+        await host.executor.do(task(WWID, "vms"))
     assert host.tools.changes == []
 
 

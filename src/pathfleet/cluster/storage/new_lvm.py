@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster.change.consent import Consent
-from pathfleet.cluster.client.node_tasks import InUse, Nodes, Stopped, ask
+from pathfleet.cluster.client.node_tasks import InUse, Nodes, Stopped, ask, if_supported
 from pathfleet.cluster.config import config_files, namespaces
 from pathfleet.cluster.config.node_lists import resolved
 from pathfleet.cluster.platform.platform import platform_of
@@ -89,6 +89,7 @@ async def add_lvm(
     title = await lun_names.title(store, wwid)  # under the lock, reading the reports takes too long
     plan_it = partial(_plan, store, nodes, new, wwid, title=title, without=without)
     plan = await plan_it()
+    await if_supported(nodes, new.node, tasks.CheckNewGroup(wwid, new.vgname))
     current = await storages.read(store)
     if lacks_base := _with_base(store, new, current.text) != current.text:
         plan = replace(plan, changes=(f"add the multipath storage {_BASE_STORAGE}", *plan.changes))
@@ -135,7 +136,7 @@ async def _plan(
     if new.vgname in use.groups:
         step = f"use the existing group {new.vgname} on {lun}"
     else:
-        step = f"create group {new.vgname} on {lun}, if it is blank and has two usable paths"
+        step = f"create group {new.vgname} on {lun}"
     return replace(
         plan,
         changes=(f"{new.node}: {step}", f"add storage {new.name}"),

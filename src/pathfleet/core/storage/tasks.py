@@ -334,6 +334,12 @@ class CreateGroup(LunTask[MadeGroup], frozen=True, tag="create-group"):
     vgname: GroupName
 
 
+class CheckNewGroup(LunTask[Done], frozen=True, tag="check-new-group"):
+    """Fail if `CreateGroup` would refuse the map. It changes nothing."""
+
+    vgname: GroupName
+
+
 class NoticeGroup(LunTask[Done], frozen=True, tag="notice-group"):
     """Make the node's own LVM commands see the group that another node created on a LUN."""
 
@@ -554,6 +560,7 @@ AnyLunTask = (
     | DeletePaths
     | ActivateMap
     | CreateGroup
+    | CheckNewGroup
     | NoticeGroup
 )
 AnyTask = (
@@ -583,6 +590,7 @@ READING = (
     GroupStatuses,
     Volumes,
     ActivateMap,
+    CheckNewGroup,
     Examine,
     ExamineWithoutLvm,
     CheckIdentities,

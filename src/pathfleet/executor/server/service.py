@@ -218,8 +218,10 @@ class Executor:
                 return await self._maps.wait_for(task.wwid, task.seconds)
             case tasks.NoticeGroup():
                 return await self._groups.notice_group(task.wwid)
-            case tasks.CreateGroup():
-                return await self._groups.create_group(task.wwid, task.vgname)
+            case tasks.CreateGroup() | tasks.CheckNewGroup():
+                is_check = isinstance(task, tasks.CheckNewGroup)
+                work = self._groups.check_new_group if is_check else self._groups.create_group
+                return await work(task.wwid, task.vgname)
 
     async def _run_on_group(self, task: tasks.AnyGroupTask, lvm: LVM) -> object:
         match task:

@@ -14,7 +14,7 @@ from typing import Final
 
 from pathfleet.core.storage import tasks, volumes
 from pathfleet.core.storage.tasks import MadeGroup, Zeroed
-from pathfleet.core.storage.volumes import LogicalVolume
+from pathfleet.core.storage.volumes import Group, LogicalVolume
 from pathfleet.errors import Busy, Refused
 from pathfleet.executor.storage.map_tasks import MapWork, listed
 from pathfleet.system.disks.blank import data_on
@@ -68,6 +68,19 @@ class GroupWork:
     async def create_group(self, wwid: str, vgname: str) -> MadeGroup:
         """Create a group on a map without data, or adopt it if it exists there."""
         lvm = await self._maps.lvm()
+        if existing := await self._existing_group(lvm, wwid, vgname):
+            return MadeGroup(existing, adopted=True)
+        return MadeGroup(await lvm.create_group(vgname, wwid), adopted=False)
+
+    async def check_new_group(self, wwid: str, vgname: str) -> tasks.Done:
+        """Raise what `create_group` raises before it writes."""
+        lvm = await self._maps.lvm()
+        if not await self._existing_group(lvm, wwid, vgname):
+            await lvm.refuse_name_in_use(vgname)
+        return tasks.Done()
+
+    async def _existing_group(self, lvm: LVM, wwid: str, vgname: str) -> Group | None:
+        """Return the group of this name on a map, or None if the map is blank. Raises Refused for any other map."""
         found = await self._maps.found(wwid)
         verdict = await self._maps.verdict(wwid)
         if verdict is None or verdict.active < 2:
@@ -78,7 +91,7 @@ class GroupWork:
         on_it = await lvm.disks(wwid)
         if any(disk.group == vgname for disk in on_it):
             await lvm.volumes(vgname)  # this fails for an exported group
-            return MadeGroup(await lvm.group(vgname), adopted=True)
+            return await lvm.group(vgname)
         if on_it:
             owner = f"group {on_it[0].group}" if on_it[0].group else "LVM, but no group (`pvremove` frees it)"
             raise Busy(f"LUN {wwid} belongs to {owner}; nothing was changed")
@@ -89,7 +102,7 @@ class GroupWork:
                 f"LUN {wwid} has {data}; nothing was changed. Another system may use it, so check its mapping on the"
                 " array. A new storage needs an empty LUN"
             )
-        return MadeGroup(await lvm.create_group(vgname, wwid), adopted=False)
+        return None
 
     async def notice_group(self, wwid: str) -> tasks.Done:
         """Make the node's own LVM commands see a new group. Without a usable map, LVM looks when that appears."""

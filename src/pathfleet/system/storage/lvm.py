@@ -170,7 +170,7 @@ class LVM:
 
     async def create_group(self, name: str, wwid: str) -> Group:
         """Create a group on an empty map. Raises Busy if the node has a group of this name."""
-        await self._refuse_name_in_use(name)
+        await self.refuse_name_in_use(name)
         path = volumes.map_path(wwid, native=wwid in self._native)
         # with the system ID of this node, other nodes would refuse the group (lvmsystemid(7))
         options = ("--metadatasize", _METADATA, "--setautoactivation", "n", "--systemid", "")
@@ -183,7 +183,7 @@ class LVM:
         path = volumes.map_path(wwid, native=wwid in self._native)
         await self._change("pvscan", "--cache", path, over=self._making)
 
-    async def _refuse_name_in_use(self, name: str) -> None:
+    async def refuse_name_in_use(self, name: str) -> None:
         """Check all disks of the node: LVM cannot handle two groups of the same name on any of them."""
         done = await run_tool(
             self._run, "lvm", "vgs", "--nolocking", "--reportformat", "json", "--config", self._everywhere,
