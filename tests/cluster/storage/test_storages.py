@@ -33,7 +33,8 @@ async def test_an_lvm_storage_is_added_after_its_group() -> None:
     san = San()
     async with opened(san, storages=SAN) as store:
         await add_lvm(store, san, PLAN, Consent())
-        assert san.told == [("a", "Holders"), ("b", "Holders")] * 3 + [("a", "CreateGroup"), ("b", "NoticeGroup")]
+        plan = [("a", "Holders"), ("b", "Holders")]
+        assert san.told == [*plan, ("a", "CheckNewGroup"), *plan, *plan, ("a", "CreateGroup"), ("b", "NoticeGroup")]
         found = (await storage.read(store)).storages.storages["vms"]
     assert found.properties == {
         "vgname": "vms",
@@ -268,9 +269,19 @@ async def test_a_repeated_change_is_no_change() -> None:
             await change(second := Consent())
             assert (first.plan.no_change, bool(second.plan.no_change)) == (None, True)
             assert await storage.read(store) == written
-        await storage_changes.remove(store, san, "sann", typo := Consent())
-    assert typo.plan.no_change == "storage 'sann' does not exist (did you mean san?)"
     assert san.steps("CreateGroup") == [("a", "CreateGroup")]
+
+
+@pytest.mark.parametrize("dry_run", [False, True])
+async def test_a_misspelled_storage_is_an_error_unless_one_of_that_name_was_removed(dry_run) -> None:
+    san = San()
+    async with opened(san, storages="multipath: vm-prod\n\nmultipath: vm-prd\n\n") as store:
+        await storage_changes.remove(store, san, "vm-prd", Consent())
+        for name in ("vm-prd", "vm-prod2", "other"):
+            await storage_changes.remove(store, san, name, consent := Consent(dry_run=dry_run))
+            assert consent.plan.no_change
+        with pytest.raises(NotFound, match="did you mean vm-prod"):
+            await storage_changes.remove(store, san, "vm-pord", Consent(dry_run=dry_run))
 
 
 @pytest.mark.parametrize("other", [{"saferemove": True}, {"vgname": "more"}, {"base": "3600b"}])

@@ -82,6 +82,17 @@ def test_the_nearest_name_is_suggested_among_many():
     assert typed_names.lun_hint("other", luns) == ""
 
 
+@pytest.mark.parametrize(
+    ("text", "meant"),
+    [
+        *((text, "vm-prod") for text in ("vm-prd", "vm-pord", "vm-prodd", "vm_prod", "vm-pro", " VM-prod")),
+        *((text, None) for text in ("vm-prod2", "vm-prod-old", "vm-test", "san-b", "pool2", "")),
+    ],
+)
+def test_one_slip_is_a_typo_but_the_next_of_a_series_is_not(text, meant):
+    assert typed_names.misspelled(text, ["san-a", "pool1", "vm-prod"]) == meant
+
+
 def test_numbers_in_names_sort_by_value():
     names = ["9", "a", "pve", "pve01", "pve1", "pve2", "pve10", "pve-a"]
     assert typed_names.in_order(reversed(names)) == names

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from functools import partial
 
 from msgspec.structs import replace
 
+from pathfleet.cluster.change import typos
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import Nodes
 from pathfleet.cluster.config.node_lists import resolved
 from pathfleet.cluster.platform import proxmox
 from pathfleet.cluster.platform.platform import platform_of
-from pathfleet.cluster.storage.storages import Current, edited, unchanged, write
+from pathfleet.cluster.storage.storages import Current, edited, read, unchanged, write
 from pathfleet.cluster.storage.stranding import harm_of
 from pathfleet.core.config.record import changed_values
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
-from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.errors import Refused
 from pathfleet.store import Store
@@ -73,7 +73,8 @@ async def change(
     values = await resolved(store, values, warnings.append)
     edit = partial(storagecfg.change, name=name, values=values, delete=delete)
 
-    async def plan(current: Current) -> ChangePlan:
+    async def plan() -> ChangePlan:
+        current = await unchanged(store, digest)
         after = storagecfg.parse(edited(store, current, edit)).storages[name]
         before = current.storages.storages[name]
         if before.content == after.content and current.has(after.kind, name, after.properties):
@@ -87,17 +88,20 @@ async def change(
             identity=_identity(before),
         )
 
-    return await _write_planned(store, nodes, plan, edit, consent, digest=digest)
+    if not await consent.allows_current(plan):  # without the lock, which a node that hangs would outlast
+        return await read(store)
+    return await write(store, nodes, edit, digest=digest)
 
 
 async def remove(store: Store, nodes: Nodes, name: str, consent: Consent, *, digest: str | None = None) -> Current:
     """Remove a storage, and return the file. Its data stays. Raises Unfit, Refused, Conflict, StoreError."""
     edit = partial(storagecfg.remove, name=name)
 
-    async def plan(current: Current) -> ChangePlan:
+    async def plan() -> ChangePlan:
+        current = await unchanged(store, digest)
         known = current.storages.storages
         if name not in known:
-            hint = typed_names.hint_for_gone(name, known)
+            hint = await typos.hint_for_gone(store, "storage", name, known)
             return ChangePlan(no_change=f"storage {name[:63]!r} does not exist{hint}")
         edit(current.text)
         what = f"remove storage {name}{' and its permissions' if await proxmox.configures(store) else ''}"
@@ -108,27 +112,7 @@ async def remove(store: Store, nodes: Nodes, name: str, consent: Consent, *, dig
             identity=_identity(known[name]),
         )
 
-    return await _write_planned(store, nodes, plan, edit, consent, digest=digest)
-
-
-async def _write_planned(
-    store: Store,
-    nodes: Nodes,
-    plan: Callable[[Current], Awaitable[ChangePlan]],
-    edit: Callable[[str], str],
-    consent: Consent,
-    *,
-    digest: str | None,
-) -> Current:
-    current = await unchanged(store, digest)
-    first = await plan(current)
-    if not consent.allows(first):
-        return current
-    if first.question:  # without the lock, which a node that hangs would outlast
-        current = await unchanged(store, digest)
-        second = await plan(current)
-        if second.no_change:
-            consent.allows(second)
-            return current
-        consent.check(second)
+    if not await consent.allows_current(plan):
+        return await read(store)
+    await typos.note_removal(store, "storage", name)
     return await write(store, nodes, edit, digest=digest)

@@ -30,6 +30,8 @@ _PORTAL: Final = re.compile(r"(?:\[([^\]]+)\]|([^:,]+))(?::([0-9]+))?(?:,-?[0-9]
 _DIGITS: Final = re.compile(r"([0-9]{1,18})")
 #: What tells a part from its partner: a WWN, a number, a single letter, or the end of `ctrlA`.
 _MARKS: Final = re.compile(r"0x[0-9a-f]+|[0-9]+|\b[a-z]\b|[a-d]\Z")
+#: What tells the members of a series apart, such as `vms1` and `vms2`, or `san-a` and `san-b`.
+_SERIAL: Final = re.compile(r"[0-9]+|(?<![a-z])[a-z](?![a-z])")
 #: difflib needs a second for some thousand WWIDs, so it gets only this number of them.
 _COMPARED: Final = 50
 
@@ -162,6 +164,25 @@ def hint_for_gone(text: str, known: Collection[str]) -> str:
     if (existing := name(text, known)) != text:
         raise NotFound(f"cannot use {text[:100]!r}, nothing was changed (did you mean {existing}?)")
     return hint(text, known)
+
+
+def misspelled(text: str, known: Iterable[str]) -> str | None:
+    """Return the name from which a text differs by one slip of the finger. Another number is no slip."""
+    typed = text.strip().lower()
+    for candidate in in_order(known):
+        meant = candidate.lower()
+        if _SERIAL.findall(typed) == _SERIAL.findall(meant) and _is_one_slip(typed, meant):
+            return candidate
+    return None
+
+
+def _is_one_slip(typed: str, meant: str) -> bool:
+    """Return whether at most one character is added, missing or wrong, or two neighbors are swapped."""
+    while typed and typed[0] == meant[:1]:
+        typed = typed[1:]
+        meant = meant[1:]
+    swapped = typed[:2][::-1] + typed[2:]
+    return meant in (swapped, typed[1:]) or meant[1:] in (typed, typed[1:])
 
 
 def part_hint(text: str, known: Iterable[str | None]) -> str:
