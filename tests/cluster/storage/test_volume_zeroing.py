@@ -50,9 +50,11 @@ class SlowSan(San):
 @pytest.mark.parametrize(
     ("change", "before", "offsets"), [(allocated, {}, [0, GIB, 2 * GIB]), (resized, {DISK: GIB}, [0, GIB])]
 )
-async def test_space_is_zeroed_without_the_lock_and_before_a_guest_can_see_it(change, before, offsets):
+@pytest.mark.parametrize("is_proxmox", [False, True])
+async def test_space_is_zeroed_without_the_lock_and_before_a_guest_can_see_it(change, before, offsets, is_proxmox):
     san, seen = RecordedSan(volumes=dict(before)), []
     async with opened(san) as store:
+        store.is_proxmox = is_proxmox
 
         def note(_node, task):
             if isinstance(task, tasks.ZeroTemporary):
@@ -65,11 +67,9 @@ async def test_space_is_zeroed_without_the_lock_and_before_a_guest_can_see_it(ch
     assert san.volumes == {DISK: 3 * GIB}
 
 
-@pytest.mark.parametrize("is_proxmox", [False, True])
-async def test_proxmox_ve_and_a_storage_that_opts_out_zero_nothing(is_proxmox):
+async def test_a_storage_that_opts_out_zeroes_nothing():
     san, consent = San(), Consent()
-    async with opened(san, storages=STORAGES if is_proxmox else STORAGES.replace("shared", "nozero")) as store:
-        store.is_proxmox = is_proxmox
+    async with opened(san, storages=STORAGES.replace("shared", "nozero")) as store:
         await allocated(Volumes(store, san, "a"), "1G")
         await resized(Volumes(store, san, "a"), consent=consent)
     assert san.volumes == {DISK: 3 * GIB}

@@ -33,7 +33,7 @@ def allocate(
 ) -> None:
     """Create an inactive volume in an LVM storage. SIZE is a number such as 32G.
 
-    Outside Proxmox VE, the volume reads as zeros.
+    The volume reads as zeros.
     """
     wanted = Wanted(size, volume, vmid)
     made = change_here(ctx, consent, lambda here: volume_allocation.allocate(here, name, wanted, consent, _progress()))
@@ -52,7 +52,7 @@ def resize(
 ) -> None:
     """Enlarge a volume on all nodes. SIZE is the new size, such as 64G. Volumes cannot shrink.
 
-    Outside Proxmox VE, the added space reads as zeros.
+    The added space reads as zeros.
     """
     grown = change_here(
         ctx, consent, lambda here: volume_allocation.resize(here, volume, size, consent, _progress(), without=without)

@@ -89,7 +89,7 @@ async def allocate(here: Volumes, storage: str, wanted: Wanted, consent: Consent
                 return volume
             consent.check(planned.plan)
             summary = f"allocated volume {place.id}:{volume.name} of {size_text(volume.size)}"
-            if not zeroing.is_zeroed(here.store, place):
+            if not zeroing.is_zeroed(place):
                 await record.enter_async_context(noted(here.store, summary))
                 held.begin()
                 return await here.do(tasks.CreateVolume(group, volume.name, volume.size, volume.tags))
@@ -129,7 +129,7 @@ async def _plan_allocation(here: Volumes, place: Storage, wanted: Wanted) -> _Al
     plan = ChangePlan(
         changes=(
             *map(str, temporaries.leftovers),
-            f"create volume {volid} of {size_text(size)}, {_content(here, place)}",
+            f"create volume {volid} of {size_text(size)}, {_content(place)}",
         ),
         warnings=(_unit_hint(wanted.size),) if is_in_bytes else (),
         question=f"Create a volume of only {size_text(size)}?" if is_in_bytes else None,
@@ -164,7 +164,7 @@ async def resize(
             if not planned.added:
                 await _refresh(here, group, name, planned.active)
                 return planned.volume
-            if not zeroing.is_zeroed(here.store, place):
+            if not zeroing.is_zeroed(place):
                 grown = await there.do(tasks.ResizeVolume(group, name, total))
                 await _refresh(here, group, name, (node for node in planned.active if node != there.node))
                 return grown
@@ -213,7 +213,7 @@ async def _plan_growth(here: Volumes, place: Storage, name: str, size: str, with
     changes = [*map(str, temporaries.leftovers)]
     objections: tuple[str, ...] = ()
     if added:
-        changes.append(f"grow volume {volid} to {size_text(total)} with {size_text(added)}, {_content(here, place)}")
+        changes.append(f"grow volume {volid} to {size_text(total)} with {size_text(added)}, {_content(place)}")
         known = (await storages.read(here.store)).storages.storages
         objections = await guest_changes.resizing(here.store, known, f"{group.name}/{name}", total)
     if active or not added:
@@ -265,8 +265,8 @@ def _refuse_full(group: Group, needed: int, leftovers: Iterable[Leftover]) -> No
         )
 
 
-def _content(here: Volumes, place: Storage) -> str:
-    if zeroing.is_zeroed(here.store, place):
+def _content(place: Storage) -> str:
+    if zeroing.is_zeroed(place):
         return "filled with zeros"
     return "which keeps what earlier volumes left there"
 

@@ -16,7 +16,6 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.cluster.client.node_tasks import Step, Stopped, Tell
-from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.storage import unfinished_work
 from pathfleet.cluster.storage.volumes import Volumes
 from pathfleet.cluster.store import locks
@@ -66,9 +65,9 @@ def busy_with(work: Work) -> Busy:
     )
 
 
-def is_zeroed(store: Store, place: Storage) -> bool:
-    """Return whether a storage zeroes new space. Proxmox VE leaves that to `saferemove`, when a volume is freed."""
-    return not platform_of(store).owns_storages and place.properties.get("nozero") != "1"
+def is_zeroed(place: Storage) -> bool:
+    """Return whether a storage zeroes new space. `saferemove` is not enough, because it may have been set late."""
+    return place.properties.get("nozero") != "1"
 
 
 def temporary_name(node: str) -> str:

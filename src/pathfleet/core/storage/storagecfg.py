@@ -245,7 +245,7 @@ def check_for_proxmox(values: Mapping[str, str], name: str | None = None) -> Non
     if name == proxmox_rules.LOCAL and "vgname" in values:
         raise BadValue("storage", name, "on Proxmox VE, another name, because it always has this storage")
     if "nozero" in values:
-        raise BadValue("nozero", values["nozero"], "on Proxmox VE, no such property, because it zeroes no new volume")
+        raise BadValue("nozero", values["nozero"], "on Proxmox VE, no such property; `pvesm alloc` writes no zeros")
     if "vgname" in values:
         proxmox_rules.check("vgname", values["vgname"])
     if not proxmox_rules.OF_LVM.issuperset(sections.listed(values.get("content", ""))):
