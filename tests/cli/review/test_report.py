@@ -101,6 +101,7 @@ async def test_nine_incidents_fit_two_screens_with_the_longest_outages(recorded:
 
 async def test_a_range_before_the_recording_has_no_all_clear(recorded: Site) -> None:
     ran = await ask(recorded, "--since", "90d", "--until", "60d")
+    assert (ran.code, (await ask(recorded, "--since", "90d")).code) == (3, 0)
     assert "Outages and incidents were not recorded in this range." in ran.out
     assert ran.out.count("Cannot tell: this was not recorded.") == 3
     assert "%" not in ran.out

@@ -58,8 +58,8 @@ def report(
     With COMPONENT, such as an array, a fabric or a node, cover only it and what belongs to it. Time that was not
     recorded is stated, and never counts as available. A date means its start.
 
-    Exit code: 0; 3 if some of the history cannot be read, or a case is incomplete; 69 if the agent does not respond,
-    the component is unknown, or the file cannot be written.
+    Exit code: 0; 3 if nothing was recorded in the range, some of the history cannot be read, or a case is
+    incomplete; 69 if the agent does not respond, the component is unknown, or the file cannot be written.
     """
     if since is not None and since >= min(time.time() if until is None else until, time.time()):
         raise click.UsageError("--since must be in the past, and before --until")
@@ -78,8 +78,12 @@ def report(
     if html:
         _write_page(review, html)
     render.show(review, output, lambda: render.print_lines(lines(review, render.terminal_width())))
-    if review.unread:
+    if review.unread or _has_no_record(review):
         ctx.exit(_EXIT_INCOMPLETE)
+
+
+def _has_no_record(review: SanReport) -> bool:
+    return review.availability is None or not review.availability.recorded_seconds
 
 
 def _write_page(review: SanReport, file: Path) -> None:
