@@ -24,7 +24,7 @@ from pathfleet.cluster.storage.outlook import Outlook
 from pathfleet.cluster.storage.retire import Retired, retire
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.storage.volumes import Wwid
-from pathfleet.core.text.plan import Dangerous
+from pathfleet.core.text.plan import Dangerous, PlanChanged
 from pathfleet.errors import Busy, PathfleetError
 
 log = logging.getLogger(__name__)
@@ -87,7 +87,7 @@ class Halted(PathfleetError):
         super().__init__(str(error))
         self.code = error.code
         self.status = error.status
-        if isinstance(error, Dangerous):
+        if isinstance(error, Dangerous | PlanChanged):
             self.plan = error.plan
         lines = [" ".join(str(step).split()) for step in steps]
         self.errors: dict[str, str] = getattr(error, "errors", {}) | ({"steps": "\n".join(lines)} if lines else {})

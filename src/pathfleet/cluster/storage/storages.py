@@ -121,7 +121,9 @@ def _properties(storages: Mapping[str, Storage]) -> dict[str, dict[str, str]]:
 
 
 async def unchanged(store: Store, digest: str | None) -> Current:
-    """Return the current file. Raises Conflict if it has another digest; Lost."""
+    """Return the current file for a change. Raises Conflict if it has another digest; Lost."""
+    # a write would replace the nodes' copies of an outdated file; readers go on, so that guests can start
+    await refuse_lost(store, [storagecfg.FILE])
     current = await read(store)
     if digest is not None and digest != current.digest:
         raise Conflict(
