@@ -78,6 +78,8 @@ async def test_the_volumes_of_a_multipath_storage_are_the_maps_on_the_node() -> 
                 "active": None,
                 "vmid": None,
                 "kind": None,
+                "active-on": [],
+                "users": [],
             },
             {
                 "volid": f"san:{LUN1}",
@@ -91,6 +93,8 @@ async def test_the_volumes_of_a_multipath_storage_are_the_maps_on_the_node() -> 
                 "active": None,
                 "vmid": None,
                 "kind": None,
+                "active-on": [],
+                "users": [],
             },
         ]
 

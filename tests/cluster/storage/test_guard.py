@@ -416,10 +416,10 @@ async def test_only_a_node_that_has_just_shut_down_is_left_out_without_force(shu
     assert bool(plan_for(usage, "the LUN").unchecked) is not is_off
 
 
-@pytest.mark.parametrize(("target", "advice"), [(LUN, "Stop that first"), (DATA, "deactivate it there")])
-def test_force_overrides_no_holder(target, advice):
-    with pytest.raises(InUse, match=advice):
-        plan_for(Usage(target, holders={"b": MOUNTED}), "it")
+@pytest.mark.parametrize("target", [LUN, DATA])
+def test_force_overrides_no_holder(target):
+    with pytest.raises(InUse, match=r"node b.* unmount it"):
+        plan_for(Usage(target, holders={"b": MOUNTED}), "it", advice="unmount it")
 
 
 def test_a_damaged_file_is_no_reason_to_try_again():

@@ -400,3 +400,21 @@ def test_a_given_name_is_not_taken_for_a_lun_that_is_gone():
         assert "did you mean" not in (await admin.types(f"storage retire {admin.wwid('spare')}")).err
 
     rehearse(SAN, work)
+
+
+def test_the_mounts_and_errors_in_the_view_are_part_of_the_plan():
+    async def work(admin):
+        retire = f"storage retire {admin.wwid('spare')} --dry-run"
+        await admin.breaks("spare", "mount", "pve1", wait=0)
+        await admin.breaks("spare", "mount", "pve2", wait=0)
+        await admin.until(lambda problems: any(problem["code"] == "two-writers" for problem in problems), seconds=90)
+        assert "not in use" not in (await admin.types("status spare", code=None)).out
+        assert "node pve2: mount /mnt/shared" in (await admin.types(f"{retire} --force", code=69)).err
+
+        for node in admin.demo.san.nodes.values():  # the mounts stay in the reports
+            node.kernel.lun_mounts.clear()
+        assert "/mnt/shared on pve1 and pve2, which is an error" in (await admin.types(retire, code=69)).err
+        await admin.repairs("spare", "mount", "pve2", wait=35)
+        assert "/mnt/shared on pve1, but nothing has the LUN open now" in (await admin.types(retire)).err
+
+    rehearse(site(hosts=2), work)

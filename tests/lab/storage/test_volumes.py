@@ -44,3 +44,11 @@ def test_a_script_frees_a_volume_only_with_yes():
         assert "no change" in (await admin.types(free)).err
 
     rehearse(site(hosts=2), work)
+
+
+def test_a_refusal_to_free_a_disk_names_its_guest():
+    async def work(admin):
+        for volume, guest in ((RUNNING, "VM 102 (mail) on pve2"), ("vm1:vm-101-disk-0", "VM 101 (web) on pve1")):
+            assert guest in (await admin.types(f"storage free {volume} --dry-run", code=69)).err
+
+    rehearse(site(hosts=2), work)

@@ -18,11 +18,13 @@ from pathfleet.cluster.storage import volume_allocation, volume_removal
 from pathfleet.cluster.storage.volume_allocation import Wanted
 from pathfleet.cluster.storage.volumes import StorageStatus, Volume, Volumes
 from pathfleet.cluster.store.tokens import Role
+from pathfleet.cluster.view.live import NoView
 from pathfleet.core.maps.listing import MapRow
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage, Unfit
 from pathfleet.core.storage.tasks import TASK_SECONDS
 from pathfleet.core.storage.volumes import LogicalVolume, SizeText, VolumeName
+from pathfleet.core.use.contents import nodes_by_volume, users_in
 from pathfleet.errors import CannotTell, NotFound, PathfleetError
 
 #: Another node waits for its executor, and only then can it say why a group is unknown.
@@ -46,6 +48,16 @@ class NamedStatus(StorageStatus, frozen=True, kw_only=True):
     """The state of a `storage` on a node."""
 
     storage: str
+
+
+class UsedVolume(Volume, frozen=True, kw_only=True):
+    """A volume on a node. Of a logical volume, the reports of all nodes give `active-on` and its `users`.
+
+    Both can lack nodes, for example in a large cluster, so they never prove that a volume is unused.
+    """
+
+    active_on: list[str]
+    users: list[str]
 
 
 class NewVolume(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab"):
@@ -86,20 +98,33 @@ class FreeQuery(Struct, frozen=True, rename="kebab"):
     summary="List the volumes of a storage on a node",
     tag="storage",
 )
-async def content(call: Call, node: str, storage: str, query: ContentQuery) -> list[Volume]:
+async def content(call: Call, node: str, storage: str, query: ContentQuery) -> list[UsedVolume]:
     """Return the volumes. Fails with 503 if they are unknown."""
     found = await _on(call, node, storage)
     if query.content not in (None, "images"):
         return []
+    rows = await _content_on(call, node, found)
+    try:
+        reported = nodes_by_volume(call.service.live.columns.values())
+    except NoView:  # a holder of the view would ask this node for its volumes again
+        reported = {}
+    used = []
+    for row in rows:
+        nodes = reported.get(f"{found.vgname}/{row.name}", [])
+        used.append(UsedVolume(**asdict(row), active_on=[here.node for here in nodes], users=users_in(nodes)))
+    return used
+
+
+async def _content_on(call: Call, node: str, place: Storage) -> list[Volume]:
     if node != call.service.node:
         return await forwarded(
-            call, node, ("storage", storage, "content"), list[Volume], deadline_seconds=_QUERY_SECONDS
+            call, node, ("storage", place.id, "content"), list[Volume], deadline_seconds=_QUERY_SECONDS
         )
 
     async def maps() -> list[MapRow]:
         return own_maps(call)
 
-    return await _volumes(call, node).content(found, maps)
+    return await _volumes(call, node).content(place, maps)
 
 
 @operation(
@@ -170,7 +195,7 @@ async def _on(call: Call, node: str, storage: str) -> Storage:
     tag="storage",
 )
 async def allocate(call: Call, node: str, storage: str, body: NewVolume) -> str:
-    """Create an inactive volume, and return its volume id. Outside Proxmox VE, it reads as zeros.
+    """Create an inactive volume, and return its volume id. It reads as zeros.
 
     Writing the zeros can take minutes, and continues if the client disconnects.
     """
@@ -189,7 +214,7 @@ async def allocate(call: Call, node: str, storage: str, body: NewVolume) -> str:
 async def resize(call: Call, node: str, storage: str, volume: str, body: NewSize) -> Resized:
     """Grow a volume, and return its new state. A dry run returns the current one.
 
-    Outside Proxmox VE, the added space reads as zeros. That can take minutes, and continues if the client disconnects.
+    The added space reads as zeros. That can take minutes, and continues if the client disconnects.
     """
     found = await volume_allocation.resize(
         _volumes(call, node), _volid(storage, volume), body.size, call.consent, _ignore, without=body.without or ()

@@ -290,7 +290,7 @@ def plan_for(usage: Usage, what: str, *, advice: str = "Stop that first") -> Cha
 
     The caller adds its `changes` and `question` with `replace`. The nodes that `who_may_use` left out are covered.
     No consent overrides the errors: InUse for a holder or the configuration of a guest, Silent for a node that was
-    queried and gave no reply, CannotTell for an unreadable file. `advice` tells how to end the holders of a LUN.
+    queried and gave no reply, CannotTell for an unreadable file. `advice` tells how to end the holders.
     """
     _refuse_users(usage, what, advice)
     dangers = tuple(_dangers(usage, what))
@@ -390,6 +390,6 @@ def _refuse_users(usage: Usage, what: str, advice: str) -> None:
         )
     if usage.holders and usage.target.volume:
         where = ", ".join(typed_names.in_order(usage.holders))
-        raise InUse(f"{what} is active on node {where}, nothing was changed; deactivate it there")
+        raise InUse(f"{what} is active on node {where}, nothing was changed; {advice}")
     if usage.holders:
         raise InUse(f"{what} is in use, nothing was changed: {users_by_node(usage.holders)}. {advice}")

@@ -16,6 +16,7 @@ from pathfleet.cluster.config.record import retired_luns
 from pathfleet.cluster.storage import guard, lun_names, unfinished_work
 from pathfleet.cluster.storage.bad_time import cautions
 from pathfleet.cluster.storage.outlook import Foresee, outlook_of, storages_on
+from pathfleet.cluster.storage.stranding import combined
 from pathfleet.cluster.store import locks
 from pathfleet.cluster.view import forgotten, live
 from pathfleet.core.config.configuration import set_wwid
@@ -25,6 +26,7 @@ from pathfleet.core.storage.unfinished_work import Work
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.words import count
+from pathfleet.core.use.contents import objects_on
 from pathfleet.core.use.guests.usage import Target, Usage
 from pathfleet.errors import PathfleetError, Refused, StoreError
 from pathfleet.store import Store
@@ -95,6 +97,7 @@ async def plan_retirement(
     try:
         await _refuse_state(store, usage, scope)
         plan = guard.plan_for(usage, f"LUN {wwid}", advice=await _advice(store, usage))
+        plan = combined(plan, await _reported_use(store, usage))
     except StoreError:
         raise
     except Silent as error:
@@ -189,6 +192,21 @@ async def _refuse_state(store: Store, usage: Usage, scope: Scope) -> None:
             " nothing was changed; restore a path first. If the array is gone for good, log out of it, or run"
             f" `echo 1 > /sys/block/DISK/device/delete` for each disk ({by_node(disks)}), then run the same again"
         )
+
+
+async def _reported_use(store: Store, usage: Usage) -> ChangePlan:
+    """Return the errors and mounts that reports show on a LUN, although the nodes have just found no holder."""
+    dangers = []
+    warnings = []
+    for item in objects_on(usage.target.luns[0], (await live.look(store)).columns):
+        if not any(here.node in usage.uses for here in item.nodes):
+            continue
+        fact = f"the last reports show {item.name} as {item.text}"
+        if item.has_problem:
+            dangers.append(f"{fact}, which is an error; repair that, and run the same again after 30 s")
+        elif item.file_system:  # a report lags, so a refusal would stop each script that unmounts and then retires
+            warnings.append(f"{fact}, but nothing has the LUN open now")
+    return ChangePlan(dangers=tuple(dangers), warnings=tuple(warnings))
 
 
 async def _advice(store: Store, usage: Usage) -> str:

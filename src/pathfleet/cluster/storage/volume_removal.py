@@ -27,6 +27,7 @@ from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.quantities import size_text
 from pathfleet.core.text.words import listed
 from pathfleet.core.use import libvirt
+from pathfleet.core.use.contents import nodes_by_volume, users_in
 from pathfleet.core.use.guests.usage import Target
 from pathfleet.errors import Conflict, Malformed
 
@@ -116,11 +117,13 @@ async def _plan(here: Volumes, place: Storage, name: str, without: tuple[str, ..
     target = Target(tuple(disk.wwid for disk in status.disks if disk.wwid), volume=f"{group}/{volume.name}")
     (usage,) = await guard.who_may_use(here.store, here.nodes, [target], without=without, view=view)
     what = f"volume {place.id}:{volume.name}"
+    users = listed(users_in(nodes_by_volume(view.columns.values()).get(f"{group}/{volume.name}", ())))
     if volume.open and not usage.configured:
-        raise InUse(f"{what} is in use on node {here.node}, nothing was changed; stop that first")
+        raise InUse(f"{what} is in use on node {here.node}, nothing was changed; stop {users or 'that'} first")
     # LVM deactivates a closed volume on the node that removes it
     elsewhere = {node: held for node, held in usage.holders.items() if node != here.node}
-    plan = guard.plan_for(replace(usage, holders=elsewhere), what)
+    advice = f"stop {users}, then deactivate it there" if users else "deactivate it there"
+    plan = guard.plan_for(replace(usage, holders=elsewhere), what, advice=advice)
     all_luns(status, here.node)
 
     plan = combined(plan, await _references_to(here, usage.uses, status, volume, what=what, view=view))

@@ -108,6 +108,22 @@ def objects_on(wwid: str, columns: Mapping[str, Column]) -> tuple[ObjectOnLun, .
     return tuple(sorted(rows, key=lambda row: (not row.has_problem, _rank(row.kind), natural(row.name))))
 
 
+def nodes_by_volume(columns: Iterable[Column]) -> dict[str, list[ObjectOnNode]]:
+    """Return by `GROUP/NAME` the nodes that report a volume as active."""
+    contents = current_contents(columns)
+    nodes = defaultdict[str, list[ObjectOnNode]](list)
+    for node in in_order(contents):
+        for item in contents[node].objects:
+            if item.kind == VOLUME:
+                nodes[name_of(item)].append(_on_node(node, item, None))
+    return dict(nodes)
+
+
+def users_in(nodes: Iterable[ObjectOnNode]) -> list[str]:
+    """Return the guests and mounts of an object, such as `VM 101 (web) on pve1`."""
+    return [f"{here.guest or f'mount {here.place}'} on {here.node}" for here in nodes if here.guest or here.place]
+
+
 def _rank(kind: str) -> int:
     return KINDS.index(kind) if kind in KINDS else len(KINDS)
 

@@ -274,7 +274,7 @@ FAULTS: Mapping[str, Fault] = {
     "offline": Fault("the path device is set offline in sysfs", ("path",), _offline),
     "unmap": Fault("the array no longer presents the LUN to HOST, or to any host", ("lun",), _hide, "[HOST]"),
     "full": Fault("the LUN's pool is full: writes fail, but all paths stay usable", ("lun",), _full),
-    contents.MOUNT: Fault("HOST mounts the LUN; two hosts are two writers", ("lun",), contents.require_host, "HOST"),
+    contents.MOUNT: Fault("HOST mounts the LUN; two hosts are two writers", ("lun",), contents.mount, "HOST"),
     contents.THIN: Fault("HOST activates a thin pool on the LUN", ("lun",), contents.require_host, "HOST"),
     contents.THIN_FULL: Fault("HOST has a full thin pool on the LUN", ("lun",), contents.fill_pool, "HOST"),
     contents.STALE: Fault(

@@ -73,6 +73,8 @@ class Kernel:
         self.maps: dict[str, Map] = {}
         #: The mount point of each mounted disk. It stays when the kernel removes the disk.
         self.mounts: dict[Path, str] = {}
+        #: By WWID, where a fault has mounted a map or namespace.
+        self.lun_mounts: dict[str, str] = {}
         #: When iscsid was last restarted, by the clock of the lab.
         self.iscsid_started: float | None = None
         self.boots = 0

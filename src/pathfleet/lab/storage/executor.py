@@ -147,7 +147,14 @@ class LabLun(Lun):
         return self._users({head.name: head for head in [*self._kernel.nvme.heads.values()]}.get(device), device)
 
     def _users(self, map_: Map | Head | None, device: str) -> tuple[Holder, ...]:
-        if map_ is None or not map_.open:
+        if map_ is None:
+            return ()
+        place = self._kernel.lun_mounts.get(map_.wwid)
+        mounts = (Holder("mount", place, device),) if place else ()
+        return (*mounts, *self._openers(map_, device))
+
+    def _openers(self, map_: Map | Head, device: str) -> tuple[Holder, ...]:
+        if not map_.open:
             return ()
         group = self._groups.on(map_.wwid)
         active = [(f"{group.name}/{volume.name}", volume) for volume in self._tools.active(group)] if group else []

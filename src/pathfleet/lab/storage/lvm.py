@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.lun_contents import Range
-from pathfleet.core.report.users import GROUP, GUEST, PROGRAM, User, Users, guest
+from pathfleet.core.report.users import GROUP, GUEST, MOUNT, PROGRAM, User, Users, guest
 from pathfleet.core.storage import storagecfg, volumes
 from pathfleet.errors import BadRequest
 from pathfleet.lab.fabric.topology import Lun, Topology
@@ -229,11 +229,13 @@ class Tools:
         return [volume for volume in [*group.volumes.values()] if self._kernel.host in volume.active]
 
     def users(self, luns: Mapping[str, str]) -> Users:
-        """Return the guests, programs and active groups on these LUNs, even on those without a path."""
+        """Return the guests, mounts, programs and active groups on these LUNs, even on those without a path."""
         lun_devices = self._kernel.lun_devices()
         luns_by_user = defaultdict[User, set[str]](set)
         on_devices = []
         for wwid, name in luns.items():
+            if place := self._kernel.lun_mounts.get(wwid):
+                luns_by_user[self._user(MOUNT, place)].add(wwid)
             device = lun_devices.get(wwid)
             if device and not device.open:
                 continue

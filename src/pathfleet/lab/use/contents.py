@@ -13,6 +13,7 @@ from pathfleet.lab.storage.lvm import Group, Groups, Tools, Volume, guest_title
 
 #: The faults that `objects_of` shows.
 MOUNT, THIN, THIN_FULL, STALE = _FAULTS = ("mount", "thin", "exhausted", "stale")
+_PLACE: Final = "/mnt/shared"
 _THIN_MODES: Final = {True: "out-of-data-space (queue IO)", False: "write"}
 
 
@@ -24,6 +25,16 @@ def mapped_name(group: Group, volume: Volume) -> str:
 def require_host(san: San, _lun: str, host: str, _is_there: bool) -> None:
     """Check a fault that only has to be in `San.applied`. Raises SettingsError."""
     san.node(host)
+
+
+def mount(san: San, lun: str, host: str, is_mounted: bool) -> None:
+    """Mount a LUN on a host, or unmount it. Raises SettingsError."""
+    mounts = san.node(host).kernel.lun_mounts
+    wwid = san.fabric.lun(lun).wwid
+    if is_mounted:
+        mounts[wwid] = _PLACE
+    else:
+        mounts.pop(wwid, None)
 
 
 def fill_pool(san: San, lun: str, host: str, is_full: bool) -> None:
@@ -56,7 +67,7 @@ def objects_of(san: San, groups: Groups, host: str, luns: Mapping[str, str]) -> 
         if lun.wwid not in luns:
             continue
         if case.fault == MOUNT:
-            yield LunObject(LUN, lun.lun.name, (lun.wwid,), file_system="ext4", place="/mnt/shared", is_open=True)
+            yield LunObject(LUN, lun.lun.name, (lun.wwid,), file_system="ext4", place=_PLACE, is_open=True)
         elif case.fault == STALE:
             yield from _stale_device(groups.on(lun.wwid), host)
         else:
