@@ -200,3 +200,38 @@ async def test_numbers_that_only_proxmox_ve_writes_are_valid(cluster: Cluster) -
     shown = json.loads((await cluster.run("config show -o json")).out)
     assert shown["problems"] == []
     assert shown["wwids"][0]["properties"] == {"no-path-retry": "fail", "paths-expected": "4"}
+
+
+async def test_a_file_is_loaded_through_proxmox_ve_and_keeps_its_key(cluster: Cluster) -> None:
+    stored = "# ours\ndefaults {\n\treservation_key 0xc0ffee\n\tfailback manual\n}\n"
+    await cluster.write(configuration.OVERRIDES_FILE, stored)
+    file = cluster.directory / "overrides"
+
+    async def loads(text: str, options: str = "--yes") -> Ran:
+        file.write_text(text)
+        return await cluster.run(f"config load FILE {options}")
+
+    text = (await cluster.run("config export")).out
+    assert "defaults:\n  failback: manual\n" in text
+    assert "custom: |\n  # ours\n\n" in text
+    assert "no change" in (await loads(text)).err
+    text = text.replace("names: {}", "names: {cluster: prod}")
+    assert ((await loads(text)).code, cluster.pvesh.calls) == (0, [])
+
+    for old, new, why in (
+        ("alias: db", "failback: manual", "line 8: Proxmox VE cannot set failback"),
+        ("# ours", "# ours\n  blacklist {\n   wwid 9{3}\n  }", "line 14: "),
+        ("# ours", "defaults {\n   verbosity 3\n  }", "line 11: move verbosity"),
+    ):
+        refused = await loads(text.replace(old, new))
+        assert (refused.code, why in refused.err) == (64, True), refused
+
+    text = text.replace("manual", "immediate").replace("# ours", "# new")
+    text = text.replace("alias: db\n", "alias: db\n  3600b:\n  3600c:\n    paths-expected: 2\n")
+    loaded = await loads(text, "--yes --force -o json")
+    assert loaded.code == 0, loaded
+    assert "c0ffee" not in text + loaded.both
+    assert cluster.pvesh.calls == [OVERRIDES, *["create /cluster/multipath/wwid"] * 2]
+    expected = "defaults {\n\tfailback immediate\n\treservation_key 0xc0ffee\n}\n# new\n"
+    assert (await cluster.files())[configuration.OVERRIDES_FILE] == expected
+    assert json.loads((await loads(text, "--dry-run -o json")).out)["differs"] is False

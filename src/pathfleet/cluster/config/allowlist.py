@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from msgspec.structs import replace
 
@@ -14,6 +14,7 @@ from pathfleet.cluster.view import live
 from pathfleet.core.config import configuration
 from pathfleet.core.fabric.answers.lookup import refuse_label
 from pathfleet.core.text import typed_names
+from pathfleet.core.text.words import listed
 from pathfleet.errors import BadRequest
 from pathfleet.store import Store
 
@@ -68,6 +69,29 @@ async def plan_addition(
     if unseen and not may_be_unseen:
         raise Unseen({"wwid": unseen[0]})
     return replace(planned, warnings=(*planned.warnings, *dict.fromkeys(filter(None, notes))), dangers=tuple(unseen))
+
+
+async def check_seen(
+    store: Store, ask: Ask, added: Mapping[str, Mapping[str, str]], warn: Callable[[str], None]
+) -> dict[str, str]:
+    """Warn of new LUNs that only some nodes see. Return one danger for all that no node sees, by the first WWID."""
+    if not added:
+        return {}
+    seen = await lun_list.seen(store, ask)
+    unseen = []
+    partly_seen: dict[str, list[str]] = {}
+    for wwid, values in added.items():
+        having = _having(seen, wwid)
+        if not having:
+            unseen.append(wwid)
+        elif "nodes" not in values and (nodes := _expected(seen, having)[0]):
+            partly_seen.setdefault(nodes, []).append(wwid)
+    for nodes, wwids in partly_seen.items():
+        warn(f"only {nodes} can see {listed(wwids)}; if that is intended, add `nodes: {nodes}` to the file")
+    if not unseen:
+        return {}
+    others = f". The same applies to {listed(unseen[1:])}" if len(unseen) > 1 else ""
+    return {unseen[0]: _unseen(seen, unseen[0]) + others}
 
 
 async def _wwid(store: Store, seen: LunsSeen, name: str) -> str:

@@ -35,22 +35,31 @@ class Harm(Struct, frozen=True):
 
 def of(plan: Plan, review: Review, harm: Harm, renames: Collection[Rename], warnings: Collection[str]) -> ChangePlan:
     """Return the plan of a change that gives new names to the maps in `renames`. `warnings` can include dangers."""
-    if not plan.changes and not renames:
+    if not plan.changes and not renames and not plan.notes:
         return ChangePlan(no_change=plan.no_change or _why_no_change(review))
     dangers = (*plan.dangers, *harm.dangers, *review.dangers_on_nodes, *guests_losing_names(renames))
     objections = {*dangers, *harm.unchecked}
+    notes = plan.notes.plan if plan.notes else ChangePlan()
     question = None
     if renames:
         question = "Write this and rename the maps?" if plan.changes else "Rename these maps?"
-    elif plan.always_asks or harm.disturbs or _removes(plan) or _can_harm(plan, review):
+    elif plan.always_asks or notes.question or harm.disturbs or _removes(plan) or _can_harm(plan, review):
         question = "Write this for the whole cluster?"
     return ChangePlan(
-        changes=(*_summary(plan), *review.sentences, *renaming(renames), *_keeping(plan, review, renames)),
+        changes=(
+            *_summary(plan),
+            *review.sentences,
+            *renaming(renames),
+            *_keeping(plan, review, renames),
+            *notes.changes,
+        ),
         affected=harm.affected,
         warnings=(*(warning for warning in warnings if warning not in objections), *review.unknown_nodes),
         dangers=dangers,
         unchecked=harm.unchecked,
         question=question,
+        # the summary names only the first differences, and no line of the custom configuration
+        identity=(f"{plan.before.combined_digest} -> {plan.after.combined_digest}",),
     )
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from pathfleet.core.text import typed_names
 from pathfleet.store import Store
@@ -17,7 +17,13 @@ async def resolved(
     """
     if not values.get("nodes"):
         return {**values}
-    known = (await store.members()).nodes
+    return spelled((await store.members()).nodes, values, warn)
+
+
+def spelled(known: Collection[str], values: Mapping[str, str], warn: Callable[[str], None]) -> dict[str, str]:
+    """Return what `resolved` does, for a cluster of the `known` nodes."""
+    if not values.get("nodes"):
+        return {**values}
     names = dict.fromkeys(typed_names.node(each.strip(), known) for each in values["nodes"].split(","))
     for name in names:
         if known and name not in known:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Callable, Collection, Iterator
-from typing import ClassVar, Self
+from typing import TYPE_CHECKING, ClassVar, Self
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -22,6 +22,11 @@ from pathfleet.core.maps import arrays
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.errors import BadRequest
 from pathfleet.store import checked_content
+
+if TYPE_CHECKING:  # commands that only read the configuration do not load these
+    from pathfleet.core.fabric.model.graph import Graph
+    from pathfleet.core.report.notes import Notes
+    from pathfleet.core.text.plan import ChangePlan
 
 #: The release of multipath-tools and the arrays of each node, None for an invalid report.
 Published = dict[str, NodeInfo | None]
@@ -72,6 +77,11 @@ class Current(Struct, frozen=True):
     def overrides(self) -> str:
         """The text of the overrides."""
         return self.overrides_content.decode(errors="replace")
+
+    @property
+    def custom(self) -> str:
+        """The text of the overrides, without what `defaults` has."""
+        return self.overrides
 
     @property
     def configuration(self) -> Configuration:
@@ -158,6 +168,14 @@ class Current(Struct, frozen=True):
         return ()
 
 
+class NotesChange(Struct, frozen=True):
+    """A change of the names and other notes about the SAN. `edit` raises Conflict if they have changed since."""
+
+    edit: Callable[[Graph], Notes]
+    after: Notes
+    plan: ChangePlan
+
+
 class Plan(Struct, frozen=True):
     """A change with its warnings. `creates`: it writes multipath.cfg, which is missing, even if that stays empty."""
 
@@ -175,10 +193,14 @@ class Plan(Struct, frozen=True):
     is_import: bool = False
     #: Why there is nothing to write, if the reason is not obvious.
     no_change: str | None = None
+    #: What is written after the files, with the same consent.
+    notes: NotesChange | None = None
+    #: What to show instead of the difference in the files of the nodes.
+    own_diff: tuple[str, ...] | None = None
 
     @property
     def changes(self) -> bool:
-        """Whether there is anything to write."""
+        """Whether a file must be written."""
         return self.before != self.after or self.creates
 
     @property
@@ -191,6 +213,8 @@ class Plan(Struct, frozen=True):
 
     def diff(self) -> list[str]:
         """Return the unified diff of the files that nodes get."""
+        if self.own_diff is not None:
+            return list(self.own_diff)
         before = self.before.lines_by_file()
         after = self.after.lines_by_file()
         return [

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import AsyncIterator, Collection, Mapping
+from contextlib import asynccontextmanager
 from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import Nodes, Tell
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.plan import Current, Plan
 from pathfleet.cluster.config.review import Review
+from pathfleet.cluster.fabric import notes
 from pathfleet.cluster.platform import proxmox, proxmox_change
 from pathfleet.cluster.storage.unfinished_work import tracked
+from pathfleet.cluster.view import live
 from pathfleet.core.config import effects
 from pathfleet.core.config.effects import Configured, Effects
 from pathfleet.core.config.node_setup import Setup
@@ -31,8 +35,6 @@ class Writer:
 
     #: A map keeps its name until its new one is confirmed. Otherwise even nodes that do not respond rename it.
     can_keep_names = True
-    #: Each node waits before it applies the change while I/O is queued.
-    waits_for_queued_io = True
     #: The warning about renames that are not confirmed.
     without_confirmation = "maps keep their names, because `renames` does not confirm new ones"
 
@@ -80,15 +82,27 @@ class Writer:
         """
         before, after = self._plan.before.files, self._plan.after.files
         is_one_file = before.content == after.content or before.overrides == after.overrides
-        async with tracked(store, self._work, is_atomic=is_one_file):
+        is_atomic = before == after if self._plan.notes else is_one_file
+        async with tracked(store, self._work, is_atomic=is_atomic), self._then_notes(store):
             await config_files.write(store, self._plan, no_canary=no_canary, confirmed=confirmed)
+
+    @asynccontextmanager
+    async def _then_notes(self, store: Store) -> AsyncIterator[None]:
+        """Write the notes of the plan after the body. Raises Conflict or Refused before it, if they cannot be."""
+        change = self._plan.notes
+        if change is None:
+            yield
+            return
+        seen = await live.look(store)
+        await notes.edit_by_admin(store, seen, change.edit, Consent(dry_run=True))
+        yield
+        await notes.change(store, seen.fabric, change.edit)
 
 
 class _ProxmoxWriter(Writer):
     """Gives a plan to Proxmox VE, which applies it on all nodes at once."""
 
     can_keep_names = False
-    waits_for_queued_io = False
     without_confirmation = "Proxmox VE renames maps without a confirmation"
 
     async def unable_nodes(self, store: Store) -> dict[str, str]:
@@ -129,8 +143,9 @@ class _ProxmoxWriter(Writer):
             raise Refused(
                 f"nothing was changed, because Proxmox VE would rename maps ({listed(missing)}); confirm these renames"
             )
-        async with tracked(store, self._work, ends=(proxmox_change.Unwatched,)):
-            await proxmox_change.write(store, nodes, self._plan, tell, no_canary=no_canary, renames=review.renames)
+        async with tracked(store, self._work, ends=(proxmox_change.Unwatched,)), self._then_notes(store):
+            if self._plan.changes or review.renames:
+                await proxmox_change.write(store, nodes, self._plan, tell, no_canary=no_canary, renames=review.renames)
 
 
 def writer_of(plan: Plan) -> Writer:

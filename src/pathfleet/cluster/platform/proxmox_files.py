@@ -30,6 +30,11 @@ class ProxmoxFiles(Current, frozen=True):
         """The properties for all LUNs, from the overrides."""
         return proxmox.defaults_in(self.overrides)
 
+    @property
+    def custom(self) -> str:
+        """The text of the overrides, without what `defaults` has."""
+        return proxmox.with_defaults(self.overrides, {}, self.defaults)
+
     def variant_of(self, node: str) -> str:
         """Return the node itself, because each can have other LUNs."""
         return node

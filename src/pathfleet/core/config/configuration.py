@@ -197,6 +197,26 @@ def remove_wwid(text: str, name: str) -> str:
     return found.remove(_WWID, wwid).render()
 
 
+def with_wwids(text: str, wanted: Mapping[str, Mapping[str, str]]) -> str:
+    """Return the text with exactly these LUNs, whose properties must be valid. It parses each section only once."""
+    old = parse(text).wwids
+    lines = text.split("\n")
+    for section in reversed(_read(text).sections):
+        wwid = section.id
+        if section.kind != _WWID or wwid not in old or old[wwid] == wanted.get(wwid):
+            continue
+        if wwid not in wanted:
+            del lines[section.line - 1 : section.end]  # with the empty line after it
+            continue
+        span = slice(section.line - 1, section.end - 1)
+        alone = sections.parse("\n".join(lines[span]))
+        changed = _changed(alone, _WWID, wwid, wanted[wwid], old[wwid].keys() - wanted[wwid].keys())
+        lines[span] = changed.render().rstrip("\n").split("\n")
+    added = [_read("").add(_WWID, wwid, values).render() for wwid, values in wanted.items() if wwid not in old]
+    kept = "\n".join(lines).rstrip("\n")
+    return "".join((f"{kept}\n\n" if kept else "", *added))
+
+
 def _with_lun(text: str, name: str) -> tuple[Sections, str]:
     found, wwid = _read(text), parse(text).wwid_of(name)
     if found.find(_WWID, wwid) is None:

@@ -120,13 +120,9 @@ def _split_controller(graph: Graph, controller: Part) -> Notes:
 def named(graph: Graph, component: str, text: str, luns: typed_names.LunNames = ()) -> Notes:
     """Give the cluster, a part or a LUN a name that stands for nothing else. Raises BadRequest, NotFound."""
     luns = list(luns)
-    name = typed_names.line(text, "name", NAME_LIMIT)
     owner = _find_name_owner(graph, component, luns)
-    kind = PartId.parse(owner).kind
-    if kind not in (CLUSTER, *_NAMEABLE_KINDS) or owner == DIRECT_CABLES:
-        raise BadRequest({"component": f"{owner} cannot have a name; these kinds can: {', '.join(_NAMEABLE_KINDS)}"})
-    _refuse_misleading_name(name, kind)
-    conflicts = _ids_with_name(graph, name, luns, with_aliases=kind == "lun") - {owner}
+    name = checked_name(owner, text)
+    conflicts = _ids_with_name(graph, name, luns, with_aliases=owner.startswith(LUN)) - {owner}
     if conflicts:
         raise BadRequest({"name": f"{name!r} stands for {min(conflicts)} already"})
     # any other owner of this name is gone from the SAN, and passes the name on to its replacement
@@ -134,6 +130,17 @@ def named(graph: Graph, component: str, text: str, luns: typed_names.LunNames = 
     names = _names_without(graph.notes, former_owners)
     names[owner] = name
     return replace(graph.notes, names=names)
+
+
+def checked_name(owner: str, text: str) -> str:
+    """Return a name for the cluster, part or LUN with this id, as it is stored. Raises BadRequest."""
+    name = typed_names.line(text, "name", NAME_LIMIT)
+    part = PartId.parse(owner)
+    is_nameable = part.kind in _NAMEABLE_KINDS and part.name and owner != DIRECT_CABLES
+    if owner != CLUSTER and not (is_nameable and owner.isprintable()):
+        raise BadRequest({"component": f"{owner} cannot have a name; these kinds can: {', '.join(_NAMEABLE_KINDS)}"})
+    _refuse_misleading_name(name, part.kind)
+    return name
 
 
 def _refuse_misleading_name(name: str, kind: str) -> None:
