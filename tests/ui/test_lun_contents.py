@@ -6,6 +6,7 @@ from playwright.async_api import expect
 from pathfleet.lab.fabric.faults import inflict
 from tests.lab.demos import furnished
 from tests.ui.pages import accessible_in_both_themes, picture
+from tests.ui.storage_site import row
 
 
 @pytest.mark.long
@@ -23,3 +24,10 @@ async def test_two_writers_and_a_stale_device_are_marked(page, tmp_path):
         await accessible_in_both_themes(page)
         await table.scroll_into_view_if_needed()
         await picture(page, "lun-contents")
+
+        await page.goto(f"{demo.address('pve1')}/#/storage/vm1")
+        disk = row(page, "vm-102-disk-0")
+        await expect(disk.get_by_role("cell", name="pve2", exact=True)).to_be_visible()
+        await disk.get_by_role("button", name="Free").click()
+        await expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("stop VM 102 (mail) on pve2")
+        await picture(page, "storage-free-in-use")

@@ -105,10 +105,10 @@ async def test_an_edit_after_a_lost_answer_gets_its_own_plan(page: Page, here: S
     async def disconnect(route: Route) -> None:
         if not is_change(route.request):
             return await route.continue_()
-        await page.route("**/content/scratch", lambda later: later.abort())
+        await page.route("**/content/scratch*", lambda later: later.abort())
         return await route.abort()
 
-    await page.route("**/content/scratch", disconnect)
+    await page.route("**/content/scratch*", disconnect)
     await grow.click()
     await expect(page.get_by_text("Reading what happened")).to_be_visible()
     await size.fill("768M")
@@ -137,6 +137,7 @@ async def test_the_web_ui_shows_the_command_that_frees_a_volume(page: Page, here
     await as_admin(page, here, "vms")
     await page.get_by_role("button", name="Free scratch").click()
     await expect(page.get_by_text("pathfleet storage free vms:scratch")).to_be_visible()
+    await expect(page.get_by_role("dialog")).to_contain_text("free volume vms:scratch of 512 MiB; its data is lost")
     await picture(page, "storage-free")
     await accessible(page)
     await page.get_by_role("button", name="Close").click()
@@ -205,7 +206,7 @@ async def test_a_volume_whose_answer_is_lost_is_created_once(page: Page, here: S
         await route.abort()
 
     await as_admin(page, here, "vms")
-    await page.route("**/content", without_reply)
+    await page.route("**/content*", without_reply)
     await page.get_by_role("button", name="New volume").click()
     await page.get_by_label("Guest", exact=True).fill("101")
     await page.get_by_label("Size", exact=True).fill("128M")
@@ -223,7 +224,7 @@ async def test_after_a_lost_answer_the_page_reads_the_result(page: Page, here: S
         await route.abort()
 
     await as_admin(page, here, "vms")
-    await page.route("**/content/scratch", without_reply)
+    await page.route("**/content/scratch*", without_reply)
     await page.get_by_role("button", name="Grow scratch").click()
     await page.get_by_label("New size").fill("768M")
     await page.get_by_role("button", name="Grow", exact=True).click()

@@ -878,6 +878,13 @@ export const texts = {
     reportAge: (age: string) => `report: ${age}`,
     healthy: "healthy",
     summary: "Summary",
+    readiness: {
+      title: "Readiness",
+      failed: "Cannot check whether the node is ready",
+      ready: "Ready for guests",
+      "not-ready": "Not ready for guests",
+      "cannot-tell": "Cannot tell whether it can take guests",
+    },
     terms: { health: "Health", report: "Report", daemon: "Service", versions: "Versions", configuration: "Configuration" },
     daemon: {
       running: "multipathd runs",
@@ -1394,8 +1401,8 @@ export const texts = {
     guest: "Guest",
     path: "Path",
     acts: "Actions",
-    isActive: "active",
-    isInactive: "inactive",
+    activeOn: "Active on",
+    notActiveOn: (node: string) => `not on ${node}`,
     typeIt: (word: string) => `Type ${word} to continue`,
     allocate: {
       open: "New volume…",
@@ -1420,6 +1427,7 @@ export const texts = {
       open: "Free…",
       openLong: (name: string) => `Free ${name}…`,
       title: (name: string) => `Free ${name}`,
+      usedBy: (users: string) => `In use by ${users}.`,
       byRoot: "Only root on a node can remove a volume. This command checks that no node uses it, then deletes its data:",
     },
     lun: {

@@ -22,11 +22,17 @@
     t.volume,
     { title: t.size, end: true },
     { title: t.guest, wide: true },
-    t.on(node),
+    t.activeOn,
     { title: t.path, wide: true },
     { title: t.acts, hidden: true },
   ]);
   let act = $state.raw<{ kind: "resize" | "free"; volume: Volume } | null>(null);
+
+  /** LVM has just answered for this node, while the reports of the others can lag. */
+  function activeOn(volume: Volume): string {
+    const others = volume["active-on"].filter((other) => other !== node);
+    return (volume.active ? [node, ...others] : others).join(", ") || t.notActiveOn(node);
+  }
 
   function closed(done: boolean) {
     act = null;
@@ -41,8 +47,8 @@
       {volume.name}{#if form !== "raw"}{" "}<span class="dim">({form})</span>{/if}
     </th>
     <td class="end">{bytes(volume.size)}</td>
-    <td class="wide">{volume.vmid ?? ""}</td>
-    <td>{volume.active === null ? t.cannotTell : volume.active ? t.isActive : t.isInactive}</td>
+    <td class="wide">{volume.users.join(", ") || (volume.vmid ?? "")}</td>
+    <td>{activeOn(volume)}</td>
     <td class="mono dim wide">{volume.path}</td>
     <td class="end">
       <Button
@@ -65,4 +71,4 @@
   {/snippet}
 </Table>
 {#if act?.kind === "resize"}<Resize {storage} {node} volume={act.volume} onclose={closed} />{/if}
-{#if act?.kind === "free"}<Free volume={act.volume} onclose={() => closed(false)} />{/if}
+{#if act?.kind === "free"}<Free {storage} {node} volume={act.volume} onclose={() => closed(false)} />{/if}

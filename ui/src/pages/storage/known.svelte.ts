@@ -8,7 +8,7 @@ import { status } from "../../lib/status.svelte";
 
 /** A storage with its properties from storage.cfg. */
 export type Storage = Readonly<Record<string, string>>;
-export type Volume = Schema["Volume"];
+export type Volume = Schema["UsedVolume"];
 export type Room = Schema["StorageStatus"];
 
 /** The types whose volumes this page can show. */
