@@ -4,8 +4,10 @@ import pytest
 
 from pathfleet.core.alerts import node_impact
 from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.alerts.deadline import waiting_outages
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.impact import Impact
+from pathfleet.core.alerts.outbox import is_waiting
 from pathfleet.core.alerts.record import Alert, Item, Message, Record, RouteState
 from pathfleet.core.alerts.routes import PROXMOX, Route
 from pathfleet.core.alerts.situation import Now
@@ -13,6 +15,7 @@ from pathfleet.core.doctor.mutes import FOREVER, Affected, Mute
 from pathfleet.core.view.view import View
 from tests.cluster.alert_node import ERP, NOW, SPARE, WEB, values
 from tests.core.alerts.made_up import made_up, replace
+from tests.core.tables import table
 
 #: Marks have six characters.
 VM1, VM2 = "vm-one", "vm-two"
@@ -260,3 +263,42 @@ def test_an_earlier_alert_pages_again_only_for_further_guests(earlier, is_report
     after = followed(shared, replace(FAILED, marks=(serial,), impact=hitting(*users, overdue=users)), NOW + 60)
     assert [message.event for message in after.messages] == ["begin"] * (VM2 in users)
     assert [name for name, alert in after.alerts.items() if not alert.part_of] == [FAILED.id]
+
+
+@table(
+    ("alerts", "is_known"),
+    {
+        "no alert": ({}, False),
+        "only another alert has its guests": ({ARRAY.id: replace(ALERT, impact=VM1 + VM2)}, False),
+        "it lacks a guest": ({OWN.id: replace(OWN_ALERT, impact=VM1)}, False),
+        "it has all guests, and looks over": ({OWN.id: replace(OWN_ALERT, impact=VM1 + VM2)}, True),
+    },
+)
+def test_the_cluster_has_taken_over_an_alert_only_with_all_its_guests(alerts, is_known):
+    assert node_impact.is_in_cluster_record(Record(alerts), replace(OWN, impact=hitting(VM1, VM2))) == is_known
+
+
+@table(
+    ("event", "item", "is_outage"),
+    {
+        "a cause takes all paths": ("begin", ITEM, True),
+        "a LUN has no path": ("begin", OWN_ITEM, True),
+        "failed I/O": ("begin", replace(OWN_ITEM, kind="io-failed"), True),
+        "no path in the last report": ("begin", replace(OWN_ITEM, kind="last-report-failed"), True),
+        "a cause leaves paths": ("begin", replace(ITEM, severity="warning"), False),
+        "another error": ("begin", replace(OWN_ITEM, kind="duplicate-wwid"), False),
+        "a reminder": ("reminder", ITEM, False),
+        "an end": ("end", ITEM, False),
+    },
+)
+def test_only_the_page_of_an_outage_counts_as_a_waiting_outage(event, item, is_outage):
+    message = replace(BEGIN, event=event, alerts=(replace(ITEM, severity="warning"), item))
+    assert waiting_outages(Record(messages=(message,))) == ([message] if is_outage else [])
+
+
+@pytest.mark.parametrize(
+    ("route", "message", "waits"),
+    [("hook", "<cluster>", True), ("mail", "<cluster>", False), ("hook", "<own>", False)],
+)
+def test_a_message_waits_only_for_the_routes_that_have_not_accepted_it(route, message, waits):
+    assert is_waiting(Record(messages=(BEGIN,)), route, message) == waits

@@ -1,5 +1,7 @@
 from __future__ import annotations
 
+from contextlib import nullcontext
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -9,6 +11,7 @@ from pathfleet.core.matrix.expectation import Expected, expectations
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage, Unfit, Volume, parse, volume
 from pathfleet.errors import BadRequest, BadValue, NotFound
+from tests.core.tables import table
 
 A = "36000000000000000000000000000000a"
 B = "36000000000000000000000000000000b"
@@ -322,3 +325,46 @@ def test_a_group_of_another_storage_is_refused() -> None:
 def test_a_storage_of_another_type_is_not_removed() -> None:
     with pytest.raises(Unfit, match="of type dir"):
         storagecfg.remove(FILE, "local")
+
+
+@table(
+    ("text", "shown"),
+    {
+        "LVM": ("lvm: san\n\tvgname vms\n", {"vgname"}),
+        "a key of a backup server": ("pbs: san\n\tserver x\n\tencryption-key 1\n", {"server"}),
+        "options of a mount": ("cifs: san\n\toptions vers=3\n", {"options"}),
+        "a password in them": ("cifs: san\n\toptions vers=3,password=x\n", set()),
+        "any property of a plug-in may be secret": ("purestorage: san\n\tlogin x\n\tshared 1\n", {"shared"}),
+    },
+)
+def test_outputs_show_no_secret_of_a_storage(text, shown):
+    assert parse(text).storages["san"].public.keys() == shown
+
+
+def test_a_difference_shows_only_the_first_line_of_a_foreign_storage():
+    text = "purestorage: pure\n\ttoken secret\n\nlvm: vms\n\tvgname vms\n"
+    assert storagecfg.foreign_lines(text) == ["purestorage: pure", "\ttoken secret"]
+    assert storagecfg.public_lines(text) == ["purestorage: pure", "\t(hidden)", "", "lvm: vms", "\tvgname vms"]
+
+
+@pytest.mark.parametrize(
+    ("line", "serves"), [("", True), ("nodes pve1,pve2", True), ("nodes pve10", False), ("disable", False)]
+)
+def test_a_storage_serves_its_nodes_unless_it_is_disabled(line, serves):
+    assert parse(f"lvm: san\n\tvgname vms\n\t{line}\n").storages["san"].serves("pve1") == serves
+
+
+@table(
+    ("values", "name", "is_valid"),
+    {
+        "usual": ({"vgname": "vms", "content": "rootdir,images"}, "san", True),
+        "a new storage named local": ({"vgname": "vms"}, "local", False),
+        "a group of one letter": ({"vgname": "v"}, "san", False),
+        "a group with a plus": ({"vgname": "a+b"}, "san", False),
+        "nozero": ({"nozero": "1"}, "san", False),
+        "ISO images": ({"content": "images,iso"}, "san", False),
+    },
+)
+def test_proxmox_is_stricter_about_an_lvm_storage(values, name, is_valid):
+    with nullcontext() if is_valid else pytest.raises(BadValue):
+        storagecfg.check_for_proxmox(values, name)

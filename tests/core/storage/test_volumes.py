@@ -1,12 +1,15 @@
 from __future__ import annotations
 
+from contextlib import nullcontext
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from pathfleet.core.storage import volumes
 from pathfleet.core.storage.volumes import Disk, Group, LogicalVolume
-from pathfleet.errors import BadValue, CannotTell
+from pathfleet.errors import BadValue, CannotTell, Refused
+from tests.core.tables import table
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"
 NAMES = st.from_regex(r"[A-Za-z0-9+_.][A-Za-z0-9+_.-]{0,15}", fullmatch=True)
@@ -139,3 +142,89 @@ def test_a_volume_with_unknown_use_does_not_count_as_closed() -> None:
 def test_an_invalid_report_is_an_error(text: str) -> None:
     with pytest.raises(CannotTell, match="LVM"):
         volumes.groups(text)
+
+
+MIB = 1 << 20
+
+
+@table(
+    ("name", "kind", "refusal"),
+    {
+        "a raw volume": ("vm-100-disk-0", "plain", None),
+        "of an unknown kind": ("vm-100-disk-0", None, None),
+        "a thin volume": ("vm-100-disk-0", "thin", "thin"),
+        "a thin pool": ("pool", "thin-pool", "thin-pool"),
+        "an LVM snapshot": ("frozen", "snapshot", "snapshot"),
+        "its origin": ("data", "snapshot-origin", "snapshot-origin"),
+        "a qcow2 image": ("vm-100-disk-0.qcow2", "plain", "pvesm free"),
+        "its snapshot": ("snap_vm-100-disk-0_before.qcow2", "plain", "qm delsnapshot"),
+        "an image that is being freed": ("del-vm-100-disk-0.qcow2", "plain", None),
+    },
+)
+def test_only_a_raw_volume_that_stands_alone_is_resized_or_freed(name, kind, refusal):
+    with pytest.raises(Refused, match=refusal) if refusal else nullcontext():
+        volumes.refuse_unhandled(LogicalVolume(name, MIB, False, False, "", kind=kind))
+
+
+@table(
+    ("name", "is_refused"),
+    {
+        "a guest's disk": ("vm-100-disk-0", False),
+        "one that is being freed": ("del-vm-100-disk-0", True),
+        "space that is being zeroed": (volumes.temporary_prefix("pve1") + "0123abcd", True),
+        "an admin's own volume": ("zeroing-tests", False),
+        "a longer name": (volumes.temporary_prefix("pve1") + "0123abcd-copy", False),
+    },
+)
+def test_a_volume_that_gets_zeros_gets_no_user(name, is_refused):
+    with pytest.raises(Refused) if is_refused else nullcontext():
+        volumes.refuse_overwritten("san", name)
+
+
+def test_each_node_has_its_own_temporary_volumes():
+    assert volumes.temporary_prefix("pve1") != volumes.temporary_prefix("pve2")
+
+
+def test_only_a_qcow2_image_has_snapshots_and_only_its_own():
+    names = ["snap_vm-100-disk-1_a.qcow2", "snap_vm-100-disk-10_a.qcow2", "snap_vm-100-disk-1_raw"]
+    assert volumes.snapshots_of("vm-100-disk-1.qcow2", names) == names[:1]
+    assert volumes.snapshots_of("vm-100-disk-1", names) == []
+
+
+@pytest.mark.parametrize(
+    ("throughput", "on_proxmox", "rate"),
+    [
+        (None, True, 10 * MIB),
+        ("0", True, 10 * MIB),
+        (None, False, None),
+        ("-10485760", False, 10 * MIB),
+        ("2k", True, 2048),
+        ("1.5m", True, 1536 * 1024),
+        ("1G", True, 10**9),
+    ],
+)
+def test_the_rate_of_zeros_follows_cstream(throughput, on_proxmox, rate):
+    assert volumes.wiping_rate(throughput, on_proxmox=on_proxmox) == rate
+
+
+@pytest.mark.parametrize("throughput", ["", "fast", "10 MB", "1t"])
+def test_an_unreadable_rate_is_not_taken_for_no_limit(throughput):
+    with pytest.raises(BadValue):
+        volumes.wiping_rate(throughput, on_proxmox=False)
+
+
+@pytest.mark.parametrize(("size", "rounded"), [(512, 4 * MIB), (4 * MIB, 4 * MIB), (4 * MIB + 512, 8 * MIB)])
+def test_a_volume_gets_whole_extents(size, rounded):
+    assert Group("vms", "uuid", 0, 0, 4 * MIB, 0, False).rounded(size) == rounded
+
+
+def test_a_guest_can_name_a_volume_by_each_link_of_udev():
+    group = Group("my-vg", "AA-BB", 0, 0, MIB, 1, False)
+    volume = LogicalVolume("vm-1", MIB, True, True, "", uuid="cc-dd")
+
+    assert {*volumes.paths_of(group.name, volume.name), volumes.uuid_path(group, volume)} == {
+        "/dev/my-vg/vm-1",
+        "/dev/mapper/my--vg-vm--1",
+        "/dev/disk/by-id/dm-name-my--vg-vm--1",
+        "/dev/disk/by-id/dm-uuid-LVM-AABBccdd",
+    }

@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 from pathfleet.core.config.rollout.applied import Applied
 from pathfleet.core.config.rollout.stages import (
     Go,
+    Repair,
     Roll,
     Stopped,
     Wait,
@@ -15,6 +16,7 @@ from pathfleet.core.config.rollout.stages import (
     encode,
     failed,
     given_back,
+    resumed,
     turn,
 )
 
@@ -100,3 +102,15 @@ def test_any_bytes_can_be_decoded(content: bytes) -> None:
     decode(content)
     assert decode(None) is None
     assert decode(b'{"digest":') is None
+
+
+AWAITING = Roll("new", failed={"a": "lost", "b": "bad"}, awaited={"a": Repair(1, 600)}, retries={"a": 1})
+
+
+def test_a_repair_lets_only_its_node_try_again_and_counts_the_retry():
+    assert resumed(AWAITING, "new", "a") == Roll("new", failed={"b": "bad"}, retries={"a": 2})
+
+
+@pytest.mark.parametrize(("digest", "node"), [("new", "b"), ("newer", "a")])
+def test_a_repair_changes_nothing_for_another_failure_or_rollout(digest, node):
+    assert resumed(AWAITING, digest, node) == AWAITING

@@ -3,7 +3,7 @@
 import pytest
 
 from pathfleet.core.load.traffic.rates import Stat, growth, rates
-from pathfleet.core.load.traffic.siblings import Siblings, compare, follow
+from pathfleet.core.load.traffic.siblings import Siblings, compare, follow, resumed_as_even, resumed_as_slow, suspended
 
 A, B = ("host-a", "array-a"), ("host-b", "array-b")
 
@@ -85,3 +85,39 @@ def test_a_connection_that_is_slow_in_each_burst_of_io_stays_slow():
 @pytest.mark.parametrize("after", [b"1 0 8 1 0 0 0 0 0 1 1", b"950 0 7600 12 0 0 0 0 0 99 99", b"950 0", b"", None])
 def test_counters_that_were_reset_wrapped_or_cannot_be_read_give_no_sample(after):
     assert growth(b"900 0 7200 4294967290 0 0 0 0 0 90 90", after) is None
+
+
+def continued(records, samples, start):
+    for number, comparisons in enumerate(samples):
+        records = follow(records, comparisons, start + 10 * number)
+    return records
+
+
+@pytest.mark.parametrize(("samples", "factor"), [([], 9), ([BAD] * 8, 9), ([GOOD] * 5, 9), ([GOOD] * 6, 0)])
+def test_a_slow_connection_outlasts_a_restart_until_six_samples_are_even(samples, factor):
+    record = continued({A: resumed_as_slow(9, since=100, now=1000)}, samples, 1010)[A]
+    assert (record.factor, record.since) == (factor, 100 if factor else 0)
+
+
+@pytest.mark.parametrize(
+    ("samples", "is_even"), [([GOOD], False), ([GOOD] * 2, True), ([GOOD, GOOD, BAD], True), ([GOOD, BAD, BAD], False)]
+)
+def test_two_of_the_last_three_samples_clear_a_connection(samples, is_even):
+    assert continued({}, samples, 0)[A].is_even == is_even
+
+
+def test_a_connection_stays_even_after_a_restart_but_a_slow_one_is_never_even():
+    assert resumed_as_even(0).is_even
+    assert not continued({A: resumed_as_slow(9, since=100, now=1000)}, [GOOD] * 3, 1010)[A].is_even
+
+
+@pytest.mark.parametrize(("next_sample", "factor"), [(BAD, 9), (GOOD, 0)])
+def test_while_multipathd_does_not_work_a_verdict_waits_for_its_next_sample(next_sample, factor):
+    records = continued({}, [BAD] * 8, 0)
+    assert suspended(records, {A, B}, 80) == records
+
+    for now in range(80, 7200, 600):
+        records = follow(suspended(records, (), now), {}, now)
+
+    assert {pair: record.factor for pair, record in records.items()} == {A: 9}
+    assert follow(records, next_sample, 7200)[A].factor == factor
