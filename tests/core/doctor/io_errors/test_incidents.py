@@ -12,27 +12,13 @@ from pathfleet.core.doctor.mutes import FOREVER
 from pathfleet.core.doctor.rules.failed_io import is_accepted
 from pathfleet.core.history.faults import Wanted
 from pathfleet.core.history.following import Episodes
-from pathfleet.core.report.failed_io import FailedIo, Unchecked, both, content, decode
-from pathfleet.core.report.log_events import Event
+from pathfleet.core.report.failed_io import both, content, decode
 from pathfleet.core.report.node import Versions
 from pathfleet.core.report.users import GUEST, User
 from pathfleet.core.wire import wire
 from tests.agent.outages import empty
+from tests.core.doctor.io_errors.failures import ARRAYS, failure
 from tests.core.examined import NOW, column, info
-
-ARRAYS = {"bulk": ("array:1", "me5"), "logs": ("array:1", "me5"), "gold": ("array:2", "primera")}
-
-
-def failure(lun, kind=None, ago=60):
-    """Return a track with the guest of a LUN. Without a kind of message, its paths were lost."""
-    start, users = NOW - ago, (User(GUEST, f"VM {lun}", frozenset([lun])),)
-    events = (Event(kind, "sdb", first=start, last=start + 10, luns=(lun,)),) if kind else ()
-    io = FailedIo(start, start + 10, 1, users, events=events, lost_paths=not kind)
-    unchecked = Unchecked(io.serial, (io,))
-    if ago > 900:
-        return FailedIo(io.start, io.end, 1, (), unchecked=unchecked, began=start)
-    return replace(io, until=io.end + 900, unchecked=unchecked, began=start)
-
 
 FULL, LOST = failure("bulk", "pool-full", ago=300), failure("gold")
 BOTH = replace(both(FULL, LOST), times=2, until=LOST.until, tracks=(FULL, LOST))
