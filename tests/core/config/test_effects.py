@@ -9,6 +9,7 @@ from pathfleet.core.config.effects import Configured
 from pathfleet.core.config.hiding import Hiding
 from pathfleet.core.config.node_setup import DropIns, Paths, Seen, Setup
 from pathfleet.core.config.rollout.applied import Kept
+from tests.core.tables import table
 
 W1, W2 = "3600a098038314c6c6e3f4b6f4c6c5a30", "3600a098038314c6c6e3f4b6f4c6c5a31"
 NOTHING = Configured(DropIns(), frozenset())
@@ -270,3 +271,20 @@ def test_the_preview_names_queued_io_that_a_change_can_fail(old, new, waits):
     dangers = effects.of(setup(f"{old}\n", queued=(W2,)), *change, confirmed={}).dangers
     assert ["for mpathb, and this change can fail it" in danger for danger in dangers] == [True] * waits
     assert effects.of(setup(f"{old}\n"), *change, confirmed={}).dangers == ()
+
+
+LOCAL = "defaults {\n\tno_path_retry 12\n}\n"
+
+
+@table(
+    ("local", "change", "replaced"),
+    {
+        "it replaces a local value": (LOCAL, "\tno_path_retry 30\n", [("no_path_retry", "12", "30")]),
+        "it repeats that value": (LOCAL, "\tno_path_retry 12\n", []),
+        "it sets another keyword": (LOCAL, "\tfailback manual\n", []),
+        "it replaces only a default": ("", "\tno_path_retry 30\n", []),
+    },
+)
+def test_a_change_names_the_values_of_the_node_that_it_replaces(local, change, replaced):
+    node = Setup(Seen({W1: W1}, earlier=(local,)), listed=(W1,), arrays=ARRAYS, effective=LOCAL)
+    assert effects.replaced(node, defaults(), defaults(change)) == replaced

@@ -6,6 +6,8 @@ import pytest
 
 from pathfleet.core.config import proxmox, proxmox_rules
 from pathfleet.core.config.configuration import Configuration
+from pathfleet.core.config.importing.merge import for_proxmox
+from pathfleet.core.config.importing.proposal import Proposal
 from pathfleet.errors import BadRequest, BadValue, Refused
 from tests.core.tables import table
 
@@ -79,3 +81,12 @@ def test_only_comments_change_on_their_way_to_ascii(text, written):
 def test_a_setting_outside_ascii_is_rejected(setting):
     with pytest.raises(BadRequest, match="line 2"):
         proxmox_rules.writable(f"device {{\n{setting}\n}}\n")
+
+
+def test_an_import_lists_what_proxmox_cannot_take_and_takes_the_rest():
+    luns = {"w": {"alias": "vm+prod", "no-path-retry": "3"}, "eui.new": {}, "eui.known": {"nodes": "a"}}
+
+    proposal = for_proxmox(Proposal({}, luns, ""), Configuration(wwids={"eui.known": {}}))
+
+    assert proposal.wwids == {"w": {"no-path-retry": "3"}, "eui.known": {"nodes": "a"}}
+    assert len(proposal.left) == 2

@@ -1,14 +1,28 @@
 """What a node publishes of connections that fail, vanish and come back."""
 
 import pytest
+from msgspec.structs import replace
 
 from pathfleet.core.fabric import observation
-from pathfleet.core.fabric.observation import Known, Observation, Session, observe
+from pathfleet.core.fabric.observation import Known, Observation, Portals, Session, diskless, observe, returned
 from pathfleet.core.maps.health import Health, Verdict
 from pathfleet.core.maps.maps import Map, Path, PathGroup
 from pathfleet.core.maps.ports import Port
-from pathfleet.core.report.fabric import DOWN, GONE, NO_ROOM, UNTOLD, UP, Initiator, Omission, Pair, Target, decode
+from pathfleet.core.report.fabric import (
+    DOWN,
+    GONE,
+    NO_ROOM,
+    UNTOLD,
+    UP,
+    Initiator,
+    Omission,
+    Pair,
+    PhysicalPort,
+    Target,
+    decode,
+)
 from pathfleet.core.wire.wire import stamp
+from tests.core.tables import table
 
 A, B = Initiator("a", "fc", UP, switch=1), Initiator("b", "fc", UP)
 X, Y = Target("x", node="array", group=1), Target("y", node="array", group=2)
@@ -90,3 +104,68 @@ def test_targets_that_an_earlier_release_kept_for_one_portal_are_one_port() -> N
     pairs = {name: ("a", f"iqn.{name}@192.0.2.1:3260") for name in ("one", "two")}
     before = seen([], {name: {pair: "u"} for name, pair in pairs.items()}).known
     assert observation.remembered(observation.memory(before)).luns == {name: {pairs["one"]} for name in pairs}
+
+
+@table(
+    ("session", "link", "letters", "failing", "is_without_path"),
+    {
+        "healthy": (UP, UP, "uu", {}, False),
+        "its session fails before its paths": (DOWN, UP, "uu", {AX: False}, False),
+        "its port loses the link before the session": (UP, DOWN, "uu", {AX: True}, False),
+        "its paths fail, but the session is up": (UP, UP, "dd", {}, True),
+        "SAS has no session, and all its paths fail": (None, UP, "dd", {AX: False}, True),
+        "SAS with one working LUN": (None, UP, "ud", {}, False),
+        "SAS with a standby path": (None, UP, "ds", {}, False),
+    },
+)
+def test_when_a_connection_carries_nothing(session, link, letters, failing, is_without_path):
+    sessions = [Session(replace(A, link=link), X, session)] if session else []
+    luns = {wwid: {AX: letter, BY: "u"} for wwid, letter in zip(("db", "web"), letters, strict=True)}
+
+    observed = seen([*sessions, Session(B, Y, UP)], luns)
+
+    assert observed.failing() == failing
+    assert observed.without_usable_path() == ({AX} if is_without_path else set())
+
+
+@table(
+    ("links", "is_lost"),
+    {
+        "it never had a cable": ([DOWN, DOWN], False),
+        "it loses its link": ([UP, DOWN], True),
+        "and stays so": ([UP, DOWN, DOWN], True),
+        "it returns": ([UP, DOWN, UP], False),
+    },
+)
+def test_only_a_member_of_a_bond_that_had_a_link_can_lose_it(links, is_lost):
+    known = Known()
+    for link in links:
+        bond = Initiator("a", "iscsi", UP, physical=(PhysicalPort("eth0", link), PhysicalPort("eth1", UP)))
+        known = seen([Session(bond, X, UP)], {"lun": {AX: "u"}}, known).known
+    assert [member.lost for member in known.initiators["a"].physical] == [is_lost, False]
+
+
+@table(
+    ("letter", "seconds", "still_works", "is_returning"),
+    {
+        "its path needs a check": ("d", 29, True, True),
+        "it has had one": ("d", 30, True, False),
+        "its disks need a scan": ("g", 119, True, True),
+        "they have had one": ("g", 120, True, False),
+        "it has failed again": ("d", 5, False, False),
+    },
+)
+def test_the_paths_of_a_connection_that_is_back_get_time_to_return(letter, seconds, still_works, is_returning):
+    without_disks = diskless([{AX: "g", BY: "u"}, {AX: letter, BY: "g"}])
+    times = returned({}, {BY}, {AX, BY}, 1000, without_disks)
+    working = {AX, BY} if still_works else {BY}
+    assert returned(times, {AX, BY}, working, 1000 + seconds, without_disks) == ({AX: 1000} if is_returning else {})
+
+
+def test_the_targets_of_one_portal_are_one_connection_that_is_up_if_any_is():
+    states = {"iqn.db@10.0.0.1:3260": DOWN, "iqn.web@10.0.0.1:3260": UP, "iqn.db@10.0.0.2:3260": DOWN}
+    merged = Portals().merged(Session(A, Target(name), state) for name, state in states.items())
+    assert {session.target.name: session.state for session in merged} == {
+        "iqn.db@10.0.0.1:3260": UP,
+        "iqn.db@10.0.0.2:3260": DOWN,
+    }

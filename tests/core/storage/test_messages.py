@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 
 from pathfleet.core.storage import messages, tasks
 from pathfleet.core.storage.messages import Reply
+from pathfleet.core.storage.store_tasks import SetValue, SwapFile
 from pathfleet.core.storage.tasks import Holder, MapUse, PathSeen
 from pathfleet.errors import (
     BadRequest,
@@ -104,3 +105,14 @@ def test_a_result_of_another_type_is_refused() -> None:
 def test_unused_partitions_and_groups_do_not_use_a_map() -> None:
     held = MapUse("dm-3", holders=(Holder("partition", "a1", "dm-3"), Holder("group", "vms (1 volumes)", "dm-3")))
     assert held.users == ()
+
+
+@pytest.mark.parametrize("task", [SetValue("name", b"secret"), SwapFile("name", b"secret", None)])
+def test_a_task_on_the_store_comes_only_from_its_own_node_and_logs_no_content(task):
+    document = msgspec.json.decode(messages.request(task), type=messages.TaskRequest).document.encode()
+
+    assert messages.read_local(document) == task
+    with pytest.raises(Malformed):
+        messages.read(document)
+    assert "name" in str(task)
+    assert "secret" not in str(task)
