@@ -11,6 +11,7 @@ from pathfleet.core.config import configuration
 from pathfleet.core.report import notes
 from pathfleet.settings import load
 from pathfleet.store import open_store
+from tests.cli.commands import run
 from tests.truth.admin import ISCSI, rehearse, site
 
 NEW_LUNS = '[[luns]]\nname = "new"\nsize = "1G"\ncount = 10\nin-use = false\nlisted = false\n'
@@ -49,6 +50,8 @@ def test_ten_luns_a_default_and_a_name_take_one_rollout():
         assert await admin.reads("name list") == {"fabric:A": "off"}
         assert "no change" in (await admin.types(f"config load {file}")).err
 
+        taken = saved(admin, "version: 1\nnames:\n  fabric:A: PVE2\nend: true\n")
+        assert "line 3: 'PVE2' stands for node:pve2" in (await admin.types(f"config load {taken}", code=64)).err
         assert "Confirm that with --yes" in (await admin.types(f"config load {saved(admin, before)}", code=69)).err
         in_use = re.sub(rf"  '?{admin.wwid('vm1')}'?:\n(    .*\n)*", "", before)
         refused = await admin.types(f"config load {saved(admin, in_use)} --yes", code=69)
@@ -120,3 +123,12 @@ def test_a_change_by_another_admin_while_the_question_waits_stays(monkeypatch, n
         assert not re.search("max-fds|left", await exported(admin))
 
     rehearse(site(hosts=1), work)
+
+
+def test_a_file_from_windows_or_a_pipe_is_read(tmp_path):
+    settings = {"store": f"sqlite://{tmp_path}/cluster.db", "node": "pve1", "state_directory": str(tmp_path)}
+    text = "version: 1\r\nnames:\r\n  cluster: Zürich\r\nend: True"
+    for encoding, outcome in (("utf-16", "written"), ("utf-8-sig", "no change")):
+        ran = run("config", "load", "-", stdin=text.encode(encoding), **settings)
+        assert (ran.code, outcome in ran.both) == (0, True), ran
+    assert "names:\n  cluster: Zürich\n" in run("config", "export", **settings).out

@@ -122,6 +122,7 @@ def test_a_value_stays_the_text_that_was_typed(planned, typed):
         (whole("custom:"), "line 2: write `custom: |`"),
         (whole("custom: >\n  # a comment\n  blacklist {\n  }"), "line 2: write `custom: |`"),
         (whole("luns:\n\t3600a:"), "line 3: invalid YAML"),
+        (whole("luns:\xa0{}\nnames: {}"), "line 3: invalid YAML"),
         (whole("luns:\n  3600a: \0"), "line 3: remove the character"),
         (whole("luns:\n  3600a:\n  '3600a':"), "line 4: '3600a' is already in line 3"),
         (whole("luns:\n  a/b:"), "line 3: wwid: 'a/b' is invalid"),
@@ -155,6 +156,11 @@ def test_an_error_names_its_line(planned, text, error):
         planned(text)
     assert str(raised.value).startswith(error)
     assert "c0ffee" not in str(raised.value)
+
+
+def test_a_file_with_too_many_values_is_refused():
+    with pytest.raises(BadLine, match="line 2: the file has more than"):
+        description.read(whole("luns: [" + "a," * 300_001 + "]"))
 
 
 def any_cluster(seed):

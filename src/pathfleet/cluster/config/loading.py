@@ -47,8 +47,6 @@ async def plan(store: Store, ask: Ask, file: Description, *, digest: str | None 
     notes_change = await _notes_change(store, file, stored, after.configuration, warnings)
     was = export.described(before, stored)
     becomes = export.described(planned.after, notes_change.after if notes_change else stored)
-    old_lines = description.text(was).splitlines()
-    new_lines = description.text(becomes).splitlines()
     return replace(
         planned,
         warnings=(*planned.warnings, *dict.fromkeys(warnings)),
@@ -56,7 +54,7 @@ async def plan(store: Store, ask: Ask, file: Description, *, digest: str | None 
         always_asks=bool(Counter(_entries(was)) - Counter(_entries(becomes))),
         no_change="the cluster already matches the file",
         notes=notes_change,
-        own_diff=tuple(difflib.unified_diff(old_lines, new_lines, "cluster", "file", lineterm="")),
+        own_diff=_diff(was, becomes),
     )
 
 
@@ -109,6 +107,15 @@ async def _notes_change(
         return None
     warnings += (*preview.plan.warnings, *described_notes.absent(graph, file, luns))
     return NotesChange(edit, after, preview.plan)
+
+
+def _diff(was: Description, becomes: Description) -> tuple[str, ...]:
+    """Return the difference in the words of the file. The files of the nodes lack names, and show keys."""
+    if was == becomes:
+        return ()
+    old_lines = description.text(was).splitlines()
+    new_lines = description.text(becomes).splitlines()
+    return tuple(difflib.unified_diff(old_lines, new_lines, "cluster", "file", lineterm=""))
 
 
 def _entries(described: Description) -> Iterator[tuple[str, ...]]:

@@ -93,7 +93,7 @@ def read(content: str) -> Description:
         if key not in _KEYS:
             why = f"unknown key {key[:80]!r}{typed_names.hint(key, _KEYS)}; the keys are {', '.join(_KEYS)}"
             raise BadLine(key.line, why)
-    if [*document.items()][-1] != ("end", "true"):
+    if [*document][-1] != "end" or str(document[keys["end"]]).lower() != "true":
         raise BadLine(
             content.rstrip().count("\n") + 1, "the file may be cut, because it does not end with `end: true`"
         )

@@ -16,6 +16,8 @@ from pathfleet.errors import BadRequest, Refused
 #: The parser in C is ten times as fast, but PyYAML can be built without it.
 _LOADER: Final = yaml.CBaseLoader if yaml.__with_libyaml__ else yaml.BaseLoader
 _DEPTH_LIMIT: Final = 8
+#: Of keys and values. It takes about a second to reach it.
+_COUNT_LIMIT: Final = 300_000
 
 
 class Text(str):
@@ -54,7 +56,7 @@ def read(content: str) -> Value | None:
     """Return the only document in a text, None if it has none. Raises BadLine."""
     if control := yaml.reader.Reader.NON_PRINTABLE.search(content):
         raise BadLine(content.count("\n", 0, control.start()) + 1, f"remove the character {control[0]!r}")
-    events = yaml.parse(content, _LOADER)
+    events = _limited(yaml.parse(content, _LOADER))
     document = None
     try:
         for event in events:
@@ -63,15 +65,25 @@ def read(content: str) -> Value | None:
             if isinstance(event, yaml.NodeEvent):
                 document = _value(event, events, depth=0)
     except yaml.MarkedYAMLError as error:
-        raise _not_yaml(error) from None
+        raise _not_yaml(error, content) from None
     return document
 
 
-def _not_yaml(error: Any) -> BadLine:  # noqa: ANN401 - the stubs make its marks optional
+def _limited(events: Iterator[yaml.Event]) -> Iterator[yaml.Event]:
+    for count, event in enumerate(events):
+        if count > _COUNT_LIMIT:
+            raise BadLine(_line(event), f"the file has more than {_COUNT_LIMIT} keys and values, which is the limit")
+        yield event
+
+
+def _not_yaml(error: Any, content: str) -> BadLine:  # noqa: ANN401 - the stubs make its marks optional
     why = f"invalid YAML: {error.problem}"
     if error.context_mark and error.context_mark.line != error.problem_mark.line:
         why += f" {error.context} from line {error.context_mark.line + 1}"
-    return BadLine(error.problem_mark.line + 1, f"{why}; check the colons and quotes, and indent with spaces")
+    remedy = "check the colons and quotes, and indent with spaces"
+    if "\N{NO-BREAK SPACE}" in content:  # from a web page; it looks right in an editor
+        remedy = "replace each no-break space (U+00A0) with a plain one"
+    return BadLine(error.problem_mark.line + 1, f"{why}; {remedy}")
 
 
 def _line(event: Any) -> int:  # noqa: ANN401 - likewise

@@ -7,20 +7,19 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 
 from msgspec.structs import replace
 
 from pathfleet.core.config.description import Description
 from pathfleet.core.fabric.answers.edits import checked_name
-from pathfleet.core.fabric.answers.lookup import find
+from pathfleet.core.fabric.answers.lookup import FOUND_BY_NAME
 from pathfleet.core.fabric.model.graph import Graph
 from pathfleet.core.fabric.model.ids import PartId
 from pathfleet.core.report.notes import CLUSTER, LUN, Notes
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.placed_yaml import BadLine, at, line_of
 from pathfleet.core.text.words import listed
-from pathfleet.errors import Conflict, NotFound
+from pathfleet.errors import Conflict
 
 
 def described(notes: Notes) -> Description:
@@ -75,7 +74,8 @@ def _names(graph: Graph, given: Mapping[str, str], luns: typed_names.LunNames) -
         with at(owner):
             names[owner] = checked_name(owner, names[owner])
     counts = Counter(name.casefold() for name in names.values())
-    without_names = replace(graph, notes=replace(graph.notes, names={}))
+    # tables, because a lookup for each of 1,000 names takes seconds
+    parts = {typed_names.part_key(part.name): part.id for part in graph.parts.values() if part.kind in FOUND_BY_NAME}
     wwids = {name.casefold(): wwid for wwid, alias in luns for name in (wwid, alias) if name}
     for owner in new:
         name = names[owner]
@@ -84,8 +84,8 @@ def _names(graph: Graph, given: Mapping[str, str], luns: typed_names.LunNames) -
             meant |= {other for other in names if names[other].casefold() == name.casefold()}
         if owner.startswith(LUN) and name.casefold() in wwids:
             meant.add(LUN + wwids[name.casefold()])
-        with suppress(NotFound):
-            meant |= {part.id for part in find(without_names, name)}
+        if part := parts.get(typed_names.part_key(name)):
+            meant.add(part)
         if others := meant - {owner}:
             raise BadLine(line_of(owner), f"{name!r} stands for {min(others)} already")
     return names

@@ -24,7 +24,7 @@ from pathfleet.core.text.words import listed
 from pathfleet.errors import BadRequest, NotFound
 
 #: The kinds of parts that an admin can also give by their bare name.
-_FOUND_BY_NAME: Final = ("host-port", "array-port", "node", "array")
+FOUND_BY_NAME: Final = ("host-port", "array-port", "node", "array")
 #: The words for the kinds of parts that are also shown without their node, fabric or array.
 _KIND_WORDS: Final = {"switch": "switch", "controller": "controller", "host-port": "port", "array-port": "port"}
 #: The small words and ellipses in which outputs differ when they show the same part.
@@ -52,7 +52,7 @@ def find(graph: Graph, name: str, nodes: Collection[str] = (), listing: str = "p
     `nodes`: all nodes, because those without connections are not in the graph. `listing`: the command that shows all.
     """
     parts = _parts_with_all_nodes(graph, nodes)
-    bare_names = {part.id: part.name if part.kind in _FOUND_BY_NAME else None for part in parts.values()}
+    bare_names = {part.id: part.name if part.kind in FOUND_BY_NAME else None for part in parts.values()}
     for spelling in _spellings(name, graph, nodes):
         matches = typed_names.parts(spelling, bare_names)
         if len(matches) > 1:
