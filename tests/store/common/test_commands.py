@@ -48,6 +48,7 @@ READING = (
     "doctor explain single-path",
     "doctor mutes",
     "config diff",
+    "config export",
     "config history",
     "config lint",
     "config lun list",
@@ -74,6 +75,7 @@ WRITING = (
     "config clear --yes --force",
     "config lun add 3600a098038314c6c6e3f4b6f4c6c5a30 --force --yes",
     "config lun remove LUN --yes --force",
+    "config load described --yes",
     "config lun set LUN paths-expected=2 --yes",
     "config overrides set overrides --yes",
     "config revert 1 --yes",
@@ -133,7 +135,7 @@ RECORDS = (
     actions.FILE,
 )
 #: `status` has these instead of the name of a file.
-PROBLEMS = ("A file of the cluster store is lost or damaged", "The cluster needs attention")
+PROBLEMS = ("A file of the cluster store is lost, damaged or outdated", "The cluster needs attention")
 #: Commands that show ids instead of names.
 WITHOUT_NAMES = ("maintenance list",)
 #: People edit these, so any text is their content.
@@ -150,6 +152,7 @@ class Site:
         asyncio.run(Cluster(self.directory).has())
         self.lun = json.loads(self.types("status -o json").out)["luns"][0]["wwid"]
         Path("overrides").write_text('blacklist {\n\tdevnode "^zd"\n}\n')
+        Path("described").write_text("version: 1\ndefaults: {verbosity: 3}\nnames: {fabric:B: west}\nend: true")
         Path("comment").write_text("# none\n")
         self.array = re.search(r"array:(\S+)", self.types("fabric list").out)[1]
         with closing(sqlite3.connect("cluster.db")) as connection, connection:
