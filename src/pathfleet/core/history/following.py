@@ -64,7 +64,8 @@ class Episodes:
         """Take all problems of a moment."""
         before = dict(self.current)
         current: dict[str, Episode] = {}
-        for problem in sorted(problems, key=lambda problem: not problem.cause):
+        recorded = (_as_recorded(problem, examined) for problem in problems)
+        for problem in sorted(recorded, key=lambda problem: not problem.cause):
             if problem.code == IO_FAILED:
                 self.ended += self._new_failures(problem, examined, now)
             elif problem.cause or (problem.severity != "info" and problem.is_monitored):
@@ -144,6 +145,12 @@ class Episodes:
             earlier = [failure for failure in failures if io.start <= failure.end and failure.start < new.start]
             failures[:] = [*earlier, new][-FAILURES_KEPT:]
             yield node, new
+
+
+def _as_recorded(problem: Problem, examined: Examined) -> Problem:
+    """Return a problem as an info if it is only that the storage of a routine boot is still coming up."""
+    is_routine = examined.rebooting and not problem.mute and routine.is_reboot(problem, examined)
+    return replace(problem, severity="info") if is_routine else problem
 
 
 def _going_on(old: FailedIo, io: FailedIo, failures: Sequence[FailedIo], now: int) -> Iterator[FailedIo]:

@@ -1,4 +1,4 @@
-"""The problems that routine work explains. They are only shown, and their alerts wait.
+"""The problems that routine work explains. Their alerts wait.
 
 The removal of unused LUNs explains warnings until their nodes forget these LUNs. A reboot explains this:
 
@@ -92,17 +92,22 @@ def is_reboot(problem: Problem, examined: Examined) -> bool:
 
 
 def as_shown(problem: Problem, examined: Examined) -> Problem:
-    """Return a problem that routine work explains as information."""
+    """Return a problem with the routine work that explains it. It is only an info if no node misses anything."""
     if _is_removal(problem, examined):
         return _as_info(replace(problem, action="wait a minute"), "Removed", _FORGETTING)
     if any(examined.columns[node].is_away for node in _nodes(problem)):
         return _as_info(replace(problem, action="wait for the node", silent=False), "Shut down", _AWAY)
-    return _as_info(replace(problem, silent=False), "Booting", _BOOTING)
+    # it keeps its severity, because a script must not give guests to this node or go on to the next
+    return _labeled(replace(problem, silent=False), "Booting", _BOOTING)
 
 
 def _as_info(problem: Problem, label: str, explanation: str) -> Problem:
+    return replace(_labeled(problem, label, explanation), severity="info", plugin="OK")
+
+
+def _labeled(problem: Problem, label: str, explanation: str) -> Problem:
     detail = f"{problem.detail.removesuffix('.')}. {explanation}"
-    return replace(problem, severity="info", plugin="OK", title=f"{label}: {problem.title}", detail=detail)
+    return replace(problem, title=f"{label}: {problem.title}", detail=detail)
 
 
 def _nodes(problem: Problem) -> tuple[str, ...]:
