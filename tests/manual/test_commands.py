@@ -17,7 +17,7 @@ PLACEHOLDER = re.compile(r"\b[A-Z]{2,}\b|^[A-Z]$|[$…]")
 #: The other programs of the manual. They need a real node, so no test runs them from there.
 NOT_RUN = {
     *("apt", "dnf", "zypper", "make", "python3", "pip", "systemctl", "journalctl"),
-    *("cat", "cp", "echo", "export", "ln", "mkdir", "sed", "tar"),
+    *("cat", "cp", "echo", "export", "jq", "ln", "mkdir", "sed", "set", "ssh", "tar"),
     *("ansible", "ha-manager", "iscsiadm", "nvme", "pvesh", "pvesm"),
 }
 

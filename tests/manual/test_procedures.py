@@ -103,6 +103,19 @@ async def alerts(page, lab):
     await page.runs("status --one-line", 1)
 
 
+async def automation(page, lab):
+    await lab.breaks("pve3-hba1")
+    await page.runs("ready", 2)
+    await lab.repairs("pve3-hba1", wait=0)
+    with lab.hurrying():
+        await page.runs("ready")
+    await lab.types("config import --yes")
+    await lab.waits_for_rollout()
+    exported = (await page.runs("config export")).out
+    Path("san.yaml").write_text(exported.replace("no-path-retry: 12", "no-path-retry: 30"))
+    page.real["load - "] = "load san.yaml "  # instead of the redirection
+
+
 async def troubleshooting(page, lab):
     await lab.breaks("switch-a")
     await page.runs("status")
@@ -292,6 +305,7 @@ WALKS = {
     "README.md": readme,
     "docs/alerts.md": alerts,
     "docs/audit.md": audit,
+    "docs/automation.md": automation,
     "docs/concepts.md": concepts,
     "docs/configuration.md": configuration,
     "docs/first-hour.md": first_hour,

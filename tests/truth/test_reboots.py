@@ -80,7 +80,7 @@ async def running(array=FC):
 @pytest.mark.long_table
 @pytest.mark.parametrize(("array", "fault"), [(ISCSI, "logout"), (NVME, "break")])
 @in_simulated_time
-async def test_a_reboot_with_early_logouts_and_late_storage_is_only_shown(array, fault):
+async def test_a_reboot_with_early_logouts_and_late_storage_sends_nothing(array, fault):
     async with running(array) as site:
         site.guest(runs=False)
         site.inflict(fault, site.cables("pve2"))
@@ -90,10 +90,28 @@ async def test_a_reboot_with_early_logouts_and_late_storage_is_only_shown(array,
         assert {severity for severity, _ in await site.shown()} == {"info"}
         await site.boot("pve2")
         assert await site.sent_within(160) == []
-        assert {(severity, title[:8]) for severity, title in await site.shown()} == {("info", "Booting:")}
+        assert {(severity, title[:8]) for severity, title in await site.shown()} == {("error", "Booting:")}
         site.repair(fault, site.cables("pve2"))
         assert await site.sent_within(90) == []
         assert await site.shown() == []
+
+
+@pytest.mark.parametrize(("cables", "code"), [(1, 1), (2, 2)], ids=["one port dead", "no LUN"])
+@in_simulated_time
+async def test_no_check_passes_while_a_booting_node_lacks_its_storage(cables, code):
+    async with running() as site:
+        await site.shut_down()
+        await site.admin.types("ready pve2", code=3)
+        site.inflict("break", site.cables("pve2")[:cables])
+        await site.boot("pve2")
+        assert await site.sent_within(40) == []
+        for command in ("status --one-line", "doctor", "alerts list", "causes"):
+            await site.admin.types(command, code=code)
+        assert (await site.admin.types("ready pve2", code=2)).out.count("has no link") == 2 * cables
+        site.repair("break", site.cables("pve2")[:cables])
+        assert await site.sent_within(60) == []
+        await site.admin.types("ready pve2")
+        assert "1 planned" in (await site.admin.types("history")).out
 
 
 @pytest.mark.long

@@ -300,6 +300,13 @@ async def _node_with_fewer_paths(admin):
     await _never_scanned(admin, "pve2-hba0>array1-ct0-p0")
 
 
+@case("luns-only-on-peers", "storage rescan", san=site())
+async def _node_without_a_lun(admin):
+    admin.deletes("pve2", lambda path: path.lun.lun.name == "spare")
+    await asyncio.sleep(5)
+    await admin.types("baseline accept --all --yes", on="pve2")
+
+
 @case("luns-not-scanned", "storage rescan")
 async def _lun_with_fewer_paths_on_all_nodes(admin):
     for host in admin.demo.san.nodes:

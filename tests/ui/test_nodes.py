@@ -79,6 +79,14 @@ async def test_it_fits_a_phone_without_sideways_scrolling(here: Site, page: Page
     assert await page.evaluate("document.documentElement.scrollWidth") == 390
 
 
+async def test_a_node_says_why_it_is_not_ready_for_guests(here: Site, page: Page) -> None:
+    await signed_in(page, here, "#/nodes/pve1")
+    await page.get_by_role("navigation").get_by_role("link", name=re.compile("^pve2")).click()
+    readiness = page.get_by_role("region", name="Readiness")
+    await expect(readiness).to_contain_text("Not ready for guests")
+    await expect(readiness).to_contain_text("vm-prod-01")
+
+
 async def test_missing_luns_of_a_node_are_named(here: Site, page: Page) -> None:
     await signed_in(page, here, "#/nodes/pve2")
     await page.get_by_role("alert").filter(has_text="1 LUN is missing").get_by_role("link", name="vm-prod-01").click()

@@ -44,6 +44,7 @@ READING = (
     "causes",
     "impact fabric:B",
     "node pve2",
+    "ready pve2",
     "doctor",
     "doctor explain single-path",
     "doctor mutes",

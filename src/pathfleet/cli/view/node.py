@@ -40,7 +40,7 @@ from pathfleet.core.report.fabric import ReportedConnection
 from pathfleet.core.report.notes import Notes, labeled, port_name
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.words import count
-from pathfleet.core.view.known_node import NodeKnown, ReportedMap
+from pathfleet.core.view.known_node import NodeKnown, NodeReadiness, ReportedMap
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
 
@@ -63,6 +63,7 @@ class NodeAnswer(Struct, frozen=True, rename="kebab"):
     `remark` says why. `reported` has the LUNs that are not in `answer`. `failed_connections` has those of the last
     report, if the source is `store`. `causes` explain failures on the node. `advice` omits what is muted.
     `hardware` has its HBA ports and NICs. `problems` has its problems that are none of the causes.
+    `readiness` is the answer of `pathfleet ready`, null without the store.
     """
 
     node: NodeRow | None
@@ -75,6 +76,7 @@ class NodeAnswer(Struct, frozen=True, rename="kebab"):
     advice: list[Problem] = []
     hardware: NodePorts = NodePorts()
     problems: list[Problem] = []
+    readiness: NodeReadiness | None = None
 
 
 @click.command()
@@ -108,7 +110,8 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
         known = asker.ask("node", NodeKnown, of_store, {"name": name})
     except StoreError as error:
         trouble = str(error)
-    found = replace(_found(current, name, known, trouble), advice=known.advice, problems=known.problems)
+    found = _found(current, name, known, trouble)
+    found = replace(found, advice=known.advice, problems=known.problems, readiness=known.readiness)
     name = found.node.node if found.node else name
     found = replace(found, hardware=_ask_ports(current, name, known, is_reachable=found.source != "store"))
     render.show(found, output, lambda: _print(name, found, known, paths=paths))
@@ -153,6 +156,8 @@ def _print(name: str, found: NodeAnswer, known: NodeKnown, *, paths: bool) -> No
     width = render.terminal_width()
     _print_states(name, found)
     _print_head(name, found)
+    if found.readiness:
+        _print_readiness(found.readiness)
     if found.causes:
         render.put("")
         render.print_lines(cause_lines(found.causes, width, details=False, impacts=known.impacts))
@@ -239,6 +244,13 @@ def _print_head(name: str, found: NodeAnswer) -> None:
         lines += map(str, applied.kept)
     for line in filter(None, (*lines, row.reason, *row.warnings)):
         render.say(f"  {line}")
+
+
+def _print_readiness(readiness: NodeReadiness) -> None:
+    if readiness.lacks:
+        render.say(f"  {readiness.headline}; see `pathfleet ready {shlex.quote(readiness.node)}`")
+    else:
+        render.say(f"  {readiness.headline}")
 
 
 def _why(row: ReportedMap) -> str:

@@ -15,7 +15,9 @@ from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.matrix.matrix import Cell
 from pathfleet.core.report.fabric import connections_of
 from pathfleet.core.text import typed_names
-from pathfleet.core.view.known_node import NodeKnown, ReportedMap
+from pathfleet.core.view.known_node import NodeKnown, NodeReadiness, ReportedMap
+from pathfleet.core.view.readiness import readiness
+from pathfleet.errors import NotFound
 
 
 def last_ports(live: Live, node: str) -> tuple[NodePort, ...]:
@@ -74,4 +76,15 @@ def known_of(found: Live, name: str, own: str) -> NodeKnown:
         impacts=document.impacts,
         problems=[problem for problem in document.problems if name in problem.nodes and not problem.cause],
         names_trouble=found.fabric.trouble,
+        readiness=readiness(found.view, name, time.time()),
     )
+
+
+def readiness_of(live: Live, name: str, own: str) -> NodeReadiness:
+    """Return whether the node whose name a user typed on the node `own` can take guests. Raises NotFound."""
+    members = (*live.columns, *live.view.forgotten)
+    node = typed_names.node(name, (own, *members))
+    # the agent of a new node may not have reported yet
+    if node not in members and node != own:
+        raise NotFound(f"no node {name!r} in the cluster store{typed_names.hint(name, members)}")
+    return readiness(live.view, node, time.time())

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from msgspec import Struct
 
 from pathfleet.core.doctor.problems.outputs import Problem, ProblemImpact
-from pathfleet.core.fabric.answers.messages import NodePort
+from pathfleet.core.fabric.answers.messages import Lack, NodePort
 from pathfleet.core.maps.listing import Answer, with_io_errors, with_other_luns, with_size_zero, with_stalls
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.matrix.cells import SIZE_ZERO, STALLED
@@ -28,6 +30,26 @@ class ReportedMap(Cell, frozen=True, kw_only=True, rename="kebab"):
     io_errors: bool = False
 
 
+class NodeReadiness(Struct, frozen=True):
+    """Whether a node can take guests. If not, `lacks` has the reasons, and its `problems` have the remedies.
+
+    `reported`: of a ready node, the time of its report by its own clock (epoch seconds).
+    """
+
+    node: str
+    answer: Literal["ready", "not-ready", "cannot-tell"]
+    lacks: tuple[Lack, ...] = ()
+    problems: tuple[Problem, ...] = ()
+    reported: int | None = None
+
+    @property
+    def headline(self) -> str:
+        """The answer in words."""
+        if self.answer == "cannot-tell":
+            return f"cannot tell whether {self.node} is ready"
+        return f"{self.node} is {'ready' if self.answer == 'ready' else 'not ready'} for guests"
+
+
 class NodeKnown(Struct, frozen=True, rename="kebab"):
     """What the cluster store has about a node, and the names of all nodes. `row` is null if it has no such node."""
 
@@ -48,6 +70,7 @@ class NodeKnown(Struct, frozen=True, rename="kebab"):
     problems: list[Problem] = []
     #: Why the names and fabric letters that admins gave are unknown.
     names_trouble: str | None = None
+    readiness: NodeReadiness | None = None
 
     @property
     def notes(self) -> Notes:

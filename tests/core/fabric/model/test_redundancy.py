@@ -41,6 +41,21 @@ def test_fewer_paths_are_usual_if_most_nodes_have_no_more(weak_nodes, is_usual):
     assert (weak.is_usual, weak.own_part) == (is_usual, "a (fabric A)")
 
 
+@pytest.mark.parametrize(
+    ("own", "peer", "missing"),
+    [
+        pytest.param("uuu-", "uuuu", ["from b to target port array-b2"], id="one zone"),
+        pytest.param(
+            "--uu", "uuuu", ["from a to target port array-a1", "from a to target port array-a2"], id="a port"
+        ),
+        pytest.param("u---", "-uuu", [], id="the peer has other target ports"),
+    ],
+)
+def test_the_missing_pairs_of_ports_are_those_of_a_peer_that_has_all_others_too(own, peer, missing):
+    (weak,) = weaknesses_of(node("n1", fc(), {"lun": own}), node("n2", fc(), {"lun": peer}))
+    assert [route.removesuffix(" of array array") for route in weak.missing] == missing
+
+
 def ethernet(name, first, second):
     return node(name, iscsi(physical=(first, second)))
 

@@ -20,6 +20,7 @@
   import NodeIo from "./NodeIo.svelte";
   import NodeMaps from "./NodeMaps.svelte";
   import NodePorts from "./NodePorts.svelte";
+  import NodeReady from "./NodeReady.svelte";
 
   let { node, column }: { node: string; column: Column | undefined } = $props();
 
@@ -73,6 +74,7 @@
       </div>
     </Section>
   {/if}
+  {#if column && !byProxmox}<NodeReady {node} />{/if}
   {#if problems.length}<Section title={texts.problems.title}><LiveList {problems} label={texts.problems.title} /></Section>{/if}
   {#if column && !byProxmox}<NodePorts {node} />{/if}
   {#if column}<GuestTable title={texts.guests.title} {node} rows={5} />{/if}

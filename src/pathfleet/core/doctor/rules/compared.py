@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
@@ -17,8 +17,10 @@ from pathfleet.core.maps.health import Flag
 from pathfleet.core.matrix.causes import OF_UNKNOWN
 from pathfleet.core.report import examination
 from pathfleet.core.report.fabric import Initiator, portal_of
+from pathfleet.core.report.users import GUEST
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count, shortened
+from pathfleet.core.use.reports import last_reported
 
 #: Admins add paths to one node after the other.
 _SET_UP_SECONDS = 600
@@ -112,9 +114,12 @@ def _by_node(
     return ((node, tuple(sorted(luns[node])), found[node]) for node in in_order(luns))
 
 
-def _evidence(found: Iterable[Weakness], luns: Iterable[str], examined: Examined) -> str:
-    counts = dict.fromkeys(_counts(each) for each in found)
-    return f"{listed(counts)}. LUNs: {listed(map(examined.label, luns))}"
+def _evidence(weaknesses: Collection[Weakness], luns: Iterable[str], examined: Examined) -> str:
+    sentences = [listed(dict.fromkeys(map(_counts, weaknesses)))]
+    if routes := dict.fromkeys(route for weakness in weaknesses for route in weakness.missing):
+        sentences.append(f"No path {listed(routes)}")
+    sentences.append(f"LUNs: {listed(map(examined.label, luns))}")
+    return ". ".join(sentences)
 
 
 def _counts(found: Weakness) -> str:
@@ -122,6 +127,43 @@ def _counts(found: Weakness) -> str:
     return (
         count(found.paths, "path") + through + (f" where a peer has {found.best}" if found.best > found.paths else "")
     )
+
+
+@rule(
+    "luns-only-on-peers",
+    "info",
+    "Most nodes have the LUN, but this one never had it. Guests that need the LUN cannot move here.",
+    "Map the LUN to NODE on the array, and run `pathfleet storage rescan`. If the node does not need it, acknowledge "
+    "this, so that `pathfleet ready` does not wait for it.",
+    action="check the mapping on the array",
+    is_advice=True,
+    needs=("cluster",),
+)
+def luns_only_on_peers(examined: Examined) -> Iterator[Match]:
+    if examined.is_audit:  # `luns-on-some-nodes` covers captures
+        return
+    common = _luns_of_most_nodes(examined)
+    for node, column in examined.columns.items() if common else ():
+        if column.doubt or column.gap:
+            continue
+        if luns := tuple(sorted(common.difference(column.maps, column.had))):
+            title = f"{node} lacks {count(len(luns), 'LUN')} that other nodes have"
+            yield Match("node", node, f"LUNs: {listed(map(examined.label, luns))}", (node,), title=title, luns=luns)
+
+
+def _luns_of_most_nodes(examined: Examined) -> set[str]:
+    """Return the LUNs that most nodes have but not all, unless a file or a plug-in decides where they belong."""
+    columns = examined.columns.values()
+    holders = Counter(wwid for column in columns for wwid in column.maps)
+    uneven = {wwid for wwid, nodes in holders.items() if nodes < len(columns)}
+    luns = {wwid for wwid in uneven if holders[wwid] > len(columns) / 2}
+    if len(columns) == 2:  # no majority tells a shared LUN from the boot disk of the other node, but a guest does
+        users = (user for column in columns for user in last_reported(column).users)
+        luns = uneven & {wwid for user in users if user.kind == GUEST for wwid in user.luns}
+    luns -= {wwid for wwid, expected in examined.expectations.items() if expected.anywhere}
+    for column in columns:
+        luns -= {wwid for wwid in luns & column.maps.keys() if examined.is_on_demand(column.node, wwid)}
+    return luns
 
 
 @rule(

@@ -42,6 +42,18 @@ class LastOutage(Struct, frozen=True):
     start: int
 
 
+class Lack(Struct, frozen=True):
+    """One reason why a node is not ready for guests, with the WWIDs of the `luns` that it concerns.
+
+    `lun`: it cannot use these. `path`: it lacks a path, or that is not steady. `peers`: other nodes have more.
+    `problem`: another fault. `time`: its paths have only just returned. `unknown`: a report is missing.
+    """
+
+    kind: Literal["lun", "path", "peers", "problem", "time", "unknown"]
+    text: str
+    luns: tuple[str, ...] = ()
+
+
 class Sentence(Struct, frozen=True, omit_defaults=True):
     """A line of an answer with its style on a terminal. With an `indent`, it wraps at the terminal's width."""
 

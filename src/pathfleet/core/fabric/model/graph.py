@@ -95,7 +95,7 @@ class Weakness(Struct, frozen=True):
     """LUNs to which a node has only this number of `paths`, or all of them through one `part`, unlike its peers.
 
     `best`: the paths of the best peer. `is_usual`: most nodes with these LUNs have no more paths.
-    `own_part`: the `part` for a sentence that has named the node.
+    `own_part`: the `part` for a sentence that has named the node. `missing`: the pairs of ports that it lacks.
     """
 
     node: str
@@ -105,6 +105,7 @@ class Weakness(Struct, frozen=True):
     part: str | None = None
     is_usual: bool = False
     own_part: str | None = None
+    missing: tuple[str, ...] = ()
 
 
 class Reusable:

@@ -218,6 +218,15 @@ def connection_ends(connection: Part, graph: Graph, names: Names) -> tuple[str, 
     return initiator_name(connection.of or "", initiator, graph, names), names.array_port(target)
 
 
+def route_name(node: str, initiator: str | None, target: str, graph: Graph, names: Names) -> str:
+    """Return a pair of ports, such as `from host2 to target port ct0-a of array flash`, or only the target port."""
+    port = port_name(portal_of(target), names.own.get(f"array-port:{target}"))
+    to_target = f"to target port {port} of array {names.array(graph.array_of[target])}"
+    if initiator is None:
+        return to_target
+    return f"from {initiator_name(node, initiator, graph, names)} {to_target}"
+
+
 def _name_in_node(port: Part, graph: Graph, names: Names) -> str:
     return port.name if port.kind == "interface" else initiator_name(port.of or "", port.name, graph, names)
 

@@ -13,9 +13,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.model.graph import Graph, LunGroup, Weakness, set_of
-from pathfleet.core.fabric.model.naming import Names, part_name
-from pathfleet.core.fabric.model.parts import DIRECT_CABLES, ConnectionSet, Part, is_bond
+from pathfleet.core.fabric.model.graph import Graph, LunGroup, Weakness, members, set_of
+from pathfleet.core.fabric.model.naming import Names, part_name, route_name
+from pathfleet.core.fabric.model.parts import DIRECT, DIRECT_CABLES, ConnectionSet, Part, is_bond
 from pathfleet.core.report.fabric import NO_ROOM, UNNAMED
 
 #: The parts of which a node should use two. The first one that has all paths names the weakness best.
@@ -48,6 +48,7 @@ class _Shortfall(Struct, frozen=True):
     best_path_count: int
     part: Part | None
     is_usual: bool
+    missing_targets: tuple[str, ...]
 
 
 class _Layout(Struct, frozen=True):
@@ -70,7 +71,7 @@ class WeaknessFinder:
         layout = _Layout(graph.parts, _luns_by_paths(groups), _bonded_connections(graph))
         comparison = self._last
         if comparison is None or comparison.layout != layout:
-            comparison = _Comparison(layout)
+            comparison = _Comparison(layout, graph)
             self._last = comparison
         weak: list[Weakness] = []
         for group in groups:
@@ -114,20 +115,44 @@ def _weakness(group: LunGroup, shortfall: _Shortfall, graph: Graph, names: Names
         part=part_name(part, graph, names) if part else None,
         is_usual=shortfall.is_usual,
         own_part=part_name(part, graph, names, with_node=False) if part else None,
+        missing=tuple(_missing_routes(group, shortfall.missing_targets, graph, names)),
     )
+
+
+def _missing_routes(group: LunGroup, targets: Iterable[str], graph: Graph, names: Names) -> Iterator[str]:
+    """Yield each of these target ports, with the initiator port of the node that should reach it if that is clear."""
+    node = group.node
+    own_ports = {graph.connections[number].initiator for number in members(graph.of_node(node))}
+    present = [graph.connections[number] for number in members(group.paths)]
+    for target in targets:
+        fabric = graph.fabric_of[target]
+        if fabric == DIRECT:  # that port has the cable of the other node
+            continue
+        in_fabric = {port for port in own_ports if graph.fabric_of[f"{node}/{port}"] == fabric}
+        candidates = in_fabric - {connection.initiator for connection in present if connection.target == target}
+        initiator = candidates.pop() if len(candidates) == 1 else None
+        yield route_name(node, initiator, target, graph, names)
 
 
 class _Comparison:
     """The redundancy of each set of paths, compared with that of the other nodes with its LUNs."""
 
-    def __init__(self, layout: _Layout) -> None:
+    def __init__(self, layout: _Layout, graph: Graph) -> None:
         self.layout = layout
+        #: The target port of each path.
+        self._targets = {
+            path_set: tuple(sorted(graph.connections[number].target for number in members(path_set.paths)))
+            for path_set in layout.luns
+        }
         self._single_points = _single_points(layout)
         self._redundancies = {
             path_set: _Redundancy(path_set.paths.bit_count(), frozenset(parts_by_kind))
             for path_set, parts_by_kind in self._single_points.items()
         }
         self._peers = self._count_peers()
+        self._luns_by_targets = defaultdict[tuple[str, ...], set[str]](set)
+        for path_set, targets in self._targets.items() if self._peers else ():
+            self._luns_by_targets[targets].update(layout.luns[path_set])
         self._shortfalls = {path_set: tuple(self._compare(path_set, luns)) for path_set, luns in layout.luns.items()}
 
     def shortfalls(self, group: LunGroup) -> Iterable[_Shortfall]:
@@ -179,7 +204,7 @@ class _Comparison:
             if shortfall:
                 yield shortfall
 
-    def _shortfall(self, path_set: _PathSet, wwids: Iterable[str], peers: _Peers) -> _Shortfall | None:
+    def _shortfall(self, path_set: _PathSet, wwids: list[str], peers: _Peers) -> _Shortfall | None:
         """Return what one node lacks compared with the other nodes of these LUNs, None if it lacks nothing."""
         redundancy = self._redundancies[path_set]
         single_point_kind = _avoidable_single_point(redundancy, peers)
@@ -192,7 +217,20 @@ class _Comparison:
             best_path_count=max(peer.path_count for peer, _ in peers),
             part=self._single_points[path_set][single_point_kind] if single_point_kind else None,
             is_usual=nodes_with_more_paths < node_count / 2,  # only a minority has more paths
+            missing_targets=self._missing_targets(path_set, min(wwids)),
         )
+
+    def _missing_targets(self, path_set: _PathSet, wwid: str) -> tuple[str, ...]:
+        """Return the target ports at which other nodes have further paths to a LUN.
+
+        A large array gives different ports to different nodes, so only a node with all of our ports is a model.
+        """
+        own = Counter(self._targets[path_set])
+        missing = set[str]()
+        for targets, luns in self._luns_by_targets.items():
+            if wwid in luns and own < Counter(targets):
+                missing.update(Counter(targets) - own)
+        return tuple(sorted(missing))
 
 
 def _single_points(layout: _Layout) -> dict[_PathSet, dict[str, Part]]:
