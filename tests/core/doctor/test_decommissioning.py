@@ -6,14 +6,18 @@ from msgspec.structs import replace
 from pathfleet.core.doctor import accepting
 from pathfleet.core.doctor.diagnosis import problems
 from pathfleet.core.doctor.mutes import FOREVER, LOWERED, Mute
+from pathfleet.core.maps.nvme import Association
+from pathfleet.core.matrix.column import Published
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.examination import marks
 from pathfleet.core.report.fabric import Outage
+from pathfleet.core.report.nvme import NvmeInfo
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.storage.storagecfg import Unfit
 from tests.core.doctor.logged import with_agents
 from tests.core.fabric.reports import NOW, fc
-from tests.core.fabric.small_cluster import HAD_LUN, PORT_A, column, followed, running, unplugged
+from tests.core.fabric.small_cluster import HAD_LUN, INFO, PORT_A, column, followed, running, unplugged
 from tests.core.tables import table
 
 LUN = frozenset(["lun"])
@@ -123,6 +127,18 @@ def test_nothing_is_decommissioned_while_the_windows_cannot_be_read():
     san.windows_trouble = "the file is damaged"
     with pytest.raises(Unfit, match="windows"):
         planned("luns-below-expected", examined, san)
+
+
+@table(
+    ("named", "lowered_luns"),
+    {"the node names its namespaces": (["eui.1"], {"eui.1"}), "they were too many": ([], {"eui.1", "eui.2"})},
+)
+def test_a_gone_controller_lowers_the_baseline_of_the_namespaces_that_lack_it(named, lowered_luns):
+    report = Report(dict.fromkeys(["eui.1", "eui.2", "eui.3"], MapReport("optimal", 2, 2)), NOW)
+    namespaces = Published(report, details=dict.fromkeys(["eui.1", "eui.2"], FEWER["lun"]))
+    info = replace(INFO, nvme=NvmeInfo(1, given_up=(Association("tcp", "nqn.x", "10.0.0.1"),), lacking=marks(named)))
+    node = column(luns={}, fabric=None, info=info, nvme=namespaces)
+    assert planned("nvme-controller-gone", *cluster(node)).luns == {"n1": lowered_luns}
 
 
 def test_a_flapping_component_is_marked_as_replaced():

@@ -6,7 +6,7 @@ from pathfleet.core.doctor.diagnosis import acceptance, named, problems
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.io_errors.acknowledging import unacknowledged
 from pathfleet.core.doctor.mutes import FOREVER, Mute
-from pathfleet.core.doctor.rules.failed_io import failed_cells, luns_with_errors, marked_failures
+from pathfleet.core.doctor.rules.failed_io import covered, failed_cells, luns_with_errors, marked_failures
 from pathfleet.core.report.failed_io import both
 from tests.core.doctor.io_errors.failures import ARRAYS, failure
 from tests.core.examined import NOW, column
@@ -76,3 +76,10 @@ def test_an_undo_opens_only_its_own_incident(acknowledged, undone, open_again):
     left = unacknowledged(mutes, problem(undone), cluster(TWO, *mutes))
     assert other in left
     assert {wwid for _, wwid in failed_cells(cluster(TWO, *left))} == open_again
+
+
+def test_the_plan_of_an_acknowledgment_names_the_guests_of_its_own_incident():
+    examined = cluster(TWO)
+    (incident,) = examined.incidents_of(problem("gold"))
+    assert "VM gold" in covered(incident, examined)
+    assert "VM bulk" not in covered(incident, examined)
