@@ -292,9 +292,9 @@ def test_a_confirmed_acknowledgment_survives_a_new_mount_but_no_further_reason()
     failure = node.logs(FULL, STOP)
     confirmed, after_mount = planned(failure), planned(replace(failure, stopped=()))
     assert after_mount.steps != confirmed.steps
-    assert after_mount.has_effect_of(confirmed)
+    assert after_mount.change.digest == confirmed.change.digest
     node.after(400)
-    assert not planned(node.logs(request("critical medium"))).has_effect_of(confirmed)
+    assert planned(node.logs(request("critical medium"))).change.beyond(confirmed.change)
 
 
 async def test_a_stopped_file_system_also_ends_an_acknowledgment_on_a_node_without_the_view(monkeypatch):

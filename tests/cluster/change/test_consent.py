@@ -68,7 +68,12 @@ def test_a_request_answers_the_question_but_overrides_no_danger():
 
 
 SHOWN = ChangePlan(
-    changes=("free vm:a of 8 MiB", "hold 20:00:00:25:b5:00:10:11 until 2027-01-09 23:59 UTC", "queue I/O for 60 s"),
+    changes=(
+        "free vm:a of 8 MiB",
+        "hold 20:00:00:25:b5:00:10:11 until 2027-01-09 23:59 UTC",
+        "queue I/O for 60 s",
+        "seen 9 s ago, vm:b",
+    ),
     affected=("VM 100", "VM 101"),
     dangers=("pve2 has had no path for 59 s, since 22:10:05",),
     question="Free it?",
@@ -87,6 +92,7 @@ def reworded(old, new):
         (SHOWN, None),
         (reworded("2027-01-09 23:59", "2027-01-10 00:01"), None),
         (reworded("59 s", "1 h 2 min"), None),
+        (reworded("9 s ago", "2 min ago"), None),
         (reworded("22:10:05", "22:10:06"), None),
         (replace(SHOWN, warnings=("pve3 is in maintenance",)), None),
         (replace(SHOWN, changes=SHOWN.changes[:1], affected=("VM 101",), dangers=()), None),

@@ -23,6 +23,8 @@ from pathfleet.cluster.config import record as config_record
 from pathfleet.cluster.config.plan import BadOverrides
 from pathfleet.cluster.platform import proxmox_change
 from pathfleet.cluster.store import backup, restore, store_files, tokens
+from pathfleet.cluster.store.copies import Copies
+from pathfleet.cluster.store.repair import repair
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import record
 from pathfleet.core.config.rollout import stages
@@ -92,7 +94,7 @@ async def test_a_backup_goes_into_each_empty_store_and_out_again(a, store):
     assert (await config_record.read(store)).changes[: len(history)] == history
 
     await a.swap(routes.FILE, b'{"routes', (await a.read(routes.FILE)).revision)
-    moved = (await store_files.repair(a, Consent(), {})).moved
+    moved = (await repair(a, Consent(), Copies(Path("/nonexistent"), ""))).moved
     assert ((await a.read(moved[routes.FILE])).content, await a.read(routes.FILE)) == (b'{"routes', None)
 
 
@@ -161,7 +163,7 @@ async def test_a_change_after_the_preview_restores_nothing(store):
                 other.submit(asyncio.run, store.swap(mutes.FILE, b"{}", None)).result()
 
     with pytest.raises(Conflict):
-        await restored(store, consent=Slow(force=True))
+        await restored(store, consent=Slow(force=True, yes=False))
     assert await contents(store) == {mutes.FILE: b"{}"}
 
 

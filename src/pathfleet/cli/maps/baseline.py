@@ -108,14 +108,15 @@ def accept(
     """
     if luns and everything:
         raise click.UsageError("name LUNs or use --all, not both")
-    found = _expected(ctx, node)
-    chosen = _named(found, luns) if luns else [lun for lun in found if lun.differs]
+    chosen = _chosen(ctx, node, luns)
     current = this_node.settings(ctx)
     is_asked = bool(luns) or everything
     if output == "table" and chosen:
         _print(chosen)
     warnings: list[str] = []
     accepts = is_asked and consent.allows(plan_baseline(node or current.node, chosen))
+    if accepts and consent.has_asked:
+        consent.check(plan_baseline(node or current.node, _chosen(ctx, node, luns)))
     if accepts:
         done = _accept(ctx, node, None if everything else [lun.wwid for lun in chosen], warnings)
         chosen = [lun for lun in done if luns or lun.differs]
@@ -134,6 +135,12 @@ def accept(
             render.tell("nothing changed; to accept LUNs, name them or use --all")
 
     render.show(_Answer(accepts, chosen, tuple(warnings)), output, print_end)
+
+
+def _chosen(ctx: click.Context, node: str | None, names: Sequence[str]) -> list[ExpectedLun]:
+    """Return the LUNs with these names, or else those that differ from what is expected."""
+    expected = _expected(ctx, node)
+    return _named(expected, names) if names else [lun for lun in expected if lun.differs]
 
 
 def _accept(

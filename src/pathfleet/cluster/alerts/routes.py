@@ -67,10 +67,9 @@ async def add(
 
     def change(content: bytes | None) -> bytes | None:
         current = routes.decode(content)
-        if _is_there(current, name, route):
-            return content
-        _check_room(current, name, route)
-        return routes.encode({**current, name: route})
+        second = _plan_addition(current, name, route, checked)
+        consent.check(second)
+        return content if second.no_change else routes.encode({**current, name: route})
 
     async with noted(store, f"added notification target {name}"):
         await change_file(store, routes.FILE, change)
@@ -131,8 +130,14 @@ async def remove(store: Store, name: str, consent: Consent) -> bool:
     Raises Refused, StoreError.
     """
     routes.check_name(name)
-    known = await _read(store)
-    if not consent.allows(_plan_removal(known, name)):
+    known: dict[str, Route] = {}
+
+    async def plan_it() -> ChangePlan:
+        nonlocal known
+        known = await _read(store)
+        return _plan_removal(known, name)
+
+    if not await consent.allows_current(plan_it):
         return False
 
     def change(content: bytes | None) -> bytes | None:
@@ -155,7 +160,11 @@ def _plan_removal(known: Mapping[str, Route], name: str) -> ChangePlan:
     question = f"Remove notification target {name}?"
     if len(known) == 1:
         question = f"Remove the last notification target, {name}? pathfleet then sends no alert, even for an outage."
-    return ChangePlan(changes=(f"stop sending alerts to {known[name].target}",), question=question)
+    return ChangePlan(
+        changes=(f"stop sending alerts to {known[name].target}",),
+        question=question,
+        identity=(routes.mark(name, known[name]),),
+    )
 
 
 async def _notify(store: Store, name: str, state: RouteState | None, *, is_first: bool = False) -> None:

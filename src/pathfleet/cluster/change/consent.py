@@ -33,6 +33,11 @@ class Consent:
     plan: ChangePlan | None = None
     _confirmed: ChangePlan | None = field(default=None, init=False)
 
+    @property
+    def has_asked(self) -> bool:
+        """Whether the last plan waited for a person, so that it may be outdated."""
+        return self._confirmed is not None and not self.yes
+
     def allows(self, plan: ChangePlan) -> bool:
         """Return whether to make the change: not in a dry run, and not if it is done. Raises Refused."""
         self.plan = plan
@@ -52,11 +57,10 @@ class Consent:
 
     async def allows_current(self, plan_it: Callable[[], Awaitable[ChangePlan]]) -> bool:
         """Return what `allows` does, but plan again after a question, and check that plan. Raises Refused."""
-        plan = await plan_it()
-        if not self.allows(plan):
+        if not self.allows(await plan_it()):
             return False
-        if not plan.question or self.yes:
-            return True  # no time has passed
+        if not self.has_asked:
+            return True
         current = await plan_it()
         if current.no_change:
             return self.allows(current)

@@ -99,7 +99,7 @@ async def plan_files(store: Store, before: Current, files: Files, *, digest: str
 async def _examined(store: Store, before: Current, after: Current, *, strict: bool = False) -> Plan:
     await namespaces.refuse_properties(store, before.configuration, after.configuration)
     planned = await asyncio.to_thread(examined, before, after, await published(store), strict=strict)
-    return replace(planned, dangers=await _storages_losing_luns(store, before, after))
+    return replace(planned, dangers=await storages_losing_luns(store, before, after))
 
 
 async def plan_removal(store: Store, name: str, *, digest: str | None = None) -> Plan:
@@ -126,7 +126,7 @@ async def plan_clear(store: Store, *, digest: str | None = None) -> Plan:
     refuse_stale("the configuration", before.combined_digest, digest)
     after = replace(before, content=b"", overrides_content=b"")
     after.refuse_unsupported(before)
-    dangers = await _storages_losing_luns(store, before, after)
+    dangers = await storages_losing_luns(store, before, after)
     return Plan(
         before,
         after,
@@ -137,7 +137,8 @@ async def plan_clear(store: Store, *, digest: str | None = None) -> Plan:
     )
 
 
-async def _storages_losing_luns(store: Store, before: Current, after: Current) -> tuple[str, ...]:
+async def storages_losing_luns(store: Store, before: Current, after: Current) -> tuple[str, ...]:
+    """Return the danger for each storage whose LUN a change removes from the allowlist. Raises StoreError."""
     removed = before.configuration.wwids.keys() - after.configuration.wwids.keys()
     used = await users(store) if removed else {}
     return tuple(

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import Nodes, Tell
+from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.effects import Changed, Choose, preview
 from pathfleet.cluster.config.plan import Plan
 from pathfleet.cluster.config.review import Review
@@ -38,14 +39,17 @@ async def carry_out(
     writer = writer_of(plan)
     confirmed: list[Rename] = []
 
-    def renames_to_make(review: Review) -> Collection[Rename]:
+    def choose_renames(review: Review) -> Collection[Rename]:
         confirmed.extend(choose(review) if choose else review.renames)
+        return renames_to_make(review)
+
+    def renames_to_make(review: Review) -> Collection[Rename]:
         if not writer.can_keep_names:
             return review.renames
         staying = {*unconfirmed(review, confirmed)}
         return [rename for rename in review.renames if rename not in staying]
 
-    planned = await preview(store, nodes, plan, naming=naming, choose=renames_to_make)
+    planned = await preview(store, nodes, plan, naming=naming, choose=choose_renames)
     open_renames = unconfirmed(planned.review, confirmed)
     if open_renames and not (consent.dry_run or plan.is_import):
         warning = f"{writer.without_confirmation}: {listed(open_renames)}"
@@ -53,8 +57,11 @@ async def carry_out(
     show(planned)
     if not consent.allows(planned.plan):
         return planned
-    # While a person answered, a guest may have opened a map, or I/O may have begun to queue.
-    if planned.plan.question and (planned.review.hidden or not writer.waits_for_queued_io):
-        consent.check((await preview(store, nodes, plan, naming=naming, choose=lambda _: ())).plan)
+    # While a person answered, a storage or a guest may have begun to use a LUN, or I/O may have begun to queue.
+    if consent.has_asked:
+        stored = await config_files.read(store)  # also the file that the plan keeps, on which its effects depend
+        config_files.refuse_stale("the configuration", stored.combined_digest, plan.before.combined_digest)
+        current = replace(plan, dangers=await config_files.storages_losing_luns(store, plan.before, plan.after))
+        consent.check((await preview(store, nodes, current, naming=naming, choose=renames_to_make)).plan)
     await writer.write(store, nodes, planned.review, tell, no_canary=no_canary, confirmed=confirmed)
     return replace(planned, written=True)

@@ -43,7 +43,7 @@ from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.words import listed
-from pathfleet.errors import BadRequest, Busy, Malformed, NotFound, PathfleetError, StoreError
+from pathfleet.errors import BadRequest, Malformed, NotFound, PathfleetError, StoreError
 from pathfleet.store import Store
 from pathfleet.store.common.extras import extras
 
@@ -145,8 +145,7 @@ class Acceptor:
         if not consent.allows(plan.change):
             return described(plan)
         current = await self.plan(name, until, reason, action)
-        if not current.has_effect_of(plan):
-            raise Busy("the problem has changed meanwhile, so nothing was done; try again")
+        consent.check(current.change)
         return await self._carry_out(current, reason)
 
     async def plan(self, name: str, until: int | None, reason: str | None, action: Action) -> Plan:

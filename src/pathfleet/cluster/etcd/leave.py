@@ -33,10 +33,8 @@ async def leave(machine: Machine, progress: Progress, consent: Consent, note: No
 
     Raises Refused, Dangerous, StoreError.
     """
-    if not consent.allows(await _plan_leaving(machine)):
+    if not await consent.allows_current(lambda: _plan_leaving(machine)):
         return None
-    if not consent.force:  # a member can fail while a person answers
-        consent.check(await _plan_leaving(machine))
     record = membership(machine)
     if note:  # afterwards, this node cannot write
         await note(f"began to remove {record.node} from the etcd cluster")
@@ -114,7 +112,7 @@ async def expel(machine: Machine, name: str, progress: Progress, consent: Consen
     found, plan = await _plan_expulsion(machine, name)
     if not consent.allows(plan) or found is None:
         return
-    if not consent.force:  # a member can fail or return while a person answers
+    if consent.has_asked:  # a member can fail or return while a person answers
         _, plan = await _plan_expulsion(machine, found.ident)
         consent.check(plan)
     await machine.cluster(machine.member()).remove(found.ident)

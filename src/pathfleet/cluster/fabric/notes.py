@@ -33,10 +33,17 @@ _WAIT_SECONDS: Final = 30.0
 
 async def edit_by_admin(store: Store, live: Live, edit: Callable[[Graph], Notes], consent: Consent) -> None:
     """Plan an admin's edit and store it. Raises what `change` does, and Refused."""
+    plan_of = partial(plan_edit, namesakes=partial(namesakes, live.view))
+
+    def checked(graph: Graph) -> Notes:
+        edited = edit(graph)
+        consent.check(plan_of(graph.notes, edited))
+        return edited
+
     file = await store.read(notes.FILE)
     before, after = _edited(live.fabric, file.content if file else None, edit)
-    if consent.allows(plan_edit(before, after, partial(namesakes, live.view))):
-        await change(store, live.fabric, edit)
+    if consent.allows(plan_of(before, after)):
+        await change(store, live.fabric, checked)
 
 
 async def change(store: Store, fabric: Fabric, edit: Callable[[Graph], Notes] = lambda graph: graph.notes) -> None:

@@ -35,13 +35,11 @@ async def forget(store: Store, node: str, consent: Consent, *, stopped_here: str
     elif keeps_members and await _is_forgotten(store, name, is_here=name == stopped_here):
         gone = f"the agent of node {name} is forgotten already"
     elif keeps_members:
-        return await _forget_agent(store, name, members[name], consent, has_stopped=name == stopped_here)
-    elif members[name].online:
-        raise still_online(name)
+        return await _forget_agent(store, name, consent, has_stopped=name == stopped_here)
     else:
         return await _remove(store, name, consent)
     if consent.force and name in kept:
-        return await _drop_users(store, name, kept[name], consent)
+        return await _drop_users(store, name, consent)
     consent.allows(ChangePlan(no_change=gone))
     return None
 
@@ -56,44 +54,62 @@ async def _is_forgotten(store: Store, name: str, *, is_here: bool) -> bool:
 
 
 async def _remove(store: Store, name: str, consent: Consent) -> str | None:
-    plan = ChangePlan(
-        changes=(f"remove node {name} and its last report; later changes no longer check it, so it must be off",),
-        question=f"Remove node {name} and its last report?",
-    )
-    if not consent.allows(_with_users(plan, await forgotten.last_users(store, name), consent)):
+    async def plan_it() -> ChangePlan:
+        if (member := (await store.members()).nodes.get(name)) and member.online:
+            raise still_online(name)
+        plan = ChangePlan(
+            changes=(f"remove node {name} and its last report; later changes no longer check it, so it must be off",),
+            question=f"Remove node {name} and its last report?",
+        )
+        return _with_users(plan, await forgotten.last_users(store, name), consent)
+
+    if not await consent.allows_current(plan_it):
         return None
-    if (member := (await store.members()).nodes.get(name)) and member.online:  # it returned during the question
-        raise still_online(name)
     async with record.noted(store, f"removed node {name} from the cluster store"):
         await forgotten.remove(store, name, int(time.time()), keeps_users=not consent.force)
     return f"removed node {name}; it returns if its agent starts again"
 
 
-async def _forget_agent(store: Store, name: str, member: Member, consent: Consent, *, has_stopped: bool) -> str | None:
-    if not has_stopped:
-        await forgotten.refuse_reporting(store, name, member, int(time.time()))
-    if member.online is False:
-        effect = f"If it is gone for good, keep it powered off, and run `pvecm delnode {shlex.quote(name)}`."
-    else:
-        effect = (
-            f"Its paths and guests are not seen. While {name} is online, `impact` cannot tell for components that it"
-            " may use."
+async def _forget_agent(store: Store, name: str, consent: Consent, *, has_stopped: bool) -> str | None:
+    effect = ""
+
+    async def plan_it() -> ChangePlan:
+        nonlocal effect
+        member = (await store.members()).nodes.get(name)
+        if member is None:
+            return ChangePlan(no_change=f"node {name} has left the cluster")
+        if not has_stopped:
+            await forgotten.refuse_reporting(store, name, member, int(time.time()))
+        effect = _effect_of_forgetting(name, member)
+        plan = ChangePlan(
+            changes=(f"forget the agent of node {name}. {effect}",), question=f"Forget the agent of node {name}?"
         )
-    plan = ChangePlan(
-        changes=(f"forget the agent of node {name}. {effect}",), question=f"Forget the agent of node {name}?"
-    )
-    if not consent.allows(_with_users(plan, await forgotten.last_users(store, name), consent)):
+        return _with_users(plan, await forgotten.last_users(store, name), consent)
+
+    if not await consent.allows_current(plan_it):
         return None
     async with record.noted(store, f"forgot the agent of node {name}"):
         await forgotten.forget(store, name, int(time.time()), keeps_users=not consent.force)
     return f"forgot the agent of node {name} until it reports again. {effect}"
 
 
-async def _drop_users(store: Store, name: str, last: LastKnown, consent: Consent) -> str | None:
-    plan = ChangePlan(
-        changes=(f"drop the last report of node {name}",), question=f"Drop the last report of node {name}?"
+def _effect_of_forgetting(name: str, member: Member) -> str:
+    if member.online is False:
+        return f"If it is gone for good, keep it powered off, and run `pvecm delnode {shlex.quote(name)}`."
+    return (
+        f"Its paths and guests are not seen. While {name} is online, `impact` cannot tell for components that it"
+        " may use."
     )
-    if not consent.allows(_with_users(plan, last, consent)):
+
+
+async def _drop_users(store: Store, name: str, consent: Consent) -> str | None:
+    async def plan_it() -> ChangePlan:
+        plan = ChangePlan(
+            changes=(f"drop the last report of node {name}",), question=f"Drop the last report of node {name}?"
+        )
+        return _with_users(plan, (await forgotten.kept_users(store)).get(name, LastKnown()), consent)
+
+    if not await consent.allows_current(plan_it):
         return None
     async with record.noted(store, f"dropped the last known guests and mounts of node {name}"):
         await forgotten.keep_users(store, name, LastKnown())

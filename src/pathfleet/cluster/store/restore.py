@@ -126,6 +126,8 @@ async def restore(
     planned = await plan(store, nodes, backup, with_tokens=with_tokens)
     show(planned.shown)
     if consent.allows(planned.shown.plan):
+        if consent.has_asked:
+            consent.check((await plan(store, nodes, backup, with_tokens=with_tokens)).shown.plan)
         with written_by(comment=_described(planned)):
             await _write(store, nodes, planned, tell, no_canary=no_canary)
         return replace(planned.shown, written=True)

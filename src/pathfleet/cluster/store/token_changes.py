@@ -8,7 +8,7 @@ from typing import Final
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.config.record import noted
 from pathfleet.cluster.platform.platform import platform_of
-from pathfleet.cluster.store.tokens import PROXMOX, Access, Role, Token, check_name
+from pathfleet.cluster.store.tokens import PROXMOX, Access, Role, Token, check_name, mark
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.errors import Busy, Refused
@@ -49,15 +49,18 @@ def _days(token: Token) -> int | None:
 async def remove(store: Store, name: str, consent: Consent) -> None:
     """Remove a token for good. Raises Refused, StoreError."""
     access = Access(store)
-    known = await access.tokens()
-    if name in known:
-        plan = ChangePlan(
+
+    async def plan_it() -> ChangePlan:
+        known = await access.tokens()
+        if name not in known:
+            return ChangePlan(no_change=f"there is no token {name[:64]!r}{typed_names.hint_for_gone(name, known)}")
+        return ChangePlan(
             changes=(f"remove token {name} ({known[name].role})",),
             question=f"Remove token {name}? Its clients lose their access.",
+            identity=(mark(name, known[name]),),
         )
-    else:
-        plan = ChangePlan(no_change=f"there is no token {name[:64]!r}{typed_names.hint_for_gone(name, known)}")
-    if consent.allows(plan):
+
+    if await consent.allows_current(plan_it):
         async with noted(store, f"removed token {name}"):
             await access.remove(name)
 

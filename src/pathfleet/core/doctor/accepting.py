@@ -29,7 +29,7 @@ from pathfleet.core.report.cause_users import by_name
 from pathfleet.core.report.examination import mark, split
 from pathfleet.core.report.fabric import GONE
 from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.core.text.plan import ChangePlan
+from pathfleet.core.text.plan import ChangePlan, IdentifiedPlan, checksum
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count, listed
 from pathfleet.core.wire.reasons import Unread
@@ -69,13 +69,11 @@ class Plan(Struct, frozen=True):
     def change(self) -> ChangePlan:
         """This plan in the form of all changes."""
         steps = (self.problem.title, *(f"  {step}" for step in self.steps))
-        return ChangePlan(changes=steps, question=_QUESTIONS.get(self.how, "Decommission it?"))
-
-    def has_effect_of(self, other: Plan) -> bool:
-        """Return whether two plans do the same. The steps of a mute also have hints, which a repair changes."""
-        if self.how == other.how == "mute":
-            return self.mute == other.mute
-        return (self.steps, self.luns, self.ports) == (other.steps, other.luns, other.ports)
+        if self.mute:  # its steps also have hints, which a repair changes
+            effect = checksum(replace(self.mute, reason=""))
+        else:
+            effect = checksum((self.steps, self.luns, self.ports))
+        return IdentifiedPlan(changes=steps, question=_QUESTIONS.get(self.how, "Decommission it?"), identity=(effect,))
 
 
 class _Refusal(Struct, frozen=True):

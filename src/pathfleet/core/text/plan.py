@@ -6,13 +6,17 @@ import hashlib
 import re
 from typing import Final
 
+import msgspec
 from msgspec import Struct
 
 from pathfleet.errors import Busy, Refused
 
-#: Words that change while a person reads them: a date or a time of day, and an age such as `2 h 5 min`.
-_CLOCK: Final = re.compile(r"(?<![\w:.-])(\d{4}-\d\d-\d\d( \d\d:\d\d(:\d\d)?)?|\d\d:\d\d(:\d\d)?)(?!\w|[:.-]\w)")
-_AGE: Final = re.compile(r"\b\d+ (d \d+ h|h \d+ min|min|s)\b")
+_TIME_OF_DAY: Final = r"\d\d:\d\d(:\d\d)?"
+_DURATION: Final = re.compile(r"\b\d+ (d \d+ h|h \d+ min|min|s)\b")
+#: Words that change while a person reads them: a date, a time of day, or an age. A WWPN has no time of day in it.
+_CLOCK: Final = re.compile(
+    rf"(?<![\w:.-])(\d{{4}}-\d\d-\d\d( {_TIME_OF_DAY})?|{_TIME_OF_DAY}|{_DURATION.pattern} ago)(?!\w|[:.-]\w)"
+)
 
 
 class ChangePlan(Struct, frozen=True, kw_only=True, rename="kebab"):
@@ -41,7 +45,7 @@ class ChangePlan(Struct, frozen=True, kw_only=True, rename="kebab"):
     @property
     def digest(self) -> str:
         """A checksum of all that a consent to this plan covers."""
-        return hashlib.sha256(repr(sorted(self._terms())).encode()).hexdigest()[:16]
+        return checksum(sorted(self._terms()))
 
     def beyond(self, confirmed: ChangePlan) -> list[str]:
         """Return a sentence for each thing that this plan does and a `confirmed` one did not. It may do less."""
@@ -52,17 +56,32 @@ class ChangePlan(Struct, frozen=True, kw_only=True, rename="kebab"):
     def _terms(self) -> dict[str, str]:
         """Return what needs consent: each sentence, by a form of it that stays while time passes."""
         terms = {}
-        for step in self.changes:
+        for step in self._binding_steps():
             terms[f"step {_CLOCK.sub('', step)}"] = step.strip()  # a duration in a step is a value that it sets
         for user in self.affected:
             terms[f"user {user}"] = f"it affects {user}"
         for objection in self.objections:
-            terms[f"objection {_AGE.sub('', _CLOCK.sub('', objection))}"] = objection
+            terms[f"objection {_DURATION.sub('', _CLOCK.sub('', objection))}"] = objection
         for identity in self.identity:
             terms[f"identity {identity}"] = "what it changes is no longer the same"
         if self.question:
             terms[f"question {self.question}"] = f"it asks: {self.question}"
         return terms
+
+    def _binding_steps(self) -> tuple[str, ...]:
+        return self.changes
+
+
+class IdentifiedPlan(ChangePlan, frozen=True):
+    """A plan whose `identity` stands for its steps, because these have hints and counts that change all the time."""
+
+    def _binding_steps(self) -> tuple[str, ...]:
+        return ()
+
+
+def checksum(value: object) -> str:
+    """Return a short text that stands for a value. It is the same in every process."""
+    return hashlib.sha256(ascii(msgspec.to_builtins(value, order="deterministic")).encode()).hexdigest()[:16]
 
 
 class PlanChanged(Refused, code="plan-changed", status=409):
