@@ -6,6 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
+import click.testing
 import msgspec
 import pytest
 
@@ -99,6 +100,15 @@ async def test_a_test_of_mail_to_root_on_proxmox_names_the_matcher(tmp_path: Pat
         assert "--match-field exact:type=system-mail,multipath" in ran.err
         assert (await spawn("alerts", "test", "hook", **on_proxmox)).err == ""
         assert (await run_beside("alerts", "test", "root", **place)).err == ""
+
+
+@pytest.mark.parametrize(("name", "code", "asks"), [("mailto:root", 64, False), ("ops", 69, True)])
+def test_a_terminal_asks_for_the_url_only_after_a_valid_name_and_enter_cancels(
+    tmp_path, monkeypatch, name, code, asks
+):
+    monkeypatch.setattr(click.testing._NamedTextIOWrapper, "isatty", lambda _: True, raising=False)
+    ran = run("alerts", "routes", "add", name, stdin=b"\nmailto:root\n", node="n1", state_directory=str(tmp_path))
+    assert (ran.code, "Enter cancels" in ran.both) == (code, asks)
 
 
 async def test_the_url_of_a_new_route_comes_from_the_standard_input(tmp_path: Path) -> None:

@@ -34,7 +34,7 @@ from pathfleet.core.alerts.routes import (
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.silent_nodes import Remarked
 from pathfleet.core.view.status import Status
-from pathfleet.errors import PathfleetError, StoreError
+from pathfleet.errors import PathfleetError, Refused, StoreError
 
 _PATH: Final = ("cluster", "multipath", "alerts")
 _STATES: Final = {
@@ -186,8 +186,9 @@ def add_(
     """
     from pathfleet.cluster.alerts import routes
 
+    check_name(name)  # before the prompt, because a user who forgets the name has entered the URL already
     if url is None:
-        url = click.prompt("URL", hide_input=True) if sys.stdin.isatty() else saved.read_line()
+        url = _read_url()
     route = Route(url, int(time.time()), only_errors, remind or 0)
     if not this_node.in_store(ctx, lambda store: routes.add(store, name, route, consent), writing=not consent.dry_run):
         return
@@ -196,6 +197,16 @@ def add_(
     if route.is_proxmox:
         with suppress(PathfleetError):  # the route is stored
             _name_repetition(_overview(ctx).routes)
+
+
+def _read_url() -> str:
+    """Return the URL from the standard input. A terminal does not show it. Raises Refused if the user cancels."""
+    if not sys.stdin.isatty():
+        return saved.read_line()
+    url: str = click.prompt("URL (Enter cancels)", hide_input=True, default="", show_default=False, err=True)
+    if not url.strip():
+        raise Refused("nothing was changed")
+    return url.strip()
 
 
 @routes_.command("remove")
