@@ -21,7 +21,8 @@ class Failure(Struct, frozen=True, kw_only=True, rename="kebab"):
     """An error. `errors` has the reason for each invalid parameter.
 
     `code` is for programs and never changes. It distinguishes errors with the same status. A change that is
-    refused as `dangerous` has its `plan`. A form shows `cause`, which is the `message` without parameters and headers,
+    refused as `dangerous` or `plan-changed` has its `plan` and `plan-digest`.
+    A form shows `cause`, which is the `message` without parameters and headers,
     and offers the `next-step`.
     """
 
@@ -32,6 +33,7 @@ class Failure(Struct, frozen=True, kw_only=True, rename="kebab"):
     cause: str
     next_step: NextStep
     plan: ChangePlan | UnsetType = UNSET
+    plan_digest: str | UnsetType = UNSET
 
 
 class _Defect(PathfleetError, code="defect"):
@@ -62,6 +64,7 @@ def envelope(data: object, warnings: Sequence[str] = (), plan: ChangePlan | None
         document["warnings"] = warnings
     if plan:
         document["plan"] = plan
+        document["plan-digest"] = plan.digest
     return with_numbers(msgspec.json.encode(document))
 
 
@@ -78,12 +81,14 @@ def failure(error: Exception) -> Response:
             headers["retry-after"] = str(error.retry_seconds)
         case NotAllowed():
             headers["allow"] = ", ".join(error.allowed)
+    plan: ChangePlan | None = getattr(error, "plan", None)
     body = Failure(
         message=str(error),
         errors=getattr(error, "errors", {}),
         code=error.code,
         cause=error.cause,
         next_step=error.next_step,
-        plan=getattr(error, "plan", UNSET),
+        plan=plan or UNSET,
+        plan_digest=plan.digest if plan else UNSET,
     )
     return JSONResponse(msgspec.json.encode(body), error.status, headers)

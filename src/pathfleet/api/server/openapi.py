@@ -10,7 +10,7 @@ from starlette.responses import Response
 
 from pathfleet.__about__ import __version__
 from pathfleet.api.server.envelope import Failure
-from pathfleet.api.server.operation import Operation
+from pathfleet.api.server.operation import PLAN_DIGEST, Operation
 from pathfleet.api.server.parameters import FORM, JSON, fits_form
 from pathfleet.core.text.plan import ChangePlan
 
@@ -52,6 +52,13 @@ _ERRORS_WITH_ROLE: Final = {
     401: "Authentication required.",
     403: "The client's role does not allow it.",
     429: "Too many wrong secrets.",
+}
+_CONFIRMATION: Final = {
+    "name": PLAN_DIGEST,
+    "in": "query",
+    "required": False,
+    "description": "The `plan-digest` of a dry run. If the change has another plan by now: 409, `plan-changed`.",
+    "schema": {"type": "string"},
 }
 
 Json = dict[str, Any]
@@ -149,6 +156,8 @@ def _operation(operation: Operation, of_type: dict[int, Json]) -> Json:
         "parameters": parameters + _query(operation.query),
         "responses": _responses(operation, of_type),
     }
+    if operation.has_plan:
+        found["parameters"].append(_CONFIRMATION)
     if operation.needs is not None:
         found["x-role"] = operation.needs.value
     if operation.description:
@@ -202,6 +211,7 @@ def _answer(operation: Operation, media: str, of_type: dict[int, Json]) -> Json:
         properties["warnings"] = {"type": "array", "items": {"type": "string"}}
     if operation.has_plan:
         properties["plan"] = {"$ref": _REF.format(name=ChangePlan.__name__)}
+        properties[PLAN_DIGEST] = {"type": "string"}
     return {"type": "object", "properties": properties, "required": ["data"]}
 
 

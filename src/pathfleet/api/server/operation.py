@@ -7,7 +7,7 @@ The names of path parameters appear in the path. `query` and `body` are Structs 
 formats of Proxmox VE's clients. The result becomes the `data` of the response, unless it is a Response.
 
 An operation that changes something has the parameter `dry-run`, may have `force`, and hands `call.consent` to the
-function that makes the change. The response then has that function's `plan`.
+function that makes the change. The response then has that function's `plan`, and the query can have `plan-digest`.
 """
 
 from __future__ import annotations
@@ -34,6 +34,9 @@ Method = Literal["GET", "POST", "PUT", "DELETE"]
 Handler = Callable[..., Awaitable[object]]
 DryRun = Annotated[bool, Meta(description="Change nothing, and return the `plan`, even of a dangerous change.")]
 Force = Annotated[bool, Meta(description="Make the change despite the `dangers` and `unchecked` of its plan.")]
+
+#: The parameter in the query of each planned change that names the plan which the client confirms.
+PLAN_DIGEST: Final = "plan-digest"
 
 _IN_PATH: Final = re.compile(r"\{(\w+)\}")
 
@@ -122,7 +125,7 @@ class Operation:
             arguments["node"] = typed_names.node(
                 str(arguments["node"]), (call.service.node, *call.service.live.columns)
             )
-        query = parameters.of_query(call.request, self.query)
+        query = parameters.of_query(call.request, self.query, besides=PLAN_DIGEST if self.has_plan else None)
         body = await parameters.of_body(call.request, self.body)
         if self.query is not None:
             arguments["query"] = query
@@ -130,6 +133,7 @@ class Operation:
             arguments["body"] = body
         call.consent.dry_run = getattr(body or query, "dry_run", False)
         call.consent.force = getattr(body or query, "force", False) is True
+        call.consent.digest = call.request.query_params.get(PLAN_DIGEST)
         try:
             found = await self.handler(call, **arguments)
         except Unchanged:

@@ -37,9 +37,10 @@ def of_path(request: Request, types: Mapping[str, Any]) -> dict[str, Any]:
     return {name: _one(name, request.path_params[name], type_) for name, type_ in types.items()}
 
 
-def of_query(request: Request, type_: Any) -> Any:  # noqa: ANN401 - the operation's Struct, or None for none
-    """Return the query as `type_`, which is None if no parameter is allowed. Raises BadRequest."""
-    given = _pairs(request.scope["query_string"].decode("latin-1"), type_)
+def of_query(request: Request, type_: Any, *, besides: str | None = None) -> Any:  # noqa: ANN401 - a Struct, or None
+    """Return the query as `type_`, which is None if it has no parameter `besides` one. Raises BadRequest."""
+    pairs = _pairs(request.scope["query_string"].decode("latin-1"), type_)
+    given = {name: value for name, value in pairs.items() if name != besides}
     known = {field.encode_name for field in msgspec.structs.fields(type_)} if type_ is not None else set[str]()
     unknown = sorted(given.keys() - known)
     if unknown:
