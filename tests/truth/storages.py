@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import nullcontext
 
+from pathfleet.cluster.config.record import noted
 from pathfleet.store import open_store
 from tests.truth.admin import ISCSI, site
 
@@ -40,10 +42,11 @@ def san(transport=ISCSI):
 
 
 async def write(admin, name, content):
-    """Write a file of the store as another program would."""
+    """Write a file of the store as another program would. Storages get an entry, without which none may go."""
     async with open_store(f"sqlite://{admin.directory}/store/cluster.db", node="pve1") as store:
         before = await store.read(name)
-        await store.swap(name, content.encode(), before.revision if before else None)
+        async with noted(store, "set the storages") if name == "storage.cfg" else nullcontext():
+            await store.swap(name, content.encode(), before.revision if before else None)
 
 
 #: The group is that of the lab's first LUN.

@@ -3,19 +3,16 @@
 import asyncio
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.cluster.store import store_files, tokens
 from pathfleet.cluster.view.live import look
 from pathfleet.core.alerts import routes
-from pathfleet.core.doctor import mutes
 from pathfleet.core.fabric import windows
-from pathfleet.core.report import node
 from pathfleet.core.report.users import GUEST, User
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.use.guests import last_known
 from pathfleet.core.view import forgotten
-from pathfleet.core.wire import losses, wire
+from pathfleet.core.wire import losses
 from pathfleet.settings import load
 from pathfleet.store import open_store
 from tests.truth.admin import rehearse, site
@@ -200,24 +197,5 @@ def test_decisions_are_no_loss_even_for_a_node_that_missed_them(receivers):
                 assert not await admin.problems(CODE)
             assert not await admin.problems("config-not-applied")
         assert not reports(receivers)
-
-    rehearse(site(hosts=2), work)
-
-
-@pytest.mark.parametrize("name", [routes.FILE, mutes.FILE, storagecfg.FILE, forgotten.FILE])
-@pytest.mark.usefixtures("receivers")
-def test_an_earlier_release_deletes_a_file_on_purpose(name):
-    async def work(admin):
-        await add_forgotten_node(admin)
-        await fill(admin)
-        await admin.breaks("pve2", "agent", wait=1)
-        async with opened(admin, "pve2") as store:
-            info = node.decode((await store.values("pve2"))[node.KEY])
-            earlier = replace(info, versions=replace(info.versions, pathfleet="0.6.0"))
-            await store.put(node.KEY, wire.stamp(node.content(earlier), info.time))
-        await overwrite(admin, (name,), None)
-        await asyncio.sleep(30)
-        assert not await admin.problems(CODE)
-        await admin.repairs("pve2", "agent", wait=0)
 
     rehearse(site(hosts=2), work)

@@ -434,6 +434,12 @@ async def _default_below_a_built_in_entry(admin):
     admin.choices |= {"KEYWORD": "no-path-retry", "VALUE": "60"}
 
 
+@case("config-held", "config apply")
+async def _removal_in_an_editor(admin):
+    await configures(admin, f"lun add {admin.wwid('vm1')}", "set no-path-retry=30")
+    await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n")
+
+
 @case("config-not-applied", "config apply")
 async def _failed_rollout(admin):
     for host in admin.demo.san.nodes:

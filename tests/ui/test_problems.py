@@ -332,7 +332,7 @@ async def test_an_error_stands_above_the_harm_of_a_stopped_multipathd(page: Page
         main = page.get_by_role("main")
         await expect(main).to_contain_text(
             re.compile(
-                "A file of the cluster store is lost or damaged.*pve2 has 12 LUNs in an unknown state", re.DOTALL
+                "A file of the cluster store is lost, damaged.*pve2 has 12 LUNs in an unknown state", re.DOTALL
             )
         )
         await page.get_by_role("link", name="Cluster", exact=True).click()

@@ -61,8 +61,8 @@ async def change_file(
             after = losses.BLANK.get(name)
         if after == before:
             return
-        if before is None and name in losses.BLANK:
-            await _refuse_lost(store, name)
+        if name in losses.BLANK:
+            await _refuse_lost(store, name, before)
         form.refuse_later(before)
         if before is not None and form.is_damaged(before):
             log.warning("damaged-file name=%s copy=%s", name, await keep_aside(store, name, before))
@@ -75,8 +75,12 @@ async def change_file(
             return
 
 
-async def _refuse_lost(store: Store, name: str) -> None:
-    listed = await store.read(losses.FILE)
+async def _refuse_lost(store: Store, name: str, content: bytes | None) -> None:
+    offers = await store.read(losses.OFFERS_FILE)
+    offer = losses.salvage_offers(offers.content).get(name) if offers else None
+    if offer and offer.is_outdated and offer.stored == losses.checksum(content):
+        raise losses.Lost(name, is_outdated=True)
+    listed = await store.read(losses.FILE) if content is None else None
     if listed and name in losses.salvage(listed.content):
         raise losses.Lost(name)
 

@@ -14,7 +14,9 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.cluster.config import config_files, rollout_state
+from pathfleet.cluster.config import record as config_record
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE, combined_digest
+from pathfleet.core.config.record import Files as Contents
 from pathfleet.core.config.render import Wanted, wanted
 from pathfleet.core.config.rollout import applied, stages
 from pathfleet.core.config.rollout.applied import Applied
@@ -87,6 +89,12 @@ class Cluster:
 
     async def write(self, name: str, content: bytes | None) -> None:
         await write(self.operator, name, content)
+
+    async def force(self, overrides: str) -> None:
+        """Write a custom configuration as a forced command does."""
+        before = await config_record.files(self.operator)
+        async with config_record.recorded(self.operator, before, Contents(before.content, overrides.encode())):
+            await self.write(OVERRIDES_FILE, overrides.encode())
 
     async def said(self) -> dict[str, Applied]:
         values = await self.operator.all_values()
@@ -232,7 +240,7 @@ async def test_when_the_canary_fails_the_other_nodes_do_not_change(cluster: Clus
         cluster.log.clear()
         trees = {name: host.tree() for name, host in cluster.hosts.items()}
         lun = wwid(next(iter(cluster.hosts.values())), "vm1")
-        await cluster.write(OVERRIDES_FILE, HARMFUL.format(lun).encode())
+        await cluster.force(HARMFUL.format(lun))
         errors = await cluster.errors(3)
         assert len(cluster.log) == 2
         ((_, failed), _) = cluster.log
@@ -244,7 +252,7 @@ async def test_when_the_canary_fails_the_other_nodes_do_not_change(cluster: Clus
         roll = await rollout_state.read(cluster.operator)
         assert roll is not None
         assert set(roll.failed) == {failed}
-        await cluster.write(OVERRIDES_FILE, None)
+        await cluster.force("")
         await cluster.all_say(DIGEST)
 
 
@@ -597,7 +605,7 @@ async def test_a_large_cluster_has_a_canary_too(cluster, tmp_path):
             await large.all_say(DIGEST)
             assert [what for what, _ in large.log[:2]] == ["begins", "ends"]
             large.log.clear()
-            await large.write(OVERRIDES_FILE, HARMFUL.format(wwid(large.hosts["pve1"], "vm1")).encode())
+            await large.force(HARMFUL.format(wwid(large.hosts["pve1"], "vm1")))
             await large.errors(3)
             assert len({name for _, name in large.log}) == 1
 

@@ -4,22 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import os
+from functools import partial
 from pathlib import Path
 
 import click
 
+from pathfleet.atomic_files import DiskTrouble
 from pathfleet.cli.client import this_node
 from pathfleet.cli.services import logs
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.words import SHORT_DIGEST
-from pathfleet.errors import PathfleetError
+from pathfleet.errors import PathfleetError, Refused
 from pathfleet.executor.config.apply import Applier
 from pathfleet.executor.config.follow import Follower
 from pathfleet.executor.config.planned_losses import PlannedLosses
 from pathfleet.executor.config.verify import Watch
 from pathfleet.settings import Settings
-from pathfleet.store import PROXMOX_REPORTER, open_store
+from pathfleet.store import PROXMOX_REPORTER, Store, open_store
 from pathfleet.system.maps.devicemapper import queueing_maps
 from pathfleet.system.maps.dropins import ROOT, Files
 from pathfleet.system.maps.multipathd import Multipathd
@@ -40,7 +42,7 @@ from pathfleet.system.services.sd_notify import Notifier
     show_default=True,
     help="Use this directory for the multipath files.",
 )
-@confirm.changes()
+@confirm.changes(force="Accept an edit despite a known danger, or a check that did not finish.")
 @click.pass_context
 def apply(
     ctx: click.Context, *, retry: bool, no_canary: bool, follow: bool, directory: Path, consent: confirm.Asking
@@ -49,6 +51,9 @@ def apply(
 
     One node of the cluster applies a configuration first. If multipathd and all paths work there, the others follow.
     If multipathd stops, hangs or loses paths, the node rolls back.
+
+    If the node holds back an edit that was made without pathfleet, this shows its effects, and accepts it for all
+    nodes.
 
     Exit code: 0 if the configuration is applied, 69 with the reason if it is not, 64 for wrong usage.
     """
@@ -61,14 +66,10 @@ def apply(
     if follow:
         asyncio.run(follower_of(current, directory).run())
         return
-    plan = ChangePlan(changes=(f"apply the cluster configuration on {current.node}, as its executor does",))
-    if retry or no_canary:
-        from pathfleet.cluster.config.applying import plan_restart  # noqa: PLC0415 - the executor does not need it
-
-        plan = this_node.in_store(ctx, lambda store: plan_restart(store, no_canary=no_canary), writing=False)
-    if not consent.allows(plan):
-        return
     follower = follower_of(current, directory)
+    is_allowed = partial(_is_allowed, follower, current, consent, retry=retry, no_canary=no_canary)
+    if not this_node.in_store(ctx, is_allowed, writing=not consent.dry_run):
+        return
     outcome = asyncio.run(follower.once(retry=retry, no_canary=no_canary))
     if follower.still_queueing:
         render.warn(follower.still_queueing)
@@ -78,6 +79,27 @@ def apply(
         click.echo(f"applied: {outcome.digest[:SHORT_DIGEST]}")
     else:
         click.echo("nothing is configured: removed all files of pathfleet")
+
+
+async def _is_allowed(
+    follower: Follower, current: Settings, consent: confirm.Asking, store: Store, *, retry: bool, no_canary: bool
+) -> bool:
+    """Return whether to apply. First accept the edit that this node holds back, if there is one."""
+    # the executor needs none of these modules
+    from pathfleet.cli.client.peers import Peers  # noqa: PLC0415
+    from pathfleet.cluster.config.applying import plan_restart  # noqa: PLC0415
+    from pathfleet.cluster.config.edits import accept  # noqa: PLC0415
+
+    try:
+        held = await follower.held(store)
+    except (DiskTrouble, Refused):
+        held = None  # the apply reports that
+    if held and not await accept(store, Peers(current), held.planned, held.stored, consent):
+        return False
+    if retry or no_canary:
+        return await consent.allows_current(lambda: plan_restart(store, no_canary=no_canary))
+    step = f"apply the cluster configuration on {current.node}, as its executor does"
+    return consent.allows(ChangePlan(changes=(step,)))
 
 
 def follower_of(current: Settings, directory: Path) -> Follower:

@@ -13,7 +13,7 @@ from pathfleet.cli.config.change import no_canary_option, print_step
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cluster.config.effects import Changed
-from pathfleet.cluster.store import backup, restore
+from pathfleet.cluster.store import backup, losses, restore
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 
@@ -51,6 +51,8 @@ def restore_(
             render.print_text(planned.diff)
 
     async def work(opened: Store) -> Changed:
+        # an old store lacks the latest removals, so the backup would bring their tokens back
+        await losses.refuse_outdated(opened, found.files)
         nodes = Peers(this_node.settings(ctx))
         return await restore.restore(
             opened, nodes, found, consent, print_step, show=show, with_tokens=with_tokens, no_canary=no_canary

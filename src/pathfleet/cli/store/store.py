@@ -20,8 +20,7 @@ from pathfleet.cli.client import this_node
 from pathfleet.cli.terminal import confirm, render
 from pathfleet.cli.terminal.confirm import Asking
 from pathfleet.cli.terminal.lazy_group import LazyGroup
-from pathfleet.cluster.store import backup, store_files
-from pathfleet.cluster.store.copies import Copies
+from pathfleet.cluster.store import backup, losses, store_files
 from pathfleet.errors import NotFound, Refused
 from pathfleet.store import checked_file, open_store
 
@@ -76,7 +75,8 @@ def backup_(ctx: click.Context, file: Path, *, force: bool) -> None:
         click.echo(backup.encode(taken), nl=False)
     else:
         if os.path.lexists(file):
-            _refuse_replacing(file, taken, force=force)
+            is_outdated = bool(this_node.in_store(ctx, losses.outdated, writing=False))
+            _refuse_replacing(file, taken, force=force, is_outdated=is_outdated)
         saved.write(file, backup.encode(taken), private=True)
         render.say(f"saved to {file}: {', '.join(taken.subjects) or 'nothing is configured in this store'}")
     for name in taken.damaged:
@@ -86,28 +86,33 @@ def backup_(ctx: click.Context, file: Path, *, force: bool) -> None:
     ctx.exit(1 if taken.damaged else 0)
 
 
-def _refuse_replacing(file: Path, taken: backup.Backup, *, force: bool) -> None:
+def _refuse_replacing(file: Path, taken: backup.Backup, *, force: bool, is_outdated: bool) -> None:
     if file.is_symlink() or not file.is_file():
         raise Refused(f"{file} is not a regular file; name another one, or `-` for standard output")
     if not force:
         raise Refused(f"{file} exists; name another file")
+    if is_outdated:
+        raise Refused(f"the cluster store is outdated, so {file} may be newer; name another file")
     if taken.damaged or taken.is_emptied or not taken.subjects:
         raise Refused(f"the cluster store is damaged or empty, so {file} may be the last good copy; name another file")
 
 
 @store.command("repair")
-@confirm.changes()
+@confirm.changes(force="Use this node's copies, although another node has newer ones.")
 @click.pass_context
 def repair_(ctx: click.Context, *, consent: Asking) -> None:
-    """Replace lost and damaged files of the cluster store. It uses this node's copies.
+    """Replace lost, damaged and outdated files of the cluster store. It uses this node's copies.
 
-    A damaged file is kept under another name. Nodes have no copy of tokens. Exit code: 0, or 69.
+    Refused if another node has newer ones. A damaged file is kept under another name. No copy brings a token back.
+
+    Exit code: 0, or 69.
     """
+    from pathfleet.cluster.store.copies import Copies
+    from pathfleet.cluster.store.repair import repair
+
     settings = this_node.settings(ctx)
-    copies = Copies(Path(settings.state_directory), settings.store_url).files
-    repaired = this_node.in_store(
-        ctx, lambda opened: store_files.repair(opened, consent, copies), writing=not consent.dry_run
-    )
+    copies = Copies(Path(settings.state_directory), settings.store_url)
+    repaired = this_node.in_store(ctx, lambda opened: repair(opened, consent, copies), writing=not consent.dry_run)
     for name, copy in repaired.moved.items():
         render.say(f"moved {name} aside; `pathfleet store show {copy}` prints it")
     for name in repaired.replaced:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathfleet.cluster.config import record as config_record
 from pathfleet.cluster.storage.bad_time import cautions
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.store import Store
@@ -15,4 +16,5 @@ async def plan_restart(store: Store, *, no_canary: bool) -> ChangePlan:
         changes=(f"apply the cluster configuration {order}",),
         warnings=bad_time,
         question="Apply the configuration now?" if bad_time else None,
+        identity=((await config_record.files(store)).digest,),
     )

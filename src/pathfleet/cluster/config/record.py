@@ -84,6 +84,32 @@ async def note(store: Store, text: str) -> None:
     await _change(store, lambda found, now: record.added(found, change, now, now))
 
 
+async def note_edit(store: Store, before: Files, edited: Files) -> None:
+    """Record that another program changed the files, so that a revert undoes only that. Raises StoreError."""
+
+    def add(changes: Record, now: Files) -> Record:
+        latest = next((change for change in reversed(changes.changes) if not change.is_action), None)
+        if now != edited or (latest and latest.after == now.digest):
+            return changes
+        if changes.digest in (None, now.digest):  # the record began after the edit
+            return record.appended(changes, Change(0, int(time.time()), "", ""), before, now)
+        return record.settled(changes, now, int(time.time()))
+
+    await _change(store, add)
+
+
+async def note_accepted(store: Store, before: Files, edited: Files) -> None:
+    """Record an edit as a change of the current author. Raises Conflict if the files are others now; StoreError."""
+    change = _entry(store, author().comment, f"accepted: {record.summary(before, edited)}")
+
+    def add(changes: Record, now: Files) -> Record:
+        if now != edited:
+            raise Conflict("the configuration has changed again, and nothing was accepted; run the command again")
+        return record.appended(record.settled(changes, now, change.time), change, before, now)
+
+    await _change(store, add)
+
+
 async def note_retired(store: Store, wwid: str) -> None:
     """Record that a retired LUN has existed, so that a repeat differs from a wrong WWID. Raises StoreError."""
     await _change(store, lambda found, _: record.with_retired(found, wwid))

@@ -73,7 +73,7 @@ class Backup(_Head, frozen=True, rename="kebab"):
 
 async def take(store: Store, now: int) -> Backup:
     """Return the files as they were at one moment. Raises Busy, Lost, StoreError."""
-    await losses.refuse_lost(store, store_files.LASTING)
+    await losses.refuse_missing(store, store_files.LASTING)
     by_proxmox = await proxmox.configures(store)
     before = None
     for _ in range(_TRIES):

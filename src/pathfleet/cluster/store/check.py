@@ -34,6 +34,7 @@ from pathfleet.core.wire.etcd.upkeep import (
     to_defragment,
 )
 from pathfleet.core.wire.losses import REMEDY
+from pathfleet.core.wire.losses import REPAIR as REPAIR_FILES
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
 from pathfleet.store.common.extras import extras
@@ -199,7 +200,9 @@ async def _files(store: Store) -> str:
     files = await store_files.read(store, names)
     if damaged := [name for name, file in files.items() if store_files.is_damaged(name, file.content)]:
         raise StoreError(f"damaged: {', '.join(damaged)}; {REMEDY}")
-    if lost := await losses.listed(store):
+    if outdated := await losses.outdated(store):
+        raise StoreError(f"nodes have newer copies of: {', '.join(outdated)}; {REPAIR_FILES}")
+    if lost := await losses.missing(store):
         raise StoreError(f"lost: {', '.join(lost)}; {REMEDY}")
     text = files[configuration.FILE].content.decode(errors="replace") if configuration.FILE in files else ""
     for problem in configuration.parse(text).problems:

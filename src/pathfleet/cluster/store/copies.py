@@ -1,4 +1,4 @@
-"""A node's copies of the files that admins fill. While the store has lost or damaged one, the node uses its copy."""
+"""A node's copies of the files that admins fill. While one is lost, damaged or outdated, the node uses its copy."""
 
 from __future__ import annotations
 
@@ -10,59 +10,142 @@ from pathlib import Path
 from typing import Final, Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from pathfleet.__about__ import __version__
+from pathfleet.cluster.platform import proxmox
+from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.store import losses, store_files, tokens
 from pathfleet.core.config import record
-from pathfleet.core.config.releases import releases
-from pathfleet.core.doctor import mutes
-from pathfleet.core.report import node
-from pathfleet.core.use.guests import last_known
-from pathfleet.core.view import forgotten
-from pathfleet.core.wire.losses import BLANK
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.wire.losses import BLANK, OFFERS_FILE, Age, Offer, checksum, salvage_offers
+from pathfleet.core.wire.losses import FILE as LOSSES_FILE
 from pathfleet.errors import Malformed
 from pathfleet.store import Store
-from pathfleet.store.common.extras import values_with
+from pathfleet.store.common.extras import extras
+from pathfleet.stored import ROUTES_FILE
 from pathfleet.system.process.state_file import KeptFile
 
 _NAME: Final = "store-copies"
 _WRITE_SECONDS: Final = 2.0
-_UNRECORDED: Final = (mutes.FILE, forgotten.FILE, last_known.FILE)
 
 
 class _Kept(Struct, frozen=True):
-    """The `files` that had entries, and a hash of the URL of their `store`."""
+    """The `files` that had entries, and a hash of the URL of their `store`.
+
+    `ages`: how far the record of changes had come when the store last had each file.
+    """
 
     store: str = ""
     files: dict[str, bytes] = {}
+    ages: dict[str, Age] = {}
     version: Literal[1] = 1
 
 
 class Copies:
-    """The copies in a state directory, for the store at `url`. `lost`: the files that it lacked when last read."""
+    """The copies in a state directory, for the store at `url`.
+
+    `lost`: the files that it lacked when last read. `offers`: the copies that stand in for faulty files.
+    """
 
     def __init__(self, directory: Path, url: str) -> None:
         self.lost: set[str] = set()
+        self.offers: dict[str, Offer] = {}
         self._store = hashlib.sha256(url.encode()).hexdigest()[:16]
         self._file = KeptFile(directory, _NAME, _Kept(self._store), if_damaged="replace", is_secret=True)
         self._source = self._file.content.store
         self.files = {name: content for name, content in self._file.content.files.items() if name in BLANK}
+        self._ages = dict(self._file.content.ages)
+        #: The files that this node must not use, because another node has a newer copy.
+        self._superseded: set[str] = set()
 
     async def completed(self, store: Store, names: Collection[str], found: Mapping[str, bytes]) -> dict[str, bytes]:
-        """Return the files `found` of these names, with a copy for each lost or damaged one. Raises StoreError."""
+        """Return the files `found` of these names, with a copy for each faulty one. Raises StoreError."""
         await self._follow_move(store)
         files = dict(found)
         for name in filter(BLANK.__contains__, names):
-            content = found.get(name)
-            if name in self.files and await self._is_lost(store, name, content):
-                self.lost.add(name)
-            else:
-                self.lost.discard(name)
-                self._take(name, content)
-            is_damaged = content is not None and store_files.is_damaged(name, content)
-            if name in self.files and (name in self.lost or is_damaged):
-                files[name] = self.files[name]
+            await self._follow(store, name, found.get(name))
+            if name in self._superseded:
+                files[name] = BLANK[name]
+            elif name in self.offers:
+                files[name] = self.stand_in(name, found.get(name))
+        if record.FILE in names:
+            with suppress(Malformed):
+                age = record.age(record.decode(found.get(record.FILE)), only_finished=True)
+                self._ages |= {name: age for name in names if name in BLANK and name not in self.offers}
         return files
+
+    def stand_in(self, name: str, content: bytes | None) -> bytes:
+        """Return what to use instead of a faulty content."""
+        copy = self.files.get(name, BLANK[name])
+        if name != tokens.FILE:
+            return copy
+        if not content or store_files.is_damaged(name, content):
+            return BLANK[name]
+        # the copy can be old too, so neither file alone makes a token valid
+        known = tokens.decode(copy)
+        return tokens.encode({key: token for key, token in tokens.decode(content).items() if token == known.get(key)})
+
+    def offer(self, store: Store, name: str, content: bytes | None) -> Offer:
+        """Return this node's copy for a content of the store."""
+        return Offer(store.node or "", self._ages.get(name, Age()), checksum(self.files.get(name)), checksum(content))
+
+    def is_behind(self, name: str, offer: Offer) -> bool:
+        """Return whether an offer has a better copy of a file than this node."""
+        own = checksum(self.files.get(name))
+        if own == offer.copy:
+            return False
+        return own == offer.stored or self._ages.get(name, Age()) <= offer.age
+
+    async def report(self, store: Store, found: Mapping[str, bytes]) -> None:
+        """Update the lists of lost files and of copies after a reading of all files. Raises StoreError."""
+        if self.lost or LOSSES_FILE in found:
+            await losses.renew(store, dict.fromkeys(self.lost, store.node or ""))
+        listed = salvage_offers(found.get(OFFERS_FILE))
+        current = {name: offer for name, offer in listed.items() if offer.stored == checksum(found.get(name))}
+        if self.offers or current != listed or (OFFERS_FILE in found and not listed):
+            await losses.offer(store, dict(self.offers))
+        self._superseded = {name for name, offer in current.items() if await self._must_yield(store, name, offer)}
+
+    async def _must_yield(self, store: Store, name: str, offer: Offer) -> bool:
+        if offer.used is not None or not self.is_behind(name, offer):
+            return False
+        if name == ROUTES_FILE:  # an old target is better than none
+            return offer.node != store.node and await extras(store).is_online(offer.node)
+        return name == tokens.FILE
+
+    async def _follow(self, store: Store, name: str, content: bytes | None) -> None:
+        """Take the content of a file, or offer the copy instead."""
+        if name in self._ages and not self._has(name, content):  # an earlier reading must not pass for an old file
+            file = await store.read(name)
+            content = file.content if file else None
+        is_lost = name in self.files and await losses.is_gone(store, name, content)
+        if is_lost or (content is not None and store_files.is_damaged(name, content)):
+            offer = self.offer(store, name, content) if name in self.files else None
+        elif await self._is_outdated(store, name, content):
+            offer = replace(self.offer(store, name, content), is_outdated=True)
+        else:
+            offer = None
+            self._take(name, content)
+        self.lost = self.lost | {name} if is_lost else self.lost - {name}
+        if offer:
+            self.offers[name] = offer
+        else:
+            self.offers.pop(name, None)
+
+    async def _is_outdated(self, store: Store, name: str, content: bytes | None) -> bool:
+        """Return whether a valid file lacks what this node's copy has, although no command has made it so."""
+        if name not in self._ages or self._has(name, content) or await _belongs_to_proxmox(store, name):
+            return False
+        own = self.offer(store, name, content)
+        listed = (await losses.offers(store)).get(name)
+        if listed and listed.is_outdated:  # later entries of the record have not changed this file
+            return True
+        if listed and listed.used is not None and own.age.time <= listed.used and own.outranks(listed):
+            return True  # the repair has used an older copy, while this node was off
+        age = record.age(await losses.changes_of(store))
+        if age == own.age and name == storagecfg.FILE:  # a command that removes a storage makes an entry, and asks
+            return not _storages(self.files.get(name)) <= _storages(content)
+        return age.is_before(own.age)
 
     async def _follow_move(self, store: Store) -> None:
         """Drop the copies if the node has joined another cluster.
@@ -73,30 +156,25 @@ class Copies:
             is_unconfigured = self.files.keys().isdisjoint(store_files.SUBJECTS)
             if is_unconfigured or await store_files.read(store, tuple(BLANK)):
                 self.files = {}
+                self._ages = {}
             self._source = self._store
 
-    async def _is_lost(self, store: Store, name: str, content: bytes | None) -> bool:
-        if not await losses.is_gone(store, name, content):
-            return False
-        if name in self.lost or content is not None:
+    def _has(self, name: str, content: bytes | None) -> bool:
+        if content == self.files.get(name):
             return True
-        return not await _may_be_deleted_by_earlier_release(store, name)
+        return name not in self.files and not store_files.has_entries(name, content or b"")
 
     def _take(self, name: str, content: bytes | None) -> None:
-        if content is not None and (content == self.files.get(name) or store_files.is_damaged(name, content)):
-            return
-        if content is None or not store_files.has_entries(name, content):
-            self.files.pop(name, None)
-        elif name == tokens.FILE:  # an old copy would bring revoked tokens back
-            self.files[name] = BLANK[name]
-        else:
+        if content is not None and (content == self.files.get(name) or store_files.has_entries(name, content)):
             self.files[name] = content
+        else:
+            self.files.pop(name, None)
 
     async def keep(self) -> None:
         """Write the copies after each change, until cancelled. Only their owner can read them."""
         while True:
             await asyncio.sleep(_WRITE_SECONDS)
-            await self._file.keep(_Kept(self._source, dict(self.files)))
+            await self._file.keep(_Kept(self._source, dict(self.files), dict(self._ages)))
 
 
 def drop(directory: Path) -> None:
@@ -104,15 +182,12 @@ def drop(directory: Path) -> None:
     (directory / f"{_NAME}.json").unlink(missing_ok=True)
 
 
-async def _may_be_deleted_by_earlier_release(store: Store, name: str) -> bool:
-    """Return whether a member may have deleted a file with its last entry, as an earlier release does."""
-    if name in losses.CONFIGURATION:
-        return False
-    # they record all other removals, so a store without that record has lost everything
-    if name not in _UNRECORDED and await store.read(record.FILE) is None:
-        return False
-    versions = {__version__}
-    for value in (await values_with(store, node.KEY)).values():
-        with suppress(Malformed):
-            versions.add(node.decode(value).versions.pathfleet or "")
-    return releases(versions)[0] != releases([__version__])[0]
+async def _belongs_to_proxmox(store: Store, name: str) -> bool:
+    """Return whether Proxmox VE changes a file without a record, and obeys it whatever its age."""
+    if name == storagecfg.FILE:
+        return platform_of(store).owns_storages
+    return name in losses.CONFIGURATION and await proxmox.configures(store)
+
+
+def _storages(content: bytes | None) -> set[str]:
+    return set(storagecfg.parse((content or b"").decode(errors="replace")).storages)

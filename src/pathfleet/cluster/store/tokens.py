@@ -11,7 +11,7 @@ import hmac
 import re
 import secrets
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Mapping
 from enum import StrEnum
 from typing import Final
 
@@ -134,16 +134,18 @@ def new_secret() -> str:
 
 
 class Access:
-    """The tokens in an open store."""
+    """The tokens in an open store. `read_files` returns files without what an old store has brought back."""
 
     def __init__(
         self,
         store: Store,
         *,
+        read_files: Callable[[list[str]], Awaitable[Mapping[str, bytes]]] | None = None,
         clock: Callable[[], float] = time.monotonic,
         wall_clock: Callable[[], float] = time.time,
     ) -> None:
         self._store = store
+        self._read_files = read_files
         self._clock = clock
         self._wall_clock = wall_clock
         self._known: dict[str, Token] = {}
@@ -239,10 +241,16 @@ class Access:
                 raise StoreUnavailable(f"tokens cannot be checked: {self._trouble}") from self._trouble
             return self._known
 
+    async def _valid(self) -> dict[str, Token]:
+        stored = await self.tokens()  # raises for a damaged file
+        if stored and self._read_files:
+            return decode((await self._read_files([FILE])).get(FILE))
+        return stored
+
     async def _look(self, now: float) -> None:
         try:
             async with asyncio.timeout(_READ_SECONDS):
-                self._known = await self.tokens()
+                self._known = await self._valid()
         except TimeoutError:
             self._trouble = StoreUnavailable(f"the cluster store did not respond within {_READ_SECONDS:g} s")
         except StoreError as error:

@@ -26,6 +26,7 @@ from pathfleet.core.view.status import Status
 from pathfleet.core.view.view import Change as ViewChange
 from pathfleet.core.view.view import Source, Values, View
 from pathfleet.core.wire.losses import FILE as LOSSES_FILE
+from pathfleet.core.wire.losses import OFFERS_FILE
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.migrations import reports
 from pathfleet.migrations.store_files import migrated as migrated_file
@@ -211,7 +212,7 @@ class Live:
 
     @property
     def damaged(self) -> tuple[str, ...]:
-        """The files of the store that are lost or damaged."""
+        """The files of the store that are lost, damaged or outdated."""
         return self._damaged
 
     @property
@@ -405,8 +406,8 @@ class Live:
             files = await store_files.read(self._store, store_files.WATCHED)
             usable = await self._with_copies(store_files.WATCHED, files)
             damaged = {name for name, file in files.items() if store_files.is_damaged(name, file.content)}
-            lost = set(self.copies.lost if self.copies else ())
-            listed = await losses.listed(self._store) if LOSSES_FILE in files else {}
+            lost = set(self.copies.offers if self.copies else ())
+            listed = await losses.listed(self._store) if LOSSES_FILE in files or OFFERS_FILE in files else {}
             before, self._damaged = self._damaged, tuple(sorted({*damaged, *lost, *listed}))
             has_routes = self._platform.has_notifications  # without the file, they are the default
             if routes.FILE in usable:
@@ -415,8 +416,8 @@ class Live:
             if before != self._damaged:  # a loss can begin and end without a change of its file
                 async with self._reading:
                     self._files = await self.read_files(FILES)
-            if self.copies and (lost or LOSSES_FILE in files):
-                await losses.renew(self._store, dict.fromkeys(lost, self._store.node or ""))
+            if self.copies:
+                await self.copies.report(self._store, {name: file.content for name, file in files.items()})
         finally:
             self._judge(())
 

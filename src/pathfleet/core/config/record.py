@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.config import configuration, proxmox
 from pathfleet.core.text.words import and_more
+from pathfleet.core.wire.losses import Age
 from pathfleet.core.wire.wire import Time
 from pathfleet.errors import Refused
 from pathfleet.stored import Form
@@ -69,6 +70,11 @@ class Change(Struct, frozen=True):
     def is_action(self) -> bool:
         """Whether both files stayed as they were."""
         return self.before == self.after
+
+    @property
+    def is_planned(self) -> bool:
+        """Whether a command of pathfleet changed the files, or accepted their change."""
+        return not self.is_action and bool(self.author or self.summary)
 
 
 class _Begun(Struct, frozen=True, array_like=True):
@@ -197,9 +203,27 @@ def settled(record: Record, now: Files, time: int) -> Record:
 def last_written(record: Record) -> Files | None:
     """Return the files that the last change by pathfleet left, None if they are unknown."""
     for change in reversed(record.changes):
-        if not change.is_action and (change.author or change.summary):
+        if change.is_planned:
             return record.versions.get(change.after)
     return None
+
+
+def age(record: Record, *, only_finished: bool = False) -> Age:
+    """Return how far the record has come. An entry that is not finished can still be removed."""
+    changes = record.changes
+    if only_finished:
+        changes = tuple(change for change in changes if not (change.comment or "").startswith(UNFINISHED))
+    if not changes:
+        return Age()
+    origin = changes[0].time if changes[0].id == 1 else 0
+    return Age(max(change.time for change in changes), changes[-1].id, origin)
+
+
+def appended(record: Record, change: Change, before: Files, now: Files) -> Record:
+    """Return the record with a change that has led to the current files, also if its last one left other files."""
+    change = replace(change, id=age(record).id + 1, before=before.digest, after=now.digest)
+    versions = {**record.versions, before.digest: before, now.digest: now}
+    return replace(record, changes=_latest((*record.changes, change), record.begun), versions=versions)
 
 
 def being_written(record: Record) -> list[Files]:

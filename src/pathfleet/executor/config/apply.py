@@ -15,12 +15,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.atomic_files import DiskTrouble
-from pathfleet.core.config.node_setup import DropIns
+from pathfleet.core.config.node_setup import DropIns, Setup
 from pathfleet.core.config.render import Wanted
 from pathfleet.core.config.rollout import map_changes
 from pathfleet.core.config.rollout.applied import Kept
 from pathfleet.core.config.rollout.map_changes import some
 from pathfleet.core.maps.health import Verdict
+from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning, Refused, StoreError
 from pathfleet.executor.config import naming, queued_io, stranded_maps
 from pathfleet.executor.config.leftovers import Leftovers
@@ -55,6 +56,8 @@ class Outcome(Struct, frozen=True):
     stops: bool = False
     of_maps: bool = False
     waits: bool = False
+    #: The node holds the configuration back until an admin decides.
+    is_held: bool = False
 
 
 class Before(Struct, frozen=True):
@@ -93,6 +96,16 @@ class Applier:
         self._watch = watch or Watch(multipathd)
         self.retired = Retirements(multipathd, files, wwids, sysfs)
         self.leftovers = Leftovers(multipathd, files, sysfs)
+
+    @property
+    def files(self) -> Files:
+        """The files of the node."""
+        return self._files
+
+    async def setup(self) -> Setup:
+        """Return what a plan needs to know of the node. Raises DiskTrouble, CannotTell."""
+        sources = self._multipathd, self._files, self._wwids, self._sysfs
+        return await naming.read_setup(*sources, ReadSetup(), root=self._sysfs.root)
 
     async def digest(self) -> str | None:
         """Return the digest of the node's configuration, None without one. Raises DiskTrouble."""

@@ -13,13 +13,14 @@ from msgspec.structs import replace
 
 from pathfleet.__about__ import __version__
 from pathfleet.atomic_files import DiskTrouble
+from pathfleet.cluster.config import record as config_record
 from pathfleet.cluster.config import rollout_state
 from pathfleet.cluster.config.rollout_state import Cluster
 from pathfleet.cluster.platform import proxmox
 from pathfleet.cluster.store import losses
 from pathfleet.cluster.store.retry import patiently
 from pathfleet.cluster.view.node_values import NodeValues, is_removed, without_forgotten
-from pathfleet.core.config import configuration, renames
+from pathfleet.core.config import configuration, record, renames
 from pathfleet.core.config.record import Files
 from pathfleet.core.config.render import Wanted, wanted
 from pathfleet.core.config.retired import is_allowed
@@ -27,9 +28,10 @@ from pathfleet.core.config.rollout import applied, stages
 from pathfleet.core.config.rollout.applied import Kept
 from pathfleet.core.config.rollout.leftover_texts import remark
 from pathfleet.core.config.rollout.stages import Go, Repair, Stopped, Turn, turn
-from pathfleet.core.wire.losses import REMEDY
+from pathfleet.core.wire.losses import OFFERS_FILE, REMEDY
 from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.executor.config.apply import Applier, Outcome
+from pathfleet.executor.config.holding import Held, Holding
 from pathfleet.store import Change, Store
 from pathfleet.store.common.extras import extras
 from pathfleet.system.process.deadlines import finished
@@ -55,6 +57,8 @@ _BY_PROXMOX = (
     ' set `store = "pmxcfs:///etc/pve"`, and change the configuration in the web UI of Proxmox VE'
 )
 _FILES = frozenset((configuration.FILE, configuration.OVERRIDES_FILE, stages.FILE, renames.FILE))
+#: These can end the holding of a configuration, and matter only then.
+_DECISIONS = frozenset((record.FILE, OFFERS_FILE))
 
 
 class Passed(Struct, frozen=True):
@@ -63,6 +67,10 @@ class Passed(Struct, frozen=True):
     digest: str | None
     outcome: Outcome
     until: float
+
+
+class _HeldBack(Refused):
+    """The node keeps its configuration until an admin undoes or accepts a change."""
 
 
 class Follower:
@@ -77,6 +85,7 @@ class Follower:
         self._store = store
         self._node = store.node or ""
         self._applier = applier
+        self._holding = Holding(self._node, applier)
         self._notifier = notifier or Notifier(None)
         self._reporter = reporter
         self._values = NodeValues(store)
@@ -86,9 +95,10 @@ class Follower:
         self._logged: tuple[str | None, str | None] | None = None
         self._logs = True
         self._waiting = False
+        self._is_holding = False
         self._passed: Passed | None = None
         self._plan = Wanted()
-        #: The pending configuration that is known to have lost no file. Waiting nodes need not check it again.
+        #: The pending configuration that is known to be complete and to need no consent. It is checked only once.
         self._complete: Wanted | None = None
         #: When the node may next try to add pathfleet's default to its files (monotonic).
         self._next_default_at = 0.0
@@ -128,7 +138,8 @@ class Follower:
 
     async def _listen(self, is_large: bool) -> None:
         async for change in extras(self._store).file_changes() if is_large else self._store.changes():
-            if change == Change() or change.files & _FILES or ((self._waiting or self._is_removed) and change.nodes):
+            files = _FILES | _DECISIONS if self._is_holding else _FILES
+            if change == Change() or change.files & files or ((self._waiting or self._is_removed) and change.nodes):
                 self._wake.set()
 
     async def _cycles(self) -> None:
@@ -137,6 +148,7 @@ class Follower:
             outcome = await self._cycle()
             self._notifier.watchdog()
             self._waiting = outcome is None
+            self._is_holding = outcome is not None and outcome.is_held
             soon = self._waiting or self._failure is not None
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(AGAIN_SECONDS if soon else CHECK_SECONDS):
@@ -145,6 +157,15 @@ class Follower:
     def wake(self) -> None:
         """Publish the state of the node now, because its files have changed."""
         self._wake.set()
+
+    async def held(self, store: Store) -> Held | None:
+        """Return the change that this node holds back, if any. Raises DiskTrouble, Refused, StoreError."""
+        if await proxmox.configures(store):
+            return None
+        cluster = await rollout_state.look(store, all_nodes=False)
+        if (await self._wanted(cluster)).digest == await self._applier.digest():
+            return None
+        return await self._holding.held(store, await config_record.files(store), records=False)
 
     async def once(self, *, retry: bool = False, no_canary: bool = False) -> Outcome:
         """Apply once, when it is this node's turn, and publish the result. Raises Refused, StoreError.
@@ -157,7 +178,7 @@ class Follower:
             if retry or no_canary:
                 cluster = await rollout_state.look(self._store)
                 plan = await self._wanted(cluster)
-                await self._refuse_lost(plan, cluster)  # its rollout would turn the loss into a decision
+                await self._refuse_unplanned(plan, cluster)  # its rollout would turn a loss into a decision
                 start = rollout_state.retry if retry else rollout_state.begin
                 await start(self._store, plan.digest, no_canary=no_canary)
             with contextlib.suppress(TimeoutError):
@@ -178,10 +199,21 @@ class Follower:
         self._is_large.set(cluster.is_large)
         self._values.check(cluster.values.get(self._node, {}))
         outcome = await self._outcome(cluster)
+        if outcome:
+            await self._remember(outcome, cluster)
         await self._applier.leftovers.check(_RELOAD_SECONDS, proxmox_configures=self._yields)
         # also while waiting, because a node that publishes nothing counts as stopped
         await self._publish(outcome or await self._current())
         return outcome
+
+    async def _remember(self, outcome: Outcome, cluster: Cluster) -> None:
+        files = Files(cluster.content, cluster.overrides)
+        is_empty = outcome == Outcome(None)
+        if is_empty or outcome.digest == files.digest:
+            try:
+                await self._holding.remember(self._store, files, is_empty=is_empty)
+            except DiskTrouble as error:
+                log.warning("configuration-not-remembered error=%s next=trying-again", error)
 
     async def _retired(self) -> frozenset[str]:
         with contextlib.suppress(DiskTrouble):  # the outcome has this error
@@ -191,6 +223,8 @@ class Follower:
     async def _allow_again(self, wwids: frozenset[str], cluster: Cluster) -> None:
         configured = configuration.parse(cluster.content.decode(errors="replace"))
         allowed = [wwid for wwid in wwids if is_allowed(configured, wwid, self._node)]
+        if allowed and await self._is_unplanned(cluster):
+            return  # an old store allows the LUNs that were retired since
         if allowed and (why := await self._applier.why_wait()):
             log.warning("luns-stay-retired reason=%s next=trying-again", why)
         elif allowed:
@@ -198,6 +232,15 @@ class Follower:
                 await self._applier.retired.lift(allowed)
             except DiskTrouble as error:
                 log.warning("luns-stay-retired reason=%s next=trying-again", error)
+
+    async def _is_unplanned(self, cluster: Cluster) -> bool:
+        if proxmox.is_active(self._store, cluster.values):
+            return False
+        try:
+            await self._refuse_unplanned(await self._wanted(cluster), cluster)
+        except (DiskTrouble, Refused):
+            return True
+        return False
 
     async def _outcome(self, cluster: Cluster) -> Outcome | None:
         if proxmox.is_active(self._store, cluster.values):
@@ -210,7 +253,7 @@ class Follower:
             if (recovered := await self._applier.recover()) is not None:
                 log.warning("apply-recovered what=%s", recovered)
             plan = await self._wanted(cluster)
-            await self._refuse_lost(plan, cluster)
+            await self._refuse_unplanned(plan, cluster)
             await self._note_failure()
             await self._applier.remove_leftovers(plan)
             if await self._applier.has(plan):
@@ -223,7 +266,7 @@ class Follower:
         except DiskTrouble as error:
             return await self._unchanged(f"not applied: {error}")
         except Refused as error:
-            return await self._unchanged(str(error))
+            return replace(await self._unchanged(str(error)), is_held=isinstance(error, _HeldBack))
         return None if await self._resume(plan, cluster) else await self._in_turn(plan, cluster)
 
     async def _are_all_upgraded(self) -> bool:
@@ -259,8 +302,8 @@ class Follower:
                 return outcome if outcome.stops else unchanged
         return unchanged
 
-    async def _refuse_lost(self, plan: Wanted, cluster: Cluster) -> None:
-        """Raise Refused if the configuration differs from this node's because the store has lost a file."""
+    async def _refuse_unplanned(self, plan: Wanted, cluster: Cluster) -> None:
+        """Raise Refused if the configuration differs from this node's because of a loss, or without a consent."""
         applied_digest = await self._applier.digest()
         if plan.digest == applied_digest:
             self._complete = None
@@ -272,6 +315,10 @@ class Follower:
                 f"the cluster store has lost {name}, so the node keeps its configuration; {REMEDY}."
                 " Without a copy or a backup, set the configuration again"
             )
+        if held := await self._holding.held(self._store, files, records=True):
+            if await config_record.files(self._store) != files:
+                raise Refused("not applied yet: the configuration has changed again")
+            raise _HeldBack(f"held back: {held}; to accept it, run `pathfleet config apply`")
         self._complete = plan
 
     async def _without_quorum(self, cluster: Cluster) -> Outcome:
@@ -424,7 +471,9 @@ class Follower:
         with contextlib.suppress(DiskTrouble):  # the outcome has this error
             kept = await self._applier.kept()
         leftovers = self._applier.leftovers.current
-        content = applied.content(outcome.digest, outcome.error, left_out, kept, leftovers, waits=outcome.waits)
+        content = applied.content(
+            outcome.digest, outcome.error, left_out, kept, leftovers, waits=outcome.waits, held=outcome.is_held
+        )
         self._is_removed = await is_removed(self._store, self._node)
         if not self._is_removed:
             await self._values.write(applied.KEY, content)

@@ -24,6 +24,7 @@ from pathfleet.atomic_files import Directory, Disk, DiskTrouble, read_json, told
 from pathfleet.core.config import proxmox, retired
 from pathfleet.core.config.node_setup import DropIns
 from pathfleet.core.config.render import BASELINE_FILE, OUR_FILES
+from pathfleet.core.config.rollout.unplanned import Followed
 from pathfleet.migrations import node_state
 
 log = logging.getLogger(__name__)
@@ -32,6 +33,7 @@ ROOT = Path("/etc/multipath")
 STATE = Path("/var/lib/pathfleet-executor")
 
 _JOURNAL = "journal.json"
+_FOLLOWED = "followed.json"
 _UNDONE_TRIAL = "undone-trial.json"
 #: multipathd reads it after all other files. It exists only while a change of Proxmox VE's configuration is tried.
 TRIAL = "zz-pathfleet-trial.conf"
@@ -222,6 +224,23 @@ class Files:
                 private.remove(_UNDONE_TRIAL)
             else:
                 private.replace(_UNDONE_TRIAL, msgspec.json.encode(_UndoneTrial(text)), mode=0o600)
+
+    def followed(self) -> Followed | None:
+        """Return the files of the store that the node has applied, None if they are unknown."""
+        if not os.path.lexists(self.state.parent / _FOLLOWED):
+            return None
+        return read_json(self.state.parent, _FOLLOWED, Followed, self.disk, remedy="delete that file")
+
+    def note_followed(self, followed: Followed | None) -> None:
+        """Record the files of the store that the node has applied, or None without a configuration."""
+        if followed is None and not os.path.lexists(self.state.parent / _FOLLOWED):
+            return
+        self._make_private()
+        with Directory(self.state.parent, self.disk, private=True) as private:
+            if followed is None:
+                private.remove(_FOLLOWED)
+            else:
+                private.replace(_FOLLOWED, msgspec.json.encode(followed), mode=0o600)
 
     def retired(self) -> frozenset[str]:
         """Return the LUNs that were retired on this node."""

@@ -45,7 +45,7 @@ class Applied(Struct, frozen=True, rename="kebab"):
     `digest` is the applied configuration, None for none. `error` tells why the node has not applied a newer one.
     `left_out` has settings that the node does not support or that its maps lack, `kept` the maps that keep other
     names than configured. `leftovers` are the values that a change did not reach. `waits`: the `error` is
-    no failure, and ends with the repair of the SAN.
+    no failure, and ends with the repair of the SAN. `held`: it ends when an admin undoes or accepts a change.
     """
 
     time: Time
@@ -55,6 +55,7 @@ class Applied(Struct, frozen=True, rename="kebab"):
     kept: tuple[Kept, ...] = ()
     leftovers: tuple[Leftover, ...] = ()
     waits: bool = False
+    held: bool = False
 
 
 class Kept(Struct, frozen=True, rename="kebab"):
@@ -78,10 +79,12 @@ def content(
     leftovers: tuple[Leftover, ...] = (),
     *,
     waits: bool = False,
+    held: bool = False,
 ) -> Content:
     """Return the value without its time."""
     said: Content = {"digest": digest or None, "error": _cut(error)}
     said |= {"waits": True} if waits else {}
+    said |= {"held": True} if held else {}
     said |= {"left-out": _cut("; ".join(left_out))} if left_out else {}
     said |= {"leftovers": msgspec.to_builtins(leftovers[:_LEFTOVERS_LIMIT])} if leftovers else {}
     return said | ({"kept": msgspec.to_builtins(kept[:KEPT_LIMIT])} if kept else {})

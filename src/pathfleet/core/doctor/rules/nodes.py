@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.config import render
+from pathfleet.core.config import configuration, render
 from pathfleet.core.config.releases import release, releases
 from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, on_node, rule
 from pathfleet.core.doctor.problems.outputs import OUTDATED, listed
@@ -264,7 +264,33 @@ def certificate_expires(examined: Examined) -> Iterator[Match]:
     groups=(TOGETHER,),
 )
 def config_not_applied(examined: Examined) -> Iterator[Match]:
-    return (on_node(node, why) for node, why in _behind(examined).items() if not _awaits_turn(node, examined))
+    for node, why in _behind(examined).items():
+        if not (_awaits_turn(node, examined) or _holds_back(examined.columns[node])):
+            yield on_node(node, why)
+
+
+@rule(
+    "config-held",
+    "error",
+    "The cluster configuration was changed without pathfleet, in a way that a command would refuse or ask about. "
+    "The file may be cut or old. The node keeps its configuration, and applies no later change.",
+    "To undo the change, run the command that `pathfleet config status` names. To see its effects and accept it, run "
+    "`pathfleet config apply` on NODE.",
+    title="A change of the configuration is held back on {nodes}",
+    action="undo or accept it",
+    groups=(TOGETHER,),
+    error_if="blind",
+)
+def config_held(examined: Examined) -> Iterator[Match]:
+    if not {configuration.FILE, configuration.OVERRIDES_FILE}.isdisjoint(examined.damaged):
+        return  # the problem of the store has the remedy
+    for node, why in _behind(examined).items():
+        if _holds_back(examined.columns[node]):
+            yield on_node(node, why)
+
+
+def _holds_back(column: Column) -> bool:
+    return column.published.applied is not None and column.published.applied.held
 
 
 @rule(

@@ -48,16 +48,16 @@ def no_quorum(examined: Examined) -> Iterator[Match]:
 @rule(
     "store-file-damaged",
     "error",
-    "A file of the cluster store is missing, empty or invalid. The nodes keep their configuration. They use their "
-    "own copies of what admins have set, except of tokens.",
+    "A file of the cluster store is missing, empty or invalid, or lacks changes that the nodes have seen. The nodes "
+    "keep their configuration. They use their own copies of what admins have set, except of tokens.",
     "Put the copies back with `pathfleet store repair`, or restore a backup with `pathfleet store restore FILE`.",
-    title="A file of the cluster store is lost or damaged",
+    title="A file of the cluster store is lost, damaged or outdated",
     action="restore or repair the cluster store",
     error_if="blind",
 )
 def store_file_damaged(examined: Examined) -> Iterator[Match]:
     if examined.damaged:
-        yield Match("cluster", "cluster", f"lost or damaged: {', '.join(examined.damaged)}")
+        yield Match("cluster", "cluster", f"lost, damaged or outdated: {', '.join(examined.damaged)}")
 
 
 def _window_match(window: MaintenanceWindow, examined: Examined, verb: str, progress: str) -> Match:
@@ -96,8 +96,8 @@ def _why_overdue(window: MaintenanceWindow) -> str:
 @rule(
     "maintenance-outage",
     "info",
-    "LUNs lost their last path or failed I/O during a maintenance window. The same work may cause that again, so "
-    "`pathfleet impact` refuses its components.",
+    "LUNs lost their last path or failed I/O during a maintenance window. Similar work may cause that again, so "
+    "`pathfleet impact` refuses its components and their partners.",
     "Find the cause with `pathfleet history`, such as one switch below two fabrics, and remove it. "
     "Then run `pathfleet accept ID --decommission`.",
     action="remove its cause",

@@ -1,0 +1,90 @@
+"""Keep the node's configuration while the store has one that needs a consent which no admin has given."""
+
+from __future__ import annotations
+
+import asyncio
+
+from msgspec import Struct
+
+from pathfleet.cluster.config import record as config_record
+from pathfleet.cluster.store import losses
+from pathfleet.core.config import record
+from pathfleet.core.config.record import Files
+from pathfleet.core.config.rollout import unplanned
+from pathfleet.core.wire.losses import REPAIR
+from pathfleet.errors import CannotTell, Refused
+from pathfleet.executor.config.apply import Applier
+from pathfleet.store import Store
+
+
+class Held(Struct, frozen=True):
+    """The `stored` files that a node does not apply, and those that are `planned`.
+
+    `edit` is the id of the change to revert, None if the store is older than the node's configuration.
+    """
+
+    planned: Files
+    stored: Files
+    edit: int | None = None
+
+    def __str__(self) -> str:
+        difference = record.summary(self.planned, self.stored)
+        if self.edit is None:
+            return f"the cluster store has an older configuration ({difference}); to undo that, {REPAIR}"
+        return (
+            f"change {self.edit} was made without pathfleet ({difference}); to undo it, run"
+            f" `pathfleet config revert {self.edit}`"
+        )
+
+
+class Holding:
+    """The check of one node. All methods raise DiskTrouble, StoreError."""
+
+    def __init__(self, node: str, applier: Applier) -> None:
+        self._node = node
+        self._applier = applier
+        #: The files that are known to be saved, so that an idle node reads nothing.
+        self._saved: Files | None = None
+
+    async def remember(self, store: Store, files: Files, *, is_empty: bool) -> None:
+        """Save the files that the node has applied."""
+        if files == self._saved:
+            return
+        followed = await asyncio.to_thread(self._applier.files.followed)
+        if is_empty:
+            await asyncio.to_thread(self._applier.files.note_followed, None)
+        elif followed is None or followed.files != files:
+            changes = await losses.changes_of(store)
+            if await config_record.files(store) != files:
+                return  # the record has a later change, which the node has not followed
+            await asyncio.to_thread(self._applier.files.note_followed, unplanned.following(changes, files))
+        self._saved = files
+
+    async def held(self, store: Store, files: Files, *, records: bool) -> Held | None:
+        """Return why the node must not apply these files, or None. `records`: it adds an edit to the record.
+
+        Also raises Refused if the effects are unknown.
+        """
+        self._saved = None
+        followed = await asyncio.to_thread(self._applier.files.followed)
+        if followed is None or followed.files == files:
+            return None  # a new node has nothing to keep
+        since = unplanned.since(followed, await losses.changes_of(store), files)
+        if since.is_outdated or (await losses.outdated(store)).keys() & {*losses.CONFIGURATION}:
+            return Held(followed.files, files)
+        if since.planned == files:
+            return None
+        if not (files.content + files.overrides).strip():
+            return None  # the check for lost files has found the decision, which can be without an entry
+        if records:
+            await config_record.note_edit(store, since.planned, files)
+            since = unplanned.since(followed, await losses.changes_of(store), files)
+        from pathfleet.cluster.config.edits import needs_consent  # noqa: PLC0415 - it loads the model of the SAN
+
+        try:
+            setup = await self._applier.setup()
+        except CannotTell as error:
+            raise Refused(f"not applied, because the effects of an edit are unknown: {error}") from error
+        if not await needs_consent(store, self._node, setup, since.planned, files):
+            return None
+        return Held(since.planned, files, since.edits[-1] if since.edits else None)
