@@ -51,7 +51,8 @@ class Work:
     `was_down`: all its connections were down at one time, or its node was off. `is_mimicked`: faults alone did that
     before the outage. `was_seen`: a host could tell its outage from the other admin's.
     `served`: the hosts with their LUNs that had a path at its start. `cut_off`: since when they have had none.
-    `harm`: an outage that `end` must name. `is_blamed`: `end` has named one, so its components must not go again.
+    `harm`: an outage that `end` must name. `is_blamed`: `end` has named one, so neither its components nor their partners may go.
+    `at_risk`: the hosts with their LUNs that may have had an outage.
     """
 
     names: frozenset
@@ -66,6 +67,7 @@ class Work:
     served: frozenset = frozenset()
     cut_off: dict = field(default_factory=dict)
     may_have_harmed: bool = False
+    at_risk: set = field(default_factory=set)
     harm: str = ""
     is_blamed: bool = False
 
@@ -113,12 +115,15 @@ class Judge:
         work.may_have_harmed |= any(
             each.end > work.asked - _NOTICE_SECONDS and each.fault in ("unmap", "alua") for each in self.troubles
         )
+        changed = {each.name for each in self.troubles if each.end > work.asked - _NOTICE_SECONDS}
+        work.at_risk |= {cell for cell, paths in serving.items() if not paths or cell[1].name in changed}
         paths = hardware.paths(self._san)
         for host, lun in work.served:
             if not paths[host, lun]:
                 work.cut_off.setdefault((host, lun), now)
             elif now - work.cut_off.pop((host, lun), now) > _NOTICE_SECONDS and self._was_watching(host):
-                work.harm = f"{host} had no path to {lun.name}"
+                if lun.in_use and not self.guests.isdisjoint(lun.hosts):  # the loss of an unused LUN is harmless
+                    work.harm = f"{host} had no path to {lun.name}"
 
     def _was_watching(self, host):
         """Return whether a host has had neither a window nor a fault of its own."""
@@ -142,7 +147,10 @@ class Judge:
     def started(self, work, code):
         """Judge the exit code of `start`."""
         others = [each for each in self._works if each.is_open or not each.is_done]
-        if any(each.is_blamed and self._repeats(work, each) for each in self._works):
+        blamed = [each for each in self._works if each.is_blamed]
+        if code == 2 and any(self._risks_again(work, each) for each in blamed):
+            return
+        if any(self._repeats(work, each) or self._is_next(work, each) for each in blamed):
             if code:
                 return
             self._violated("outage repeated", f"start for {work} exits with 0 after an outage")
@@ -167,6 +175,21 @@ class Judge:
             return False
         taken = [*filter(earlier.takes, self._nexuses)]
         return bool(taken) and all(map(work.takes, taken))
+
+    def _is_next(self, work, earlier):
+        """Return whether work is on the next node, or on another working switch or controller of the same array."""
+        kinds = {self._san.fabric.kinds.get(name) for name in work.names | earlier.names}
+        if work.names | earlier.names <= self._san.nodes.keys():
+            return True
+        own, former = ([*filter(each.takes, self._nexuses)] for each in (work, earlier))
+        is_same_array = len({nexus.array.name for nexus in own + former}) == 1
+        is_alike = kinds == {"switch"} or (kinds == {"controller"} and is_same_array)
+        return is_alike and self._is_calm(work)
+
+    def _risks_again(self, work, earlier):
+        """Return whether work on hardware takes a path of a LUN that may have had an outage during earlier work."""
+        paths = (nexus for cell in earlier.at_risk for nexus in self._wiring[cell])
+        return self._san.nodes.keys().isdisjoint(work.names) and any(map(work.takes, paths))
 
     def _is_calm(self, work):
         """Return whether the SAN has been sound since some time before `start`, apart from what the work cured."""

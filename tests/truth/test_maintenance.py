@@ -77,7 +77,7 @@ async def test_the_last_report_of_a_stopped_agent_clears_no_fabric(site):
             await site.passes(5)
     assert site.live.columns["pve2"].doubt == "the agent of the node was stopped"
     started = await site.start("fabric:B")
-    assert (started.opened, started.ready.impact.answer) == (None, "cannot-tell")
+    assert (started.opened, started.checked.impact.answer) == (None, "cannot-tell")
 
 
 @in_lab()

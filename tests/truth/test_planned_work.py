@@ -197,7 +197,7 @@ async def test_the_end_names_an_outage_that_is_long_over(admin):
 @on(HIDDEN_DEPENDENCY)
 async def test_an_outage_stays_known_after_the_window_has_expired(admin):
     await starts(admin, "switch:A/1", "--for 1min")
-    await restarts(admin, "switch-a", seconds=4)
+    await restarts(admin, "switch-a", seconds=20)
     assert await admin.reads("maintenance list") == []
     assert [outage["luns"] for outage in await outages(admin)] == [[admin.wwid("backup")]]
 
@@ -208,7 +208,7 @@ async def test_an_outage_counts_although_the_store_was_down(admin):
     await starts(admin, "fabric:A")
     await admin.breaks("switch-a")
     await admin.breaks("store", "store", wait=5)
-    await restarts(admin, "cable:pve2-hba1", seconds=8)
+    await restarts(admin, "cable:pve2-hba1", seconds=20)
     await admin.repairs("store", "store")
     await admin.repairs("switch-a", wait=70)
     (outage,) = await outages(admin)
@@ -226,6 +226,55 @@ def test_an_outage_on_working_connections_counts(fault, kind):
         assert [outage["luns"] for outage in await outages(admin, kind)] == [[admin.wwid("vm1")]]
 
     rehearse(site(), work)
+
+
+@pytest.mark.long
+@on(f"{site(hosts=2)}[defaults]\nno_path_retry = 12")
+async def test_a_short_failover_and_a_retired_lun_are_only_remarks(admin):
+    first, second = (part["id"] for part in (await admin.reads("impact"))["controllers"])
+    await starts(admin, first, "--partner-online")
+    await admin.breaks("array1-ct0")
+    await admin.breaks("vm1", "alua", "array1-ct1=standby", wait=6)  # long enough for an agent to store it
+    await admin.repairs("vm1", "alua", "array1-ct1=standby", wait=30)
+    spare = admin.wwid("spare")
+    await admin.breaks("spare", "unmap", wait=40)
+    with admin.hurrying():
+        await admin.types(f"storage retire {spare} --yes")
+    await admin.repairs("array1-ct0", wait=70)
+    assert "Harmless, no outage: LUN" in (await ends(admin)).out
+    (window,) = await admin.reads("maintenance list --all")
+    assert {wwid for loss in window["harmless-losses"] for wwid in loss["luns"]} == {admin.wwid("vm1"), spare}
+    await admin.types(f"impact {first} --partner-online", code=1)
+    await starts(admin, second, "--partner-online")
+
+
+@on(site(hosts=2))
+async def test_a_rolling_update_stops_at_a_node_that_boots_without_its_san(admin):
+    for node in ("pve1", "pve2"):
+        await admin.types(f"impact {node}", code=2)
+        await empties(admin, node)
+    await admin.types("impact pve2")
+    await admin.breaks("pve1", wait=30)
+    for cable in ("cable:pve1-hba0", "cable:pve1-hba1"):
+        await admin.breaks(cable, wait=0)
+    await admin.repairs("pve1", wait=20)
+    assert (await admin.types("impact pve2", code=2)).out.startswith("no: pve1 cannot use LUN")
+    assert "pathfleet ready pve1" in (await starts(admin, "pve2", code=2)).out
+    assert "`end` will wait" in (await starts(admin, "pve1")).err
+    await starts(admin, "pve2", "--dry-run")
+
+
+@on(site(hosts=2))
+async def test_the_end_of_a_node_agrees_with_ready(admin):
+    await empties(admin, "pve2")
+    await starts(admin, "pve2")
+    await admin.breaks("vm1", "suspend", "pve2", wait=70)
+    await admin.types("ready pve2", code=2)
+    assert "pve2 is not ready: " in (await ends(admin, "--no-outage", code=2)).out
+    await admin.types("maintenance wait --timeout 0", code=2)
+    await admin.repairs("vm1", "suspend", "pve2", wait=40)
+    await admin.types("ready pve2")
+    await ends(admin, "--no-outage")
 
 
 @pytest.mark.long

@@ -45,8 +45,8 @@ def test_the_store_decides_about_an_agent_that_does_not_respond(tmp_path, monkey
 
     monkeypatch.setattr(roll_call, "_ask_all", blocked)
     started = timelapse.run(work())
-    assert (started.ready.impact.answer, started.opened is not None) == (answer, runs)
-    assert "could not check that the agent on pve3 still runs" in started.ready.warnings[-1]
+    assert (started.checked.impact.answer, started.opened is not None) == (answer, runs)
+    assert "could not check that the agent on pve3 still runs" in started.checked.warnings[-1]
 
 
 def agent(port):

@@ -118,15 +118,14 @@ def test_a_terminal_gets_the_answer_and_what_decides_safety(monkeypatch):
         piped = await lines("impact san-a", 1)
         assert piped[0].startswith("yes, without a spare: ")
         check = "maintenance start pve2 --for 30min --reason reboot --dry-run"
-        guests = f"VM 102 (mail) still runs on pve2. Before a reboot, check with `pathfleet {check}`."
-        assert guests in await lines("impact pve2", 0)
-        assert guests not in await lines(check, 2)
+        guests = "VM 102 (mail) still runs on pve2; move or stop the guests, and wait 30 s"
+        assert (await lines("impact pve2", 2))[0] == f"no: {guests}"
+        assert (await lines(check, 2))[0] == f"no: {guests}"
         monkeypatch.setattr(render, "terminal_width", lambda **_: 400)
         yes = "Yes. Until it is back, all I/O runs through san-b."
         assert await lines("impact san-a", 1) == [yes]
         assert await lines("impact san-a --details", 1) == [yes, *piped[1:]]
-        assert (await lines("impact pve2", 0))[0].startswith("Yes, but first move or stop VM 102 (mail)")
-        assert guests in await lines("impact pve2", 0)
+        assert (await lines("impact pve2", 2))[0] == f"No, because {guests}."
 
         assert (await lines("maintenance start san-a --for 1h --reason work --yes", 0))[:-1] == [yes]
         assert (await lines("impact san-b", 2))[0].endswith(
@@ -150,7 +149,7 @@ def test_a_node_that_never_reported_gets_no_plain_yes_and_has_no_last_report():
     async def work(typist):
         await asyncio.sleep(40)
         found = await typist.reads("impact pve3")
-        assert found["summary"].startswith("Yes, but pve3 does not report, so guests may run there.")
+        assert found["summary"].startswith("Cannot tell: pve3 does not report, so guests may run there;")
         assert found["cautions"] == []
         await typist.breaks("pve2", "agent", wait=70)
         refused = await typist.types("storage grow vm1", code=69)

@@ -133,8 +133,8 @@ async def flap(walk: Walk) -> None:
 
 
 async def has_a_long_outage(walk: Walk) -> bool:
-    """Nodes record the loss of a connection in whole seconds."""
-    return any(outage["start"] + 2 < time.time() for outage in (await walk.ask("GET", WINDOWS))[0]["outages"])
+    """A loss within the failover time of 5 s is harmless. Nodes record it in whole seconds."""
+    return any(outage["start"] + 7 < time.time() for outage in (await walk.ask("GET", WINDOWS))[0]["outages"])
 
 
 async def lose_paths_in_a_window(walk: Walk) -> None:

@@ -156,6 +156,7 @@ async def test_an_outage_during_a_window_stays_until_its_cause_is_gone(
         await run(tmp_path, f"lab break {part}")
     outage = window.get_by_role("alert").filter(has_text="Outage during this window")
     await expect(outage).to_contain_text("pve2", timeout=SOON_MS)
+    await asyncio.sleep(7)  # a loss within the failover time of 5 s is harmless
     for part in ("switch-a", "pve2-hba1"):
         await run(tmp_path, f"lab mend {part}")
     await expect(page.locator("[aria-current=step]")).to_have_text("End", timeout=2 * SOON_MS)

@@ -175,12 +175,12 @@ async def test_the_window_of_a_node_names_a_late_guest_and_waits_while_the_node_
         guest = users.User(users.GUEST, "VM 102", frozenset([san.topology("demo").luns[0].wwid]))
         await store.put(users.KEY, users.encode([guest], 0))
         await page.reload()
-        await expect(window).to_contain_text("first move or stop VM 102")
+        await expect(window).to_contain_text("VM 102 still runs on pve2")
 
         for key, value in san.San(san.topology("demo"), []).values("pve2", int(time.time()) - 1000).items():
             await store.put(key, value)
         await expect(window).to_contain_text("Waiting: 0 of")
-        await expect(window).not_to_contain_text("Yes, but")
+        await expect(window).not_to_contain_text("guests may run there")
         await page.get_by_role("button", name="End maintenance…").click()
         await expect(plan(page, "Not checked")).to_contain_text("is not done")
 
@@ -232,7 +232,7 @@ async def test_an_extension_shows_both_ends_and_never_shortens(page):
             await route.fetch()
             return await route.abort()
 
-        await page.route("**/maintenance/extend", without_reply)
+        await page.route("**/maintenance/extend*", without_reply)
         await dialog.get_by_label("Hours").fill("10")
         await dialog.get_by_role("button", name="Extend window").click()
         await expect(dialog).to_contain_text("Saved. The answer was lost")

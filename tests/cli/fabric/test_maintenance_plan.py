@@ -60,8 +60,10 @@ def test_it_agrees_with_start_about_an_earlier_outage_and_a_dead_agent(monkeypat
         await admin.types(f"maintenance start switch:A/1 {WORK}")
         await restarts(admin, "switch-a")
         await admin.types("maintenance end --timeout 0", code=1)
-        reasons = await agrees(admin, {"switch:A/1": "no"}, "no")
-        assert "during window 1" in reasons["switch:A/1"].lower()
+        reasons = await agrees(admin, {"switch:A/1": "no", "switch:B/2": "no"}, "no")
+        clear = "accept maintenance-outage:window-1 --decommission"
+        assert all("During window 1" in reason and clear in reason for reason in reasons.values())
+        await admin.types(f"{clear} --yes")
 
         # the store shows a killed agent only later
         for module in ("maintenance_plan", "maintenance_start"):

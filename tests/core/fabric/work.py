@@ -77,9 +77,9 @@ def started(nodes, *part_ids, **fields):
     return replace(with_paths(window, graph, [graph.parts[part_id] for part_id in part_ids], hosts), **fields)
 
 
-def progress(window, nodes, *, hosts=(), others=(), notes=NO_NOTES, seconds=300):
+def progress(window, nodes, *, hosts=(), others=(), notes=NO_NOTES, seconds=300, names=NAMES):
     """Return the state of a window with these reports. Nodes that are not in `hosts` have not rebooted."""
     by_node = {report.node: host(report.node) for report in nodes} | {given.node: given for given in hosts}
     unknown = [report.node for report in nodes if not report.current]
     maintenance = Maintenance([window, *others], build(nodes, notes), NOW + seconds)
-    return maintenance.planned(NAMES, by_node, unknown, by_node).windows[0]
+    return maintenance.planned(names, by_node, unknown, by_node).windows[0]

@@ -425,6 +425,7 @@ export const texts = {
     cancelWork: "The work is canceled, or takes no path down",
     partnerChecked: "Yes, I have checked it.",
     outages: "Outage during this window",
+    harmless: (loss: string) => `Harmless, no outage: ${loss}`,
     endedWithOutage: "Ended, but not without harm. Find the cause of the outage before the next component.",
     unverified: (lines: readonly string[]) =>
       `Not verified: ${lines.join("; ")}. A plug-in may log in only on demand. Check the links of these ports.`,

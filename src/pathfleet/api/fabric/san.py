@@ -13,6 +13,7 @@ from pathfleet.api.client.tasks import Executors
 from pathfleet.api.server.operation import Call, DryRun, operation
 from pathfleet.api.view.matrix import ready
 from pathfleet.cluster.fabric import notes
+from pathfleet.cluster.fabric.impact import impact_of
 from pathfleet.cluster.storage import in_use
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.core.fabric.answers import edits
@@ -21,6 +22,7 @@ from pathfleet.core.fabric.impact.answer import Impact
 from pathfleet.core.fabric.model.graph import Graph
 from pathfleet.core.matrix.causes import CausesDocument
 from pathfleet.core.report.notes import NAME_LIMIT, Notes
+from pathfleet.core.view.window_nodes import document_with_answers
 from pathfleet.errors import Forbidden
 
 
@@ -91,7 +93,10 @@ class OneComponent(Edit, frozen=True):
 async def fabric(call: Call, query: FabricQuery) -> FabricDocument:
     """Return ports, connections, switches, controllers and arrays as the nodes see them."""
     ready(call.service.live)
-    return call.service.live.fabric.document(with_answers=query.answers)
+    if not query.answers:
+        return call.service.live.fabric.document()
+    await call.service.live.read_guests()
+    return document_with_answers(call.service.live.view, int(time.time()))
 
 
 @operation("GET", "/cluster/multipath/causes", needs=Role.AUDITOR, summary="What is broken now", tag="cluster")
@@ -114,11 +119,13 @@ async def impact(call: Call, query: ImpactQuery) -> Impact:
     if query.in_use and not call.principal.role.includes(Role.OPERATOR):
         raise Forbidden(f"in-use needs the role operator, not {call.principal.role}")
     await call.service.live.read_guests()
-    san = call.service.live.fabric
-    found = await with_refusing_agents(san.impact(query.component, partner_online=query.partner_online), san)
-    if not query.in_use:
+    view = call.service.live.view
+    executors = Executors(call) if query.in_use else None
+    found = await impact_of(view, query.component, executors, partner_online=query.partner_online)
+    found = await with_refusing_agents(found, view.fabric)
+    if executors is None:
         return found
-    return await in_use.with_use(found, san, Executors(call))
+    return await in_use.with_use(found, view.fabric, executors)
 
 
 @operation(

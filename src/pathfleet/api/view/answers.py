@@ -17,9 +17,10 @@ from pathfleet.api.server.operation import Call, operation
 from pathfleet.api.server.service import Service
 from pathfleet.api.view.matrix import ready
 from pathfleet.cluster.fabric import maintenance
+from pathfleet.cluster.fabric.impact import impact_of
 from pathfleet.cluster.storage import in_use
 from pathfleet.cluster.store.tokens import Role
-from pathfleet.cluster.view.known_node import known_of
+from pathfleet.cluster.view.known_node import known_of, readiness_of
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.fabric.answers.messages import Summary
 from pathfleet.core.fabric.impact_text import WordedImpact, worded
@@ -27,7 +28,7 @@ from pathfleet.core.fabric.maintenance.window_status import STEADY_SECONDS, Wind
 from pathfleet.core.load.path_names import named_map
 from pathfleet.core.maps.listing import Answer
 from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.core.view.known_node import NodeKnown
+from pathfleet.core.view.known_node import NodeKnown, NodeReadiness
 from pathfleet.core.view.summary import summary_of
 from pathfleet.errors import CannotTell, StoreUnavailable
 from pathfleet.store.common.extras import extras
@@ -73,6 +74,12 @@ class KnownQuery(Struct, frozen=True):
     """The `name` of a node."""
 
     name: str
+
+
+class ReadyQuery(Struct, frozen=True):
+    """The name of a `node`."""
+
+    node: str
 
 
 class CurrentQuery(Struct, frozen=True):
@@ -125,7 +132,8 @@ async def impact_words(call: Call, query: WordsQuery) -> WordedImpact:
     live = await _caught_up(call.service.live)
     await live.read_guests()
     san = live.fabric
-    found = await with_refusing_agents(san.impact(query.component, partner_online=query.partner_online), san)
+    found = await impact_of(live.view, query.component, Executors(call), partner_online=query.partner_online)
+    found = await with_refusing_agents(found, san)
     known = san.use_without_maps(found.components)
     if (found.leaving or known) and (found.is_safe or not query.waits):
         found = await in_use.with_use(found, san, Executors(call))
@@ -141,14 +149,22 @@ async def impact_words(call: Call, query: WordsQuery) -> WordedImpact:
 )
 async def progress(call: Call, query: ProgressQuery) -> WindowProgress:
     """Return one look of `pathfleet maintenance wait`."""
-    san = (await _caught_up(call.service.live)).fabric
-    return maintenance.progress(san, query.window, query.steady, expect_outage=query.expect_outage, down=query.down)
+    view = (await _caught_up(call.service.live)).view
+    return maintenance.progress(view, query.window, query.steady, expect_outage=query.expect_outage, down=query.down)
 
 
 @operation("GET", "/cluster/multipath/node", needs=Role.AUDITOR, summary="The last report of a node", tag="cluster")
 async def known_node(call: Call, query: KnownQuery) -> NodeKnown:
     """Return the part of `pathfleet node` that does not come from the node itself."""
     return known_of(_followed(call.service.live), query.name, call.asked_node)
+
+
+@operation(
+    "GET", "/cluster/multipath/ready", needs=Role.AUDITOR, summary="Whether a node can take guests", tag="cluster"
+)
+async def node_readiness(call: Call, query: ReadyQuery) -> NodeReadiness:
+    """Return what `pathfleet ready` prints."""
+    return readiness_of(await _caught_up(call.service.live), query.node, call.asked_node)
 
 
 @operation(
@@ -197,4 +213,4 @@ async def _caught_up(live: Live) -> Live:
     return _followed(live)
 
 
-OPERATIONS = (summary, impact_words, progress, known_node, current_maps)
+OPERATIONS = (summary, impact_words, progress, known_node, node_readiness, current_maps)

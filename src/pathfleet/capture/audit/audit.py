@@ -35,6 +35,7 @@ from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import listed
 from pathfleet.core.view.status import Status
 from pathfleet.core.view.view import Source, Values, View
+from pathfleet.core.view.window_nodes import judged
 from pathfleet.core.wire.reasons import NodeDoubt
 from pathfleet.errors import NotFound
 
@@ -199,6 +200,9 @@ class Audited:
         silent = {f"{kind}:{node}" for node in self._unread for kind in ("report", "daemon")}
         found = problems.of_audit(status, self._all)
         words = {each.plugin for each in found} | {"UNKNOWN" for row in status.nodes if not row.maps_known}
+        impact = None
+        if parts:
+            impact = judged(self.view.fabric.summed_up(self._impact(parts)), self.view, _NOW)
         return Audit(
             [self._lun(each) for each in status.luns] if self._doubts else status.luns,
             [self._row(row) for row in status.nodes],
@@ -218,7 +222,7 @@ class Audited:
             ),
             fabric=self.view.fabric.document(),
             changes=differences(self._old, self._new, self._peers) if self._old else None,
-            impact=self.view.fabric.summed_up(self._impact(parts)) if parts else None,
+            impact=impact,
             logs=explained_logs(self._all, found),
         )
 

@@ -71,14 +71,11 @@ def _causes(cluster: Live) -> CausesDocument:
     return reporting(cluster).view.causes(time.time())
 
 
-async def fabric_in(store: Store, *, with_guests: bool = False) -> Fabric:
+async def fabric_in(store: Store) -> Fabric:
     """Return the SAN as the store has it now. Raises StoreError, also if no node has reported yet."""
     from pathfleet.cluster.view import live
 
-    found = await live.look(store)
-    if with_guests:
-        await found.read_guests()
-    return reporting(found).fabric
+    return reporting(await live.look(store)).fabric
 
 
 def reporting(found: Live) -> Live:

@@ -28,6 +28,7 @@ from pathfleet.settings import Settings
 if TYPE_CHECKING:
     from pathfleet.core.fabric.impact.answer import Impact
     from pathfleet.core.fabric.san import Fabric
+    from pathfleet.core.view.view import View
     from pathfleet.store import Store
 
 EXIT = {"yes": 0, "without-spare": 1, "no": 2, "cannot-tell": 3}
@@ -61,7 +62,7 @@ def complete_component(ctx: click.Context, _parameter: click.Parameter, incomple
 
 @click.command()
 @click.argument("components", metavar="[COMPONENT]...", nargs=-1, shell_complete=complete_component)
-@click.option("--wait", is_flag=True, help="Wait until every LUN would keep a reliable path.")
+@click.option("--wait", is_flag=True, help="Wait until the answer is yes.")
 @click.option("--timeout", type=Duration(), default="15min", show_default=True, help="Wait no longer than this.")
 @partner_option
 @details_option
@@ -77,7 +78,7 @@ def impact(
     partner_online: bool = False,
     details: bool = False,
 ) -> None:
-    """Check whether a port, switch or array can be taken out.
+    """Check whether a port, switch, array or node can be taken out.
 
     COMPONENT is the id of a component, or the name of a port, a node or an array. Several components are taken out
     together.
@@ -88,9 +89,8 @@ def impact(
     last reliable path, or has none; 3 not everything that may depend on the component is known. With two ports in each
     host, a switch gives 1 at best. The list also exits with 0, so in a script, quote a variable: `impact "$PART"`.
 
-    For a node, the exit code covers only the paths of other nodes. It can be 0 while guests run there, or if a LUN
-    would not return after a reboot. To check a reboot, run
-    `pathfleet maintenance start NODE --for 30min --reason reboot --dry-run`.
+    A node also gives 2 while it runs guests, while a reboot would lose a mount or a LUN that it needs, and while
+    another node lacks LUNs that it needs. It gives 3 if its guests are unknown.
     """
     if not components and (wait or partner_online):
         raise click.UsageError("--wait and --partner-online need a COMPONENT")
@@ -106,8 +106,8 @@ def impact(
         answer = _asked(asker, components, output, waits=waits, partner_online=partner_online)
         pause = 1.0
         if not isinstance(answer, Advised):
-            san = answer
-            answer = _worked_out(san, san.impact(components, partner_online=partner_online), current, waits=waits)
+            san = answer.fabric
+            answer = _worked_out(answer, components, current, waits=waits, partner_online=partner_online)
             pause = max(1, len(san.parts) / 1000)  # a reading of 1,000 nodes loads the store for seconds
             renewed_at = time.monotonic() + _RENEW_SECONDS if san.is_store_lost else renewed_at
         if not waits or (answer.is_safe and time.monotonic() >= renewed_at):
@@ -136,8 +136,8 @@ def component_id(current: Settings, name: str) -> str:
 
 def _asked(
     asker: Asker, components: Sequence[str], output: str, *, waits: bool, partner_online: bool
-) -> Advised | Fabric:
-    """Return the answer of the agent, else the SAN of the store. Only JSON and YAML need the `impact`."""
+) -> Advised | View:
+    """Return the answer of the agent, else the view of the store. Only JSON and YAML need the `impact`."""
     kind: type[Advised] = Advised
     if output != "table":
         from pathfleet.core.fabric.impact_text import WordedImpact
@@ -149,10 +149,13 @@ def _asked(
     return asker.ask("impact/words", kind, _with_guests, query, more_seconds=CURRENT_SECONDS)
 
 
-async def _with_guests(store: Store) -> Fabric:
-    from pathfleet.cli.fabric.causes import fabric_in
+async def _with_guests(store: Store) -> View:
+    from pathfleet.cli.fabric.causes import reporting
+    from pathfleet.cluster.view import live
 
-    return await fabric_in(store, with_guests=True)
+    seen = reporting(await live.look(store))
+    await seen.read_guests()
+    return seen.view
 
 
 def _stored(current: Settings) -> Fabric:
@@ -161,12 +164,18 @@ def _stored(current: Settings) -> Fabric:
     return Asker(current).of_store(fabric_in)
 
 
-def _worked_out(san: Fabric, found: Impact, current: Settings, *, waits: bool) -> Advised:
+def _worked_out(
+    view: View, components: Sequence[str], current: Settings, *, waits: bool, partner_online: bool
+) -> Advised:
     import asyncio
 
     from pathfleet.api.client.roll_call import with_refusing_agents
+    from pathfleet.cli.client.peers import Peers
+    from pathfleet.cluster.fabric.impact import impact_of
     from pathfleet.core.fabric.impact_text import worded
 
+    san = view.fabric
+    found = asyncio.run(impact_of(view, components, Peers(current), partner_online=partner_online))
     found = asyncio.run(with_refusing_agents(found, san))
     return worded(found if waits and not found.is_safe else with_use(found, san, current), san, time.time())
 

@@ -59,8 +59,10 @@ def end(
     """End a window. Waits until the component has been down and all paths are back.
 
     WINDOW is its number or one of its components. Without it, the only open window is meant, or else the last one.
-    The command names each outage of LUNs during the window. Without --force, it turns off HA's maintenance mode if
-    `start --ha` turned it on and the guests can return, even if the window has ended already.
+    A node must also pass `pathfleet ready`.
+    The command names each outage during the window: failed I/O, or a needed LUN without a path for longer than a
+    failover. Without --force, it turns off HA's maintenance mode if `start --ha` turned it on and the guests can
+    return, even if the window has ended already.
 
     Exit code: 0 ended; 1 ended, but LUNs had an outage; 2 the work is not done, or HA's guests cannot return; 3 that
     is unknown, or HA does not confirm.

@@ -30,7 +30,7 @@ from pathfleet.core.fabric.model.naming import PORTS_NAMED
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.text.plan import Dangerous
 from pathfleet.core.text.words import listed
-from pathfleet.core.view.window_start import Readiness, Work
+from pathfleet.core.view.window_start import Work, WorkCheck
 from pathfleet.store import Store
 
 _NUMBERED: Final = ("switch:", "fabric:", "controller:")
@@ -82,7 +82,7 @@ def start(
     """Open a maintenance window if the components can be taken out.
 
     From now on they count as gone for other checks, and their loss sends no warning. No path is changed. A node must
-    run no guest, and a reboot must not take away a LUN or a mount that it needs.
+    run no guest, a reboot must not take away a LUN or a mount that it needs, and no other node may lack a needed LUN.
 
     If no path proves that the partner of a controller works, check that on the array. Then confirm it at the question,
     or with --partner-online; --yes does not.
@@ -105,10 +105,10 @@ def start(
         peers = Peers(current)
         call_roll = partial(roll_call, store, seen, lambda text: render.tell(f"waiting: {text}"))
 
-        async def show(ready: Readiness) -> None:
-            shown.extend(ready.warnings)
+        async def show(checked: WorkCheck) -> None:
+            shown.extend(checked.warnings)
             if output == "table":
-                await _print_check(ready, seen.fabric, peers, details=details)
+                await _print_check(checked, seen.fabric, peers, details=details)
 
         ask = confirm.confirmed if consent.can_ask else None
         starting = Start(store, seen, work, consent, nodes=peers, call_roll=call_roll, show=show, ask=ask)
@@ -129,17 +129,17 @@ def start(
         return starting
 
     starting = this_node.in_store(ctx, run, writing=not consent.dry_run)
-    ready = starting.ready
+    checked = starting.checked
     is_repeated = bool(consent.plan and consent.plan.no_change)
-    render.warn(*(text for text in ready.warnings if is_repeated or text not in shown))
+    render.warn(*(text for text in checked.warnings if is_repeated or text not in shown))
     result = Started(
-        impact=ready.impact,
-        window=starting.opened or (ready.same if is_repeated else None),
-        ports=ready.ports,
-        guests=ready.guests,
-        warnings=(*(obstacle.text for obstacle in ready.of_reboot), *ready.warnings),
-        overdue=ready.overdue,
-        moved=ready.moved,
+        impact=checked.answer,
+        window=starting.opened or (checked.same if is_repeated else None),
+        ports=checked.ports,
+        guests=checked.guests,
+        warnings=(*(obstacle.text for obstacle in checked.of_reboot), *checked.warnings),
+        overdue=checked.overdue,
+        moved=checked.moved,
         obstacles=starting.refusals,
     )
     lines = () if is_repeated else _outcome(result, with_ha=with_ha)
@@ -147,18 +147,18 @@ def start(
     ctx.exit(min((impact.EXIT[obstacle.answer] for obstacle in result.obstacles), default=0))
 
 
-async def _print_check(ready: Readiness, san: Fabric, peers: Peers, *, details: bool) -> None:
+async def _print_check(checked: WorkCheck, san: Fabric, peers: Peers, *, details: bool) -> None:
     """Print whether the parts can go. Only their ports identify hardware that pathfleet has numbered itself."""
-    found = ready.impact
+    found = checked.answer
     if found.leaving or san.use_without_maps(found.components):
         found = await in_use.with_use(found, san, peers)
     render.print_lines(impact.lines(found, san, has_warnings=True, details=details))
     unnamed = (name for name in found.components if name not in san.own_names)
     if details or not render.terminal_width() or any(name.startswith(_NUMBERED) for name in unnamed):
-        covers = f"covers {listed(ready.ports, PORTS_NAMED)}" if ready.ports else "covers no known port"
+        covers = f"covers {listed(checked.ports, PORTS_NAMED)}" if checked.ports else "covers no known port"
         render.print_paragraph(covers)
-    if ready.moved and not ready.of_ha:
-        render.say(f"HA will move {listed(ready.moved, len(ready.moved))}.")
+    if checked.moved and not checked.of_ha:
+        render.say(f"HA will move {listed(checked.moved, len(checked.moved))}.")
 
 
 def _outcome(result: Started, *, with_ha: bool) -> Sequence[str]:

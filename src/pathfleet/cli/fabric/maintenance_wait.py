@@ -37,7 +37,7 @@ F = TypeVar("F", bound=Callable[..., None])
 #: Each reading has the reports of all nodes, so the pause between two is a second for this number of them.
 _NODES: Final = 16
 _UNVERIFIED: Final = "A plug-in may log in only on demand. Check the links of these ports before guests need them."
-_AFTER_OUTAGE: Final = "Find the cause before further work: see `pathfleet history`."
+_AFTER_OUTAGE: Final = "Find the cause before further work: see `pathfleet history`. Similar work is refused."
 window_argument = click.argument(
     "window",
     required=False,
@@ -88,7 +88,7 @@ class Waiting:
 
         while True:
             found = windows.progress(
-                seen.fabric, self._window, self._steady, expect_outage=self._expect_outage, down=self._down
+                seen.view, self._window, self._steady, expect_outage=self._expect_outage, down=self._down
             )
             if self._ends_with(found):
                 return found
@@ -173,7 +173,7 @@ def print_result(
         lines += [*(f"  not verified: {text}" for text in found.unverified), _UNVERIFIED]
     if why:
         lines.append(_way_out(found, expect_outage=expect_outage))
-    notes = [*of_ha]
+    notes = [*of_ha, *(f"Harmless, no outage: {loss.text}" for loss in found.harmless_losses)]
     if found.outages:
         notes += [*(f"Outage during the window: {outage.text}" for outage in found.outages), _AFTER_OUTAGE]
     render.warn(*found.warnings)

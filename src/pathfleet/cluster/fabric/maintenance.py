@@ -24,6 +24,8 @@ from pathfleet.core.fabric.windows import Window
 from pathfleet.core.text import quantities, typed_names
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.words import listed
+from pathfleet.core.view.view import View
+from pathfleet.core.view.window_nodes import unready
 from pathfleet.core.wire.wire import STALE
 from pathfleet.errors import BadRequest, BadValue, NotFound, PathfleetError
 from pathfleet.store import Store, change_file
@@ -72,7 +74,9 @@ async def extend(store: Store, live: Live, number: int, seconds: int, consent: C
     """Make an open window last this long from now, unless it lasts longer. Raises NotFound, StoreError, Malformed."""
 
     def extended(san: Fabric, now: int) -> list[Window]:
-        if _extension(find(san, str(number)), now, seconds).no_change:
+        plan = _extension(find(san, str(number)), now, seconds)
+        consent.check(plan)
+        if plan.no_change:
             return []
         return [lasting(window, now, seconds) for window in san.windows if window.id == number]
 
@@ -109,13 +113,13 @@ def awaited(san: Fabric, found: MaintenanceWindow, steady_seconds: int, *, expec
     return f"all paths are back, but for less than {steady_seconds} s" if quiet < steady_seconds else None
 
 
-def outcome(san: Fabric, found: MaintenanceWindow, *, expect_outage: bool) -> str | None:
+def outcome(view: View, found: MaintenanceWindow, *, expect_outage: bool) -> str | None:
     """Return why an ended window is no evidence that its work is done, None if it is."""
     if found.abandoned:
         return "it was ended with paths missing"
     if expect_outage and not found.was_down:
         return found.no_outage
-    again = _reopened(san, found)
+    again = _with_unready_nodes(view, _reopened(view.fabric, found))
     return f"by now, {again.progress}" if again.missing else None
 
 
@@ -126,16 +130,25 @@ def _reopened(san: Fabric, ended: MaintenanceWindow) -> MaintenanceWindow:
     return ended
 
 
+def _with_unready_nodes(view: View, window: MaintenanceWindow) -> MaintenanceWindow:
+    """Return an open window that has all its paths back with what else `pathfleet ready` misses on its nodes."""
+    if window.missing or window.ended is not None:
+        return window
+    return replace(window, missing=tuple(unready(view, window.components, int(time.time()))))
+
+
 def _with_unchecked_nodes(san: Fabric, found: MaintenanceWindow) -> MaintenanceWindow:
     """Return a window with the nodes that it does not check now, which the record of an ended one lacks."""
     return found if found.ended is None else replace(found, unchecked_nodes=_reopened(san, found).unchecked_nodes)
 
 
 def progress(
-    san: Fabric, text: str | None, steady_seconds: int, *, expect_outage: bool, down: Collection[str] = ()
+    view: View, text: str | None, steady_seconds: int, *, expect_outage: bool, down: Collection[str] = ()
 ) -> WindowProgress:
     """Return what the window that `find` finds waits for. `down`: parts that the caller has seen down before."""
-    found, down = _with_unchecked_nodes(san, find(san, text)), {*down}
+    san = view.fabric
+    found = _with_unready_nodes(view, _with_unchecked_nodes(san, find(san, text)))
+    down = {*down}
     if found.ended is None or found.never_down or found.was_down:
         down |= {*found.components} - {*found.never_down}
     if down:
@@ -144,7 +157,7 @@ def progress(
     if found.ended is None:
         why, is_final = awaited(san, found, steady_seconds, expect_outage=expect_outage), False
     else:  # only paths that have failed since its end can still return
-        why = outcome(san, found, expect_outage=expect_outage)
+        why = outcome(view, found, expect_outage=expect_outage)
         is_final = found.abandoned or (expect_outage and not found.was_down)
     return WindowProgress(found, why, is_final, tuple(sorted(down)))
 
@@ -154,10 +167,10 @@ async def end(store: Store, live: Live, number: int, consent: Consent, ending: E
     last_looks: list[MaintenanceWindow] = []
 
     def look(san: Fabric) -> tuple[MaintenanceWindow, ChangePlan]:
-        found = find(san, str(number))
+        found = _with_unready_nodes(live.view, find(san, str(number)))
         if ending.was_down and found.ended is None:
             found = replace(found, was_down=True, never_down=())
-        return found, _plan_end(san, found, ending, consent)
+        return found, _plan_end(live.view, san, found, ending, consent)
 
     def ended(san: Fabric, now: int) -> list[Window]:
         found, plan = look(san)
@@ -179,12 +192,12 @@ async def end(store: Store, live: Live, number: int, consent: Consent, ending: E
     return replace(window, unverified=last_looks[-1].unverified, warnings=last_looks[-1].warnings)
 
 
-def _plan_end(san: Fabric, found: MaintenanceWindow, ending: Ending, consent: Consent) -> ChangePlan:
+def _plan_end(view: View, san: Fabric, found: MaintenanceWindow, ending: Ending, consent: Consent) -> ChangePlan:
     # the result names the outages, so only a preview needs them in its plan
     outages = tuple(outage.text for outage in found.outages if consent.dry_run)
     plan = ChangePlan(changes=ending.further_changes, warnings=outages)
     if found.ended is not None:
-        why = outcome(san, found, expect_outage=not (ending.no_outage or ending.was_down))
+        why = outcome(view, found, expect_outage=not (ending.no_outage or ending.was_down))
         if why and not consent.force:
             return replace(plan, dangers=(f"window {found.id} has ended: {why}; for further work, start a new one",))
         return plan if plan.changes else replace(plan, no_change=f"window {found.id} has ended already")
@@ -229,6 +242,7 @@ async def end_expired(store: Store, live: Live) -> None:
     while True:
         await asyncio.sleep(_EXPIRY_SECONDS)
         if live.ready and not live.outage and keeper.changed(live.fabric, int(time.time())):
+            await live.read_guests()  # until then, every lost LUN counts as needed
             try:
                 await change(store, live, keeper.changed)
             except PathfleetError as error:

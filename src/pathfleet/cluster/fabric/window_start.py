@@ -13,6 +13,7 @@ from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import Nodes
 from pathfleet.cluster.config.author import author
 from pathfleet.cluster.fabric import maintenance, notes
+from pathfleet.cluster.fabric.impact import recent_guests, without_executor
 from pathfleet.cluster.platform import ha
 from pathfleet.cluster.storage import in_use
 from pathfleet.cluster.view.live import Live
@@ -26,7 +27,7 @@ from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.words import listed
 from pathfleet.core.view import window_start
-from pathfleet.core.view.window_start import MOVE_GUESTS, Readiness, Work, readiness
+from pathfleet.core.view.window_start import Work, WorkCheck, check_work
 from pathfleet.store import Store
 
 
@@ -49,13 +50,13 @@ NO_ROLL_CALL: Final = RollCall()
 
 
 class Start:
-    """The start of one window. `live` must have been read. `ready` has the latest check, also after a refusal.
+    """The start of one window. `live` must have been read. `checked` has the latest check, also after a refusal.
 
     `nodes` run the tasks of executors. `call_roll` checks that agents still run. `show` gets the first check.
     `ask` returns a person's answer to the question about the partner of a controller.
     """
 
-    ready: Readiness
+    checked: WorkCheck
 
     def __init__(
         self,
@@ -66,7 +67,7 @@ class Start:
         *,
         nodes: Nodes | None = None,
         call_roll: Callable[[], Awaitable[RollCall]] | None = None,
-        show: Callable[[Readiness], Awaitable[None]] | None = None,
+        show: Callable[[WorkCheck], Awaitable[None]] | None = None,
         ask: Callable[[str], bool] | None = None,
     ) -> None:
         self._store = store
@@ -89,11 +90,13 @@ class Start:
         await self._gather()
         if not await self._is_allowed():
             return self._preview()
+        if self._consent.has_asked:
+            await self._query_users()  # a guest may have come while the question waited
         await self._check_agents()
         self.opened = await self._open()
         return self._announced(self.opened)
 
-    async def rehearse(self) -> Readiness:
+    async def rehearse(self) -> WorkCheck:
         """Return the last check of `run`, and store nothing. Unlike a dry run, it also checks the agents."""
         await self._gather()
         self._check(self._live.fabric)
@@ -101,36 +104,35 @@ class Start:
             await self._check_agents()
             await self._live.read()
             self._check(self._live.fabric)
-        return self.ready
+        return self.checked
 
     @property
     def refusals(self) -> tuple[Obstacle, ...]:
         """Why the work must not begin."""
-        return self.ready.firm_obstacles if self._is_forced else self.ready.obstacles
+        return self.checked.firm_obstacles if self._is_forced else self.checked.obstacles
 
     async def _gather(self) -> None:
         """Read all that a check needs from the store and the executors."""
         await self._live.refresh()
         await self._live.read_guests()
         self._check(self._live.fabric)
-        self._ha_steps = await ha.before_work(self._store, self.ready.impact.components)
+        self._ha_steps = await ha.before_work(self._store, self.checked.impact.components)
         await self._query_users()
 
     async def _query_users(self) -> None:
         """Query the executors, because a report lacks the guests of its last 30 s."""
-        if not self._nodes or self.ready.of_guests:
+        if not self._nodes or self.checked.of_guests:
             return
-        logs = {node: column.published.log for node, column in self._live.fabric.columns.items()}
-        disabled = [node for node, log in logs.items() if log and log.is_executor_disabled]
-        self._users = await in_use.node_users(self.ready.impact, self._nodes, without_executor=disabled)
+        disabled = without_executor(self._live.fabric)
+        self._users = await in_use.node_users(self.checked.impact, self._nodes, without_executor=disabled)
 
     async def _is_allowed(self) -> bool:
-        question = self.ready.impact.partner_question
+        question = self.checked.impact.partner_question
         if question and self._ask and not self._is_forced and self._ask(question):
             self._work = replace(self._work, partner_online=True)
         plan = self._check(self._live.fabric)
         if self._show:
-            await self._show(self.ready)
+            await self._show(self.checked)
         return self._consent.allows(plan)
 
     async def _check_agents(self) -> None:
@@ -145,29 +147,27 @@ class Start:
             node: judge(node, online=False, published=san.columns[node].published, now=now)
             for node in san.columns.keys() & self._agents.silent
         }
-        ready = readiness(self._live.view, san.with_columns(offline, now) if offline else san, self._work, now)
-        self.ready = self._completed(ready)
-        self._consent.force = self._is_forced and not self.ready.firm_obstacles
+        checked = check_work(self._live.view, san.with_columns(offline, now) if offline else san, self._work, now)
+        self.checked = self._completed(checked)
+        self._consent.force = self._is_forced and not self.checked.firm_obstacles
         return self._plan(maintenance.clock_time(now + self._work.seconds))
 
-    def _completed(self, ready: Readiness) -> Readiness:
+    def _completed(self, checked: WorkCheck) -> WorkCheck:
         """Return a check by the reports, with what the nodes and agents have answered."""
         users = self._users
-        machines = (Obstacle("no", f"{text}; {MOVE_GUESTS}") for text in users.machines)
-        unchecked = (Obstacle("cannot-tell", text) for text in users.unchecked)
         return replace(
-            ready,
-            guests=ready.guests or users.machines,
-            of_guests=ready.of_guests or (*machines, *unchecked),
-            warnings=(*ready.warnings, *users.warnings, *self._ha_steps, *self._agents.warnings),
+            checked,
+            guests=checked.guests or users.machines,
+            of_guests=checked.of_guests or recent_guests(users),
+            warnings=(*checked.warnings, *users.warnings, *self._ha_steps, *self._agents.warnings),
         )
 
     def _plan(self, until: str) -> ChangePlan:
-        return window_start.plan(self.ready, until, force=self._consent.force)
+        return window_start.plan(self.checked, until, force=self._consent.force)
 
     def _preview(self) -> MaintenanceWindow:
-        components = self.ready.impact.components
-        window = self.ready.same or self._live.fabric.as_if_open(components, self._work.seconds, int(time.time()))
+        components = self.checked.impact.components
+        window = self.checked.same or self._live.fabric.as_if_open(components, self._work.seconds, int(time.time()))
         return self._announced(window)
 
     async def _open(self) -> MaintenanceWindow:
@@ -177,13 +177,13 @@ class Start:
         def opened(san: Fabric, now: int) -> list[Window]:
             self._consent.check(self._check(san))
             seconds = self._work.seconds
-            if same := self.ready.same:
+            if same := self.checked.same:
                 numbers.append(same.id)
                 is_overdue = same.state == "overdue"
                 return [
                     maintenance.lasting(old, now, seconds) for old in san.windows if old.id == same.id and is_overdue
                 ]
-            impact = self.ready.impact
+            impact = self.checked.impact
             numbers.append(max((window.id for window in san.windows), default=0) + 1)
             new = Window(
                 id=numbers[-1],
@@ -205,7 +205,7 @@ class Start:
         return maintenance.find(self._live.fabric, str(numbers[-1]))
 
     def _announced(self, window: MaintenanceWindow) -> MaintenanceWindow:
-        ready = self.ready
-        reboot_losses = (obstacle.text for obstacle in ready.of_reboot)
-        warnings = dict.fromkeys((*ready.guests, *reboot_losses, *ready.warnings))
-        return replace(window, ports=ready.ports, warnings=tuple(warnings))
+        checked = self.checked
+        reboot_losses = (obstacle.text for obstacle in checked.of_reboot)
+        warnings = dict.fromkeys((*checked.guests, *reboot_losses, *checked.warnings))
+        return replace(window, ports=checked.ports, warnings=tuple(warnings))

@@ -24,7 +24,7 @@ from pathfleet.core.fabric.model.ids import node_id, nodes_among, without_kind
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.core.text.words import listed
-from pathfleet.core.view.window_start import Readiness, Work
+from pathfleet.core.view.window_start import Work, WorkCheck
 from pathfleet.errors import PathfleetError, Refused, StoreError, Unreachable
 from pathfleet.store import Store
 
@@ -51,7 +51,7 @@ class StartWithHa(Start):
         *,
         nodes: Nodes,
         call_roll: Callable[[], Awaitable[RollCall]],
-        show: Callable[[Readiness], Awaitable[None]],
+        show: Callable[[WorkCheck], Awaitable[None]],
         tell: Tell,
         timeout: int,
     ) -> None:
@@ -79,7 +79,7 @@ class StartWithHa(Start):
         with self._going_on(claim):
             obstacles = obstacles or await self._wait(claim)
         if obstacles:
-            self.ready = replace(self.ready, of_ha=obstacles)
+            self.checked = replace(self.checked, of_ha=obstacles)
         else:
             await self._check_remaining_guests()
         return self._announced(self.opened)
@@ -88,26 +88,26 @@ class StartWithHa(Start):
         self._ha = await ha.plan(self._store, self._live, self._node)
         self._claim = await ha.claim(self._store)
 
-    def _completed(self, ready: Readiness) -> Readiness:
+    def _completed(self, checked: WorkCheck) -> WorkCheck:
         """Return a check in which only the guests that HA leaves behind count, and HA's own obstacles."""
         plan = self._ha
-        if ready.impact.components != (node_id(self._node),):
+        if checked.impact.components != (node_id(self._node),):
             raise Refused("`--ha` needs one node, by its name in Proxmox VE")
         if not plan.manager.is_used:
             raise Refused("Proxmox VE's HA manager has no guest in this cluster; leave out `--ha`")
-        ready = replace(ready, of_ha=self._of_ha(), moved=tuple(plan.leaving.values()))
-        warnings = [*ready.warnings, *plan.warnings()]
-        if not self._agents.silent and _is_only_silence(ready.impact, plan, self._live.fabric):
-            ready = replace(ready, of_paths=())
-            if not ready.of_ha:
-                silent = listed(ready.impact.unknown)
+        checked = replace(checked, of_ha=self._of_ha(), moved=tuple(plan.leaving.values()))
+        warnings = [*checked.warnings, *plan.warnings()]
+        if not self._agents.silent and _is_only_silence(checked.impact, plan, self._live.fabric):
+            checked = replace(checked, of_paths=())
+            if not checked.of_ha:
+                silent = listed(checked.impact.unknown)
                 warnings.append(f"no report from {silent}: online for HA, which needs no LUN there")
         if plan.staying:
             text = f"HA does not move {listed(plan.staying, len(plan.staying))}: move or stop them yourself"
-            ready = replace(ready, of_guests=(Obstacle("no", text),))
+            checked = replace(checked, of_guests=(Obstacle("no", text),))
         elif plan.leaving or plan.gone:
-            ready = replace(ready, of_guests=())
-        return super()._completed(replace(ready, warnings=tuple(warnings)))
+            checked = replace(checked, of_guests=())
+        return super()._completed(replace(checked, warnings=tuple(warnings)))
 
     def _of_ha(self) -> tuple[Obstacle, ...]:
         # HA's files show a request neither as queued nor as done while the master works on it
@@ -121,7 +121,7 @@ class StartWithHa(Start):
 
     def _plan(self, until: str) -> ChangePlan:
         plan = super()._plan(until)
-        if self.ready.same and self._ha.awaited() is None:
+        if self.checked.same and self._ha.awaited() is None:
             return plan
         changes = [*plan.changes, f"turn on HA's maintenance mode of {self._node}"]
         question = "Start the maintenance, and let HA move its guests?"
@@ -135,7 +135,7 @@ class StartWithHa(Start):
             return (Obstacle("cannot-tell", str(error)),)
         if await ha.claim(self._store) != claim:
             text = f"HA's maintenance mode was on already, so `end` leaves `{command('disable', self._node)}` to you"
-            self.ready = replace(self.ready, warnings=(*self.ready.warnings, text))
+            self.checked = replace(self.checked, warnings=(*self.checked.warnings, text))
         return ()
 
     async def _wait(self, claim: ha.Claim) -> tuple[Obstacle, ...]:
@@ -151,7 +151,7 @@ class StartWithHa(Start):
                 if (window := claim.window_in(self._live.fabric)) is None or window.ended is not None:
                     return (Obstacle("no", f"window {claim.window} was ended meanwhile"),)
                 if (awaited := plan.awaited()) is None:
-                    return _failed(plan, self.ready.moved)
+                    return _failed(plan, self.checked.moved)
                 is_missing = plan.manager.is_readable and not plan.manager.is_requested(self._node)
                 without_request = without_request | {plan.manager.timestamp} if is_missing else set()
                 if len(without_request) > 1:  # the first status can be older than the queue
@@ -164,14 +164,14 @@ class StartWithHa(Start):
         return (told,) if told else ()
 
     async def _check_remaining_guests(self) -> None:
-        before = self.ready
+        before = self.checked
         await self._read_ha()
         self._check(self._live.fabric)
         await self._query_users()
         self._check(self._live.fabric)
-        after = self.ready
+        after = self.checked
         warnings = (*before.warnings, *self._users.warnings)
-        self.ready = replace(before, guests=after.guests, of_guests=after.of_guests, warnings=warnings)
+        self.checked = replace(before, guests=after.guests, of_guests=after.of_guests, warnings=warnings)
 
     def _waits(self, reason: str) -> None:
         self._tell(f"waiting: {reason}")

@@ -6,12 +6,9 @@ With `caller_warns`, the caller prints the ports and the losses by a reboot itse
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from shlex import quote
 
 from pathfleet.core.fabric.answers.messages import Advised, Sentence
 from pathfleet.core.fabric.impact.answer import Impact
-from pathfleet.core.fabric.impact.residents import guests_on, runs_guests
-from pathfleet.core.fabric.model import ids
 from pathfleet.core.fabric.model.graph import Part
 from pathfleet.core.fabric.model.naming import PORTS_NAMED, Names, disk_use
 from pathfleet.core.fabric.san import Fabric
@@ -52,7 +49,7 @@ def _details(impact: Impact, san: Fabric, now: float, *, caller_warns: bool) -> 
         yield Sentence(f"but {failure.text}", "yellow", indent=2)
     yield from _lun_losses(impact, san.names)
     yield from _effects_on_users(impact)
-    yield from _reboot(impact, san, caller_warns=caller_warns)
+    yield from _reboot(impact, caller_warns=caller_warns)
     parts = _parts(impact, san)
     if not caller_warns:
         yield from _ports(parts, san)
@@ -63,7 +60,7 @@ def _details(impact: Impact, san: Fabric, now: float, *, caller_warns: bool) -> 
 
 def _brief(impact: Impact, san: Fabric, *, caller_warns: bool) -> Iterator[Sentence]:
     """Yield the lines that follow the summary in the short answer."""
-    reboot = [*_reboot(impact, san, caller_warns=caller_warns)]
+    reboot = [*_reboot(impact, caller_warns=caller_warns)]
     cautions = [*map(Sentence, impact.cautions)]
     yield from reboot + cautions if impact.is_safe else cautions + reboot
     if not caller_warns:
@@ -114,8 +111,8 @@ def _effects_on_users(impact: Impact) -> Iterator[Sentence]:
         yield Sentence(f"  I/O pauses for up to about {impact.pause} s during the failover to another path")
 
 
-def _reboot(impact: Impact, san: Fabric, *, caller_warns: bool) -> Iterator[Sentence]:
-    """Yield the prediction for a reboot, and the guests that it stops. With `caller_warns`, the caller shows harm."""
+def _reboot(impact: Impact, *, caller_warns: bool) -> Iterator[Sentence]:
+    """Yield the prediction for a reboot. With `caller_warns`, the caller shows harm."""
     if impact.after_reboot and not caller_warns:
         for loss in impact.after_reboot:
             yield Sentence(loss.text, "yellow")
@@ -126,10 +123,6 @@ def _reboot(impact: Impact, san: Fabric, *, caller_warns: bool) -> Iterator[Sent
     was_checked = impact.after_reboot is not None
     if was_checked and not impact.after_reboot and not impact.after_reboot_unknown:
         yield Sentence("after a reboot, all paths return", "dim")
-    for node in ids.nodes_among(impact.components):
-        if not caller_warns and node in san.columns and runs_guests(san.host(node)):
-            check = f"pathfleet maintenance start {quote(node)} --for 30min --reason reboot --dry-run"
-            yield Sentence(f"{guests_on(san.host(node))}. Before a reboot, check with `{check}`.", "yellow")
 
 
 def _ports(parts: Iterable[Part], san: Fabric) -> Iterator[Sentence]:

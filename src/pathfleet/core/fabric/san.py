@@ -120,7 +120,7 @@ class Fabric:
         self._blames: _Cached[dict[object, dict[Blame, Outage]]] = _Cached({})
 
     @property
-    def _snapshot(self) -> Snapshot:
+    def snapshot(self) -> Snapshot:
         """The result of the last `follow`, with the attributes that callers can set as they are now."""
         return replace(
             self._followed,
@@ -268,7 +268,7 @@ class Fabric:
     @property
     def names(self) -> Names:
         """The names of LUNs and arrays."""
-        return self._snapshot.names
+        return self.snapshot.names
 
     @property
     def own_names(self) -> Mapping[str, str]:
@@ -280,7 +280,7 @@ class Fabric:
 
         A title from outputs, such as `switch 1 of fabric A`, works too, but not `for_change`.
         """
-        return part_list.named(self._snapshot, name, for_change=for_change)
+        return part_list.named(self.snapshot, name, for_change=for_change)
 
     def listing(self, *, for_people: bool = False, with_labels: bool = False) -> list[tuple[str, ...]]:
         """Return the rows of the table of all parts. States `for_people` can differ from the words of the API."""
@@ -386,7 +386,7 @@ class Fabric:
 
     def causes(self, now: float) -> CausesDocument:
         """Return the current causes, the worst first."""
-        san = self._snapshot
+        san = self.snapshot
         # time stands still while newer reports cannot arrive, so that no cause is called final without them
         now = san.store_lost_at or self.pinned_at or now
         # the progress of windows is costly, and matters only for failures in the SAN
@@ -425,24 +425,25 @@ class Fabric:
 
     def unresolved(self, former: str) -> str | None:
         """Return `closed` or `no-longer-expected` for the id of a former cause, None if it is known to be repaired."""
-        return cause_list.ending_without_repair(self._snapshot, former)
+        return cause_list.ending_without_repair(self.snapshot, former)
 
     def is_unmeasured(self, former: str) -> bool:
         """Return whether a former cause is a slow part that has not been measured to be as fast as its siblings."""
-        return cause_list.is_unmeasured(self._snapshot, CauseId.parse(former))
+        return cause_list.is_unmeasured(self.snapshot, CauseId.parse(former))
 
     # Whether parts may be taken out
 
     def impact(self, components: Iterable[str], *, partner_online: bool = False) -> Impact:
-        """Return the effect of taking out these parts. Raises NotFound for an unknown part.
+        """Return the effect of taking out these parts on paths. Raises NotFound for an unknown part.
 
+        `core.view.window_nodes` adds what else stands against work on a node.
         `partner_online`: an admin has checked on the array that the other controllers work.
         """
         return self.summed_up(self.effect(components, partner_online=partner_online))
 
     def effect(self, components: Iterable[str], *, partner_online: bool = False) -> Impact:
         """Return the `impact` without its summary, for a caller that adds to it. Raises NotFound."""
-        return verdict.effect(self._snapshot, components, partner_online=partner_online)
+        return verdict.effect(self.snapshot, components, partner_online=partner_online)
 
     def reboots(self, parts: Sequence[Part]) -> Impact:
         """Return only what the nodes among these parts lack after a reboot, in an `Impact` without an answer."""
@@ -452,26 +453,26 @@ class Fabric:
     def summed_up(self, found: Impact) -> Impact:
         """Return an `effect` with its summary."""
         causes = self.causes(self._followed.followed_at).causes if found.repair_first else ()
-        return verdict.summed_up(self._snapshot, found, causes, self.planned.windows)
+        return verdict.summed_up(self.snapshot, found, causes, self.planned.windows)
 
     def document(self, *, with_answers: bool = False) -> FabricDocument:
-        """Return all parts with their states, and on request whether each can be taken out alone."""
-        return verdict.document(self._snapshot, with_answers=with_answers)
+        """Return all parts with their states, and on request whether the paths allow taking each out alone."""
+        return verdict.document(self.snapshot, with_answers=with_answers)
 
     # Maintenance windows
 
     @property
     def planned(self) -> Planned:
         """The open maintenance windows with their progress."""
-        san = self._snapshot
-        inputs = (san.maintenance, self.unknown, san.nodes.hosts, san.labels)
+        san = self.snapshot
+        inputs = (san.maintenance, self.unknown, san.nodes.hosts, san.labels, san.stopped, san.expectations)
         self._planned = self._planned.renewed(inputs, lambda: window_list.planned(san))
         return self._planned.result
 
     @property
     def rechecked(self) -> Planned:
         """The open maintenance windows, with a warning for each whose work is no longer safe."""
-        san = self._snapshot
+        san = self.snapshot
         inputs: list[object] = [san.maintenance]  # a new object whenever the SAN changes
         if self._unsafe_windows.result:  # the last warnings name users and LUNs, which can change too
             inputs += [san.nodes.columns, san.labels]
@@ -490,11 +491,11 @@ class Fabric:
 
     def all_windows(self) -> list[MaintenanceWindow]:
         """Return the open maintenance windows, then the ended ones from the latest on. Raises Malformed."""
-        return window_list.all_windows(self._snapshot, self.planned.windows)
+        return window_list.all_windows(self.snapshot, self.planned.windows)
 
     def completed(self, window: Window) -> Window:
         """Fill in a window before it starts: its parts in words, and the paths that must return."""
-        return window_list.completed(self._snapshot, window)
+        return window_list.completed(self.snapshot, window)
 
     def as_if_open(self, components: Iterable[str], seconds: int, now: int) -> MaintenanceWindow:
         """Return the progress that a new window for these parts would have. Raises NotFound."""
@@ -504,7 +505,7 @@ class Fabric:
 
     def outlook(self, components: Iterable[str], seconds: int, now: int) -> tuple[tuple[str, ...], tuple[str, ...]]:
         """Return the ports that a window for these parts covers, and the warnings before its start."""
-        return window_list.ports_and_warnings(self._snapshot, self.as_if_open(components, seconds, now))
+        return window_list.ports_and_warnings(self.snapshot, self.as_if_open(components, seconds, now))
 
     def quiet_seconds(self, found: MaintenanceWindow, now: float, ticks: float) -> float:
         """Return for how many seconds all paths of the open window `found` have been back, -1 while any is missing.
@@ -519,11 +520,11 @@ class Fabric:
 
     def guests(self, components: Iterable[str]) -> tuple[str, ...]:
         """Return warnings about the guests that run or may run on the nodes among these parts, which are ids."""
-        return guest_moves.guest_warnings(self._snapshot, components)
+        return guest_moves.guest_warnings(self.snapshot, components)
 
     def use_without_maps(self, components: Iterable[str]) -> tuple[str, ...]:
         """Return warnings about what may use LUNs without a map on the nodes among these parts, which are ids."""
-        return tuple(guest_moves.use_without_maps(self._snapshot, components))
+        return tuple(guest_moves.use_without_maps(self.snapshot, components))
 
     def destinations(
         self, nodes: Iterable[str], without: Sequence[Part] = (), *, only: Collection[str] = ()
@@ -532,7 +533,7 @@ class Fabric:
 
         `only` has the names of the guests, unless all are wanted.
         """
-        return guest_moves.destinations(self._snapshot, nodes, without, only)
+        return guest_moves.destinations(self.snapshot, nodes, without, only)
 
     @property
     def is_partial(self) -> bool:
@@ -542,7 +543,7 @@ class Fabric:
     @property
     def blocking(self) -> Blocking | None:
         """The function that finds the stopped guests which need LUNs, None unless their configurations were read."""
-        return self._snapshot.blocking()
+        return self.snapshot.blocking()
 
 
 def _faults_of_last_reports(graph: Graph, names: Names) -> dict[str, tuple[str, ...]]:

@@ -38,6 +38,5 @@ class PastOutage(Struct, frozen=True):
     @property
     def reason(self) -> str:
         """Why it forbids work, and the next step."""
-        return (
-            f"during window {self.window} for {self.subject}, {self.text}; remove the cause, then run `{self.command}`"
-        )
+        outage = f"during window {self.window} for {self.subject}, {self.text}"
+        return f"{outage}; this work could repeat that, so first remove the cause, then run `{self.command}`"

@@ -50,7 +50,7 @@ class Window(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     seen down, null if nobody looked. `up`: its connections that were up, with LUNs or without.
     `rejecting`: LUNs by the connections of paths that rejected requests at its start.
     `outages`: the harm during the window, which stays after its end. A node that is not yet upgraded drops it.
-    `cleared`: when an admin declared that its cause is gone.
+    `cleared`: when an admin declared that its cause is gone. `harmless_losses` are only remarks.
     """
 
     id: int
@@ -76,6 +76,7 @@ class Window(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     rejecting: tuple[tuple[Places, tuple[str, ...]], ...] = ()
     outages: tuple[WindowOutage, ...] = ()
     cleared: Time | None = None
+    harmless_losses: tuple[WindowOutage, ...] = ()
 
     @property
     def has_uncleared_outage(self) -> bool:
@@ -148,4 +149,4 @@ def _kept(latest: Iterable[Window], now: float, room: int) -> Iterator[Window]:
             is_spent = room < 0 or now - window.ended > KEPT_SECONDS
             outages = window.outages[:1] if room < 0 else window.outages
             spent = replace(window, connections=(), taken="0", worked=(), rejecting=(), past=None, outages=outages)
-            yield spent if is_spent else window
+            yield replace(spent, harmless_losses=()) if is_spent else window

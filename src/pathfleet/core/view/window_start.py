@@ -1,4 +1,4 @@
-"""The plan of a new maintenance window: whether its components can go, and whether its nodes are ready."""
+"""The plan of a new maintenance window: whether its components and nodes can be taken out."""
 
 from __future__ import annotations
 
@@ -8,20 +8,18 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.core.fabric.ha.plan import Obstacle
-from pathfleet.core.fabric.impact.answer import SILENT_NODES, AfterReboot, Impact
-from pathfleet.core.fabric.impact.residents import guests_on, is_vacated, runs_guests
-from pathfleet.core.fabric.maintenance.window_status import MaintenanceWindow
+from pathfleet.core.fabric.impact.answer import SILENT_NODES, Impact
+from pathfleet.core.fabric.maintenance.window_status import MISSING_NAMED, MaintenanceWindow
 from pathfleet.core.fabric.model.ids import nodes_among
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.text.plan import ChangePlan
-from pathfleet.core.text.words import listed
-from pathfleet.core.use.states import use_of
+from pathfleet.core.text.words import first_few, listed
 from pathfleet.core.view.view import View
+from pathfleet.core.view.window_nodes import NodeCheck, unready, with_obstacles
 from pathfleet.errors import Busy
 
 _SILENT: Final = "such a node may be down, so check that the others keep the quorum and can run the guests"
-MOVE_GUESTS: Final = "move or stop the guests, and wait 30 s"
 
 
 class Work(Struct, frozen=True):
@@ -37,10 +35,10 @@ class Work(Struct, frozen=True):
     partner_online: bool = False
 
 
-class Readiness(Struct, frozen=True, kw_only=True):
-    """What stands against work on the paths of other nodes, the guests of its own, their next boot, and HA.
+class WorkCheck(Struct, frozen=True, kw_only=True):
+    """What stands against work: the paths and LUNs of other nodes, the guests of its own, their next boot, and HA.
 
-    `same`: the open window of the same work. `moved`: the guests that HA moves.
+    `impact` covers only paths. `same`: the open window of the same work. `moved`: the guests that HA moves.
     """
 
     work: Work
@@ -52,6 +50,7 @@ class Readiness(Struct, frozen=True, kw_only=True):
     warnings: tuple[str, ...]
     overdue: tuple[int, ...]
     of_paths: tuple[Obstacle, ...]
+    of_peers: tuple[Obstacle, ...]
     of_guests: tuple[Obstacle, ...]
     of_reboot: tuple[Obstacle, ...]
     of_ha: tuple[Obstacle, ...] = ()
@@ -60,7 +59,12 @@ class Readiness(Struct, frozen=True, kw_only=True):
     @property
     def obstacles(self) -> tuple[Obstacle, ...]:
         """All that stands against the work."""
-        return (*self.of_ha, *self.of_paths, *self.of_guests, *self.of_reboot)
+        return (*self.of_ha, *self.of_paths, *self.of_peers, *self.of_guests, *self.of_reboot)
+
+    @property
+    def answer(self) -> Impact:
+        """The answer of `pathfleet impact`, without the guests that HA moves."""
+        return with_obstacles(self.impact, (*self.of_peers, *self.of_guests, *self.of_reboot))
 
     @property
     def firm_obstacles(self) -> tuple[Obstacle, ...]:
@@ -68,7 +72,7 @@ class Readiness(Struct, frozen=True, kw_only=True):
         return (*self.of_ha, *self.of_guests) if self.work.no_guests else self.of_ha
 
 
-def readiness(view: View, san: Fabric, work: Work, now: int) -> Readiness:
+def check_work(view: View, san: Fabric, work: Work, now: int) -> WorkCheck:
     """Check work against `san`, which is the SAN of the `view` with the latest windows. Raises NotFound, Busy."""
     part_ids = [part.id for name in work.components for part in san.named(name, for_change=True)]
     impact = san.impact(part_ids, partner_online=work.partner_online)
@@ -78,51 +82,34 @@ def readiness(view: View, san: Fabric, work: Work, now: int) -> Readiness:
     if same and same.was_down:
         warnings = [f"{same.subject} has been down in window {same.id}, so `end` does not wait for a further outage"]
 
-    nodes = [node for node in nodes_among(impact.components) if node in san.columns]
-    off = {node for node in nodes if _is_off(node, view, san)}
-    of_guests = []
-    for node in nodes:
-        if not (text := guests_on(san.host(node))):
-            continue
-        if runs_guests(san.host(node)):
-            of_guests.append(Obstacle("no", f"{text}; {MOVE_GUESTS}"))
-        elif node in off and not work.no_guests:
-            warnings.append(text)
-        else:
-            of_guests.append(Obstacle("cannot-tell", f"{text}; see `pathfleet status` for the repair"))
-
-    of_reboot = []
-    losses = impact.after_reboot or ()
-    for loss in losses:
-        text = f"{loss.text}. {loss.remedy}"
-        if loss.node not in off and _is_missed(loss, view, now) and not _is_acknowledged(loss, losses, view, now):
-            of_reboot.append(Obstacle("no", text))
-        else:
-            warnings.append(text)
-
+    of_nodes = NodeCheck(view, san, now).obstacles(impact.components, impact.after_reboot, no_guests=work.no_guests)
+    if lacks := [lack.text for lack in unready(view, impact.components, now) if lack.paths]:
+        named = first_few(lacks, MISSING_NAMED, between="; ", before_more="; ")
+        warnings.append(f"{named}; `end` will wait for that")
     overdue = tuple(window.id for window in san.planned.windows if window.state == "overdue" and window is not same)
-    return Readiness(
+    return WorkCheck(
         work=work,
         impact=impact,
         subject=listed(san.title(part) for name in impact.components for part in san.named(name)),
         same=same,
         ports=ports,
         guests=san.guests(impact.components),
-        warnings=tuple(warnings),
+        warnings=(*warnings, *of_nodes.warnings),
         overdue=overdue,
         of_paths=(*_of_paths(impact, overdue), *_of_outages(same)),
-        of_guests=tuple(of_guests),
-        of_reboot=tuple(of_reboot),
+        of_peers=of_nodes.of_peers,
+        of_guests=of_nodes.of_guests,
+        of_reboot=of_nodes.of_reboot,
     )
 
 
-def plan(ready: Readiness, until: str, *, force: bool) -> ChangePlan:
+def plan(checked: WorkCheck, until: str, *, force: bool) -> ChangePlan:
     """Return the plan of a window that lasts `until` a time.
 
     A script goes on to the work after a repeated start, so that has no change only while the work is still allowed.
     """
-    same = ready.same
-    changes = [f"open a maintenance window for {ready.subject} until {until}"]
+    same = checked.same
+    changes = [f"open a maintenance window for {checked.subject} until {until}"]
     question: str | None = "Start the maintenance?"
     no_change = None
     if same and same.state == "overdue":
@@ -130,16 +117,17 @@ def plan(ready: Readiness, until: str, *, force: bool) -> ChangePlan:
     elif same:
         changes = []
         question = None
-        if force or not ready.obstacles:
+        if force or not checked.obstacles:
             no_change = f"window {same.id} for {same.subject} is open already"
     return ChangePlan(
         changes=tuple(changes),
-        affected=tuple(dict.fromkeys(user.name for user in ready.impact.users)),
-        warnings=ready.warnings,
-        dangers=tuple(obstacle.text for obstacle in ready.obstacles if obstacle.answer == "no"),
-        unchecked=tuple(obstacle.text for obstacle in ready.obstacles if obstacle.answer != "no"),
+        affected=tuple(dict.fromkeys(user.name for user in checked.impact.users)),
+        warnings=checked.warnings,
+        dangers=tuple(obstacle.text for obstacle in checked.obstacles if obstacle.answer == "no"),
+        unchecked=tuple(obstacle.text for obstacle in checked.obstacles if obstacle.answer != "no"),
         question=question,
         no_change=no_change,
+        identity=checked.impact.components,
     )
 
 
@@ -178,40 +166,3 @@ def _of_outages(same: MaintenanceWindow | None) -> Iterator[Obstacle]:
     if same and same.outages:
         outage = same.outages[0].text
         yield Obstacle("no", f"during window {same.id}, {outage}; run `{same.end_command}`, and find the cause")
-
-
-def _is_off(node: str, view: View, san: Fabric) -> bool:
-    """Return whether a node counts as switched off.
-
-    Without Proxmox VE, a crash looks like a killed agent. So the node's last guests must then run elsewhere.
-    """
-    column = san.columns[node]
-    if column.is_away:
-        return True
-    if column.online is not False:
-        return False
-    info = column.published.info
-    if view.source.on_proxmox or (info and info.shut_down):
-        return True
-    return not column.has_stopped and is_vacated(san.host(node), map(san.host, san.columns))
-
-
-def _is_missed(loss: AfterReboot, view: View, now: int) -> bool:
-    """Return whether a reboot takes a mount away, or a LUN that is in use or needed on the node."""
-    if not loss.is_total:
-        return False
-    if not loss.luns:
-        return True
-    evidence = view.examined(now).evidence_of_use
-    uses = (use_of(wwid, loss.node, evidence) for wwid in loss.luns)
-    return any(use.state == "in-use" or use.needs for use in uses)
-
-
-def _is_acknowledged(loss: AfterReboot, losses: Sequence[AfterReboot], view: View, now: int) -> bool:
-    """Return whether an admin has acknowledged all advice about a loss. One without advice follows from the others."""
-    codes = set(loss.codes) or {code for other in losses if other.node == loss.node for code in other.codes}
-    findings = view.findings(now)
-    advice = [problem for problem in (*findings.problems, *findings.advice) if loss.node in problem.nodes]
-    acknowledged = {problem.code for problem in advice if problem.mute}
-    still_open = {problem.code for problem in advice if not problem.mute}
-    return bool(codes) and codes <= acknowledged - still_open

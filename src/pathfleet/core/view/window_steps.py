@@ -10,7 +10,7 @@ from msgspec import Struct
 from pathfleet.core.fabric.answers.impact_summary import without_answer
 from pathfleet.core.fabric.ha.plan import Obstacle
 from pathfleet.core.text.words import listed
-from pathfleet.core.view.window_start import Readiness
+from pathfleet.core.view.window_start import WorkCheck
 
 StepAnswer = Literal["yes", "move-guests", "no", "cannot-tell"]
 
@@ -48,35 +48,36 @@ def rehearsal(steps: Sequence[Step], in_maintenance: Sequence[str]) -> Rehearsal
     return Rehearsal(_worst(answers), tuple(steps), assumption)
 
 
-def step_of(name: str, ready: Readiness) -> Step:
+def step_of(name: str, checked: WorkCheck) -> Step:
     """Return the answer for the work of a check."""
     answers: set[StepAnswer] = set()
-    for obstacle in ready.obstacles:
-        are_guests_running = obstacle.answer == "no" and obstacle in ready.of_guests
+    for obstacle in checked.obstacles:
+        are_guests_running = obstacle.answer == "no" and obstacle in checked.of_guests
         answers.add("move-guests" if are_guests_running else obstacle.answer)
-    reboot_losses = tuple(loss.text for loss in ready.impact.after_reboot or ())
-    warnings = tuple(text for text in ready.warnings if not text.startswith(reboot_losses))
-    warnings += tuple(limit for limit in ready.impact.limits if limit in ready.impact.cautions)
-    return Step(name, _worst(answers), "; ".join(_clauses(ready)), ready.obstacles, warnings)
+    reboot_losses = tuple(loss.text for loss in checked.impact.after_reboot or ())
+    warnings = tuple(text for text in checked.warnings if not text.startswith(reboot_losses))
+    warnings += tuple(limit for limit in checked.impact.limits if limit in checked.impact.cautions)
+    return Step(name, _worst(answers), "; ".join(_clauses(checked)), checked.obstacles, warnings)
 
 
 def _worst(answers: set[StepAnswer]) -> StepAnswer:
     return next((answer for answer in _WORST_FIRST if answer in answers), "yes")
 
 
-def _clauses(ready: Readiness) -> Iterator[str]:
+def _clauses(checked: WorkCheck) -> Iterator[str]:
     """Yield what refuses the work or needs attention before it, and last how the I/O goes on."""
-    impact = ready.impact
+    impact = checked.impact
     if impact.is_safe:
-        yield from (obstacle.text for obstacle in ready.of_paths)
+        yield from (obstacle.text for obstacle in checked.of_paths)
     else:
         yield without_answer(impact.summary)
+    yield from (obstacle.text for obstacle in checked.of_peers)
     yield from (loss.text for loss in impact.after_reboot or ())
     for doubt in impact.after_reboot_unknown:
         yield f"not known whether all paths of {listed(doubt.nodes)} return after a reboot"
     running = [guest for guest in impact.destinations if guest.state == "running"]
     summary_names_guests = impact.is_safe and bool(running)
-    for obstacle in ready.of_guests:
+    for obstacle in checked.of_guests:
         if obstacle.answer != "no" or not summary_names_guests:
             yield obstacle.text
     if stranded := [guest.guest for guest in running if not guest.able]:

@@ -7,7 +7,7 @@ from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.window_outages import WindowOutage
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.report import notes
-from tests.core.fabric.published import NOW, columns, values
+from tests.core.fabric.published import HOSTS, NOW, SWITCH, columns, values
 
 OUTAGE = WindowOutage("no-path", ("pve1", "pve2"), ("3600a",), NOW - 90, NOW - 60)
 
@@ -30,26 +30,69 @@ def refused(fabric):
 
 def test_the_answer_names_the_outage_and_the_next_step():
     assert after_work("switch:A/1").impact(["switch:A/1"]).summary == (
-        "No. During window 1 for switch 1 of fabric A, LUN 3600a had no path on pve1 and pve2; remove the cause, then"
-        " run `pathfleet accept maintenance-outage:window-1 --decommission`."
+        "No. During window 1 for switch 1 of fabric A, LUN 3600a had no path on pve1 and pve2; this work could"
+        " repeat that, so first remove the cause, then run"
+        " `pathfleet accept maintenance-outage:window-1 --decommission`."
     )
+    assert after_work("switch:A/1").impact(["switch:B/2"]).summary.endswith("window-1 --decommission`.")
 
 
-def test_it_forbids_the_component_and_those_that_include_it():
-    assert refused(after_work("switch:A/1")) == {"switch:A/1", "fabric:A"}
-    assert refused(after_work("node:pve3")) == {"node:pve3"}
+SWITCHES = {"switch:A/1", "fabric:A", "switch:B/2", "fabric:B"}
+PARTS = after_work("fabric:A").parts
 
 
-def test_it_forbids_a_fabric_that_went_down_too_but_no_port():
-    port = next(part for part in after_work("fabric:A").parts if part.startswith("host-port:"))
-    outage = replace(OUTAGE, also_down=("fabric:B", port))
-    assert refused(after_work("switch:A/1", outage)) == {"switch:A/1", "fabric:A", "fabric:B"}
+def of_kind(kind, node=None):
+    return {part.id for part in PARTS.values() if part.kind == kind and node in (None, part.node)}
+
+
+def hitting(node, **fields):
+    """Return an outage of all LUNs of a node."""
+    return replace(OUTAGE, nodes=(node,), luns=tuple(after_work("fabric:A").columns[node].maps), **fields)
+
+
+@pytest.mark.parametrize(
+    ("part", "forbidden"),
+    [
+        ("switch:A/1", SWITCHES),
+        ("fabric:A", SWITCHES),
+        ("node:pve3", {f"node:{host}" for host in HOSTS}),
+    ],
+)
+def test_it_forbids_the_whole_round_of_work(part, forbidden):
+    assert refused(after_work(part)) == forbidden
+
+
+def test_it_forbids_the_other_controller_but_not_those_of_another_array():
+    first = PARTS[min(of_kind("controller"))]
+    of_array = {part for part in of_kind("controller") if PARTS[part].of == first.of}
+    assert len(of_array) == 2
+    assert refused(after_work(first.id)) & of_kind("controller") == of_array
+
+
+def test_it_forbids_what_carries_the_same_luns_on_the_same_nodes():
+    forbidden = refused(after_work("switch:A/1", hitting("pve2")))
+    assert forbidden & of_kind("host-port") == of_kind("host-port", "pve2")
+    assert forbidden & of_kind("controller")
+    assert not forbidden & of_kind("node")
+
+
+def test_it_forbids_a_fabric_that_went_down_too_but_leaves_such_a_port_to_its_repair():
+    broken, *others = sorted(of_kind("host-port", "pve2"))
+    assert refused(after_work("switch:A/1", hitting("pve2", also_down=(broken,)))) & of_kind("host-port") == {*others}
+    assert "fabric:B" in refused(after_work("node:pve3", replace(OUTAGE, also_down=("fabric:B",))))
+
+
+def test_it_leaves_a_partner_that_is_down_to_its_repair():
+    fabric = after_work("switch:B/2")
+    fabric.follow(columns(values([SWITCH])), NOW + 1)
+    assert "switch:A/1" not in refused(fabric)
 
 
 def test_it_follows_its_fabric_to_another_letter():
     fabric = after_work("switch:A/1")
+    fabric.follow(columns(values([SWITCH])), NOW + 1)  # so it is forbidden only as the window's own component
     fabric.note(notes.encode(edits.lettered(fabric.graph(fabric.stored_notes), "A", "B")))
-    assert refused(fabric.under(fabric.windows, NOW)) == {"switch:B/1", "fabric:B"}
+    assert refused(fabric.under(fabric.windows, NOW + 1)) >= {"switch:B/1", "fabric:B"}
 
 
 @pytest.mark.parametrize("fields", [{"cleared": NOW}, {"outages": ()}, {"ended": None}], ids=str)

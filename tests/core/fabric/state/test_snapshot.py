@@ -62,7 +62,7 @@ def test_a_copy_does_not_disturb_the_original():
 def test_an_update_frees_the_earlier_state():
     fabric = during_work()
     answers(fabric)
-    earlier = [weakref.ref(state) for state in (fabric, fabric._snapshot.nodes, fabric._snapshot.maintenance)]
+    earlier = [weakref.ref(state) for state in (fabric, fabric.snapshot.nodes, fabric.snapshot.maintenance)]
     fabric = copy(fabric)
     fabric.follow(columns(values([PORT])), NOW + 1)
     answers(fabric)

@@ -54,7 +54,9 @@
   const answer = $derived(isOpen && !doubt ? impact.fresh : null);
   /** No path can prove this, so it stays open after the admin has checked it. */
   const partnerQuestion = $derived(answer?.["partner-question"]);
-  const danger = $derived(answer && !isSafe(answer) && !partnerQuestion ? answer : null);
+  /** Once a node has gone down, neither its silence nor its returning guests are a reason to stop. */
+  const isNodeUnderway = $derived(step !== "work" && work.components.every((id) => id.startsWith("node:")));
+  const danger = $derived(answer && !isSafe(answer) && !partnerQuestion && !isNodeUnderway ? answer : null);
   /** The server does not keep these beyond the end. */
   let unverified = $state.raw<readonly string[]>([]);
   let line = $state<HTMLElement>();
@@ -94,6 +96,7 @@
       {#each latest.outages as { text }, at (at)}<p>{text}</p>{/each}
     </Notice>
   {/if}
+  {#each latest["harmless-losses"] ?? [] as { text }, at (at)}<p class="dim">{t.harmless(text)}</p>{/each}
   <div class="controls">
     <p class="sentence" role="status" tabindex="-1" bind:this={line}>{sentence}</p>
     {#if !isOpen}

@@ -126,7 +126,7 @@ class NodeUse(Struct, frozen=True):
     mounts: int
 
 
-#: An answer, or what a node needs first although its paths allow the work.
+#: An answer, or what a node needs first if only its users stand against the work.
 PartVerdict = Literal[Answer, "move-guests", "check-guests", "stop-mounts"]
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.answers import components, guest_moves
-from pathfleet.core.fabric.answers.components import FabricDocument, NodeUse, PartVerdict
+from pathfleet.core.fabric.answers.components import FabricDocument
 from pathfleet.core.fabric.answers.part_list import parts_named
 from pathfleet.core.fabric.impact.answer import Answer, Impact
 from pathfleet.core.fabric.impact.impact import answers, impact, with_users
@@ -38,25 +38,13 @@ def decide(by_paths: Answer, *, was_needed: bool, has_doubt: bool) -> Answer:
 
 
 def document(san: Snapshot, *, with_answers: bool) -> FabricDocument:
-    """Return all parts with their states, and on request whether each can be taken out alone."""
+    """Return all parts with their states, and on request whether the paths allow taking each out alone."""
     states = components.fabric(san.graph, san.seen.causes, san.names, san.nodes.unknown)
     if not with_answers:
         return states
     by_part = _answer_for_each_part(san)
     node_use = {ids.node_id(host.node): guest_moves.node_use(host) for host in san.nodes.among(by_part)}
-    verdicts = {part: with_use(answer, node_use.get(part)) for part, answer in by_part.items()}
-    return replace(states, answers=by_part, node_use=node_use, verdicts=verdicts)
-
-
-def with_use(answer: Answer, use: NodeUse | None) -> PartVerdict:
-    """Return the answer for a part, or what must happen first on a node. Other parts have no `use`."""
-    if use is None or answer in ("no", "cannot-tell"):
-        return answer
-    if use.guests is None:
-        return "check-guests"
-    if use.guests:
-        return "move-guests"
-    return "stop-mounts" if use.mounts else answer
+    return replace(states, answers=by_part, node_use=node_use)
 
 
 def _answer_for_each_part(san: Snapshot) -> dict[str, Answer]:

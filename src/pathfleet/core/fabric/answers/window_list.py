@@ -45,7 +45,11 @@ def all_windows(san: Snapshot, open_windows: Iterable[MaintenanceWindow]) -> lis
         raise Malformed(san.windows_trouble)
     names = san.names
     ended = [
-        replace(records.entry(window), outages=outages.named(window.outages, names))
+        replace(
+            records.entry(window),
+            outages=outages.named(window.outages, names),
+            harmless_losses=outages.named(window.harmless_losses, names),
+        )
         for window in reversed(san.windows)
         if window.ended is not None
     ]

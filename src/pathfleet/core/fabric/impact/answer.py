@@ -63,6 +63,9 @@ class Impact(Struct, frozen=True, rename="kebab"):
     components. `cannot-tell`: no loss is known, but there are `doubts`, or `unknown` nodes of which nothing is known
     now. `reason` says this in words.
 
+    A node also gets `no` while it runs guests, while a reboot would lose what it needs, and while another node lacks
+    LUNs that it needs. It gets `cannot-tell` if its guests are unknown.
+
     `repair_first`: ids of causes whose repair gives a better answer. `already_down`: components that carry nothing
     now, although they may run.
     `pathless`: their LUNs that have no path now. `leaving`: LUNs of nodes that are taken out. `limits`: what
@@ -73,17 +76,17 @@ class Impact(Struct, frozen=True, rename="kebab"):
     `users_unknown`: nodes that cannot report all of them. `in_use`: the volumes, mounts and processes that root finds
     on the `leaving` LUNs, as lines of text; null if that was not checked. `stopped`: up to 200 stopped guests of
     Proxmox VE that could not start; null if that was not checked. `stopped_unknown`: why others may be missing.
-    `after_reboot`: what the nodes among the components lack after a reboot; null if none of them has LUNs. It does not
-    change the `answer`. `after_reboot_unknown`: why more may be lacking.
-    `destinations`: where up to 200 guests of these nodes have paths. It does not change the `answer` either.
+    `after_reboot`: what the nodes among the components lack after a reboot; null if none of them has LUNs.
+    `after_reboot_unknown`: why more may be lacking.
+    `destinations`: where up to 200 guests of these nodes have paths. It does not change the `answer`.
     `recent_failures`: with a safe answer, the components that were down in the last 24 hours and have all remaining
     paths of a LUN.
 
     `summary`: the answer for people, in a line or two. `cautions`: further sentences that bear on safety. Show them
     with the summary, and so `further-use` and `after_reboot`. `conditional`: the summary is a "yes, but", for example
-    because guests must move first. `partner-question`: what an admin must check on the array, if only that leaves the
+    because mounts must stop first. `partner-question`: what an admin must check on the array, if only that leaves the
     answer for a controller open. The parameter `partner-online` answers it with yes.
-    `past-outages`: those during earlier work on these components. They make the answer `no`.
+    `past-outages`: those during earlier work that this work could repeat. They make the answer `no`.
     `further-use`: the lines of `in_use`, except those of LUNs that have only reported `users` or idle volumes.
     """
 
@@ -125,7 +128,7 @@ class Impact(Struct, frozen=True, rename="kebab"):
 
     @property
     def is_safe(self) -> bool:
-        """Whether every LUN is known to keep a reliable path."""
+        """Whether the answer allows the work."""
         return self.answer in ("yes", "without-spare")
 
 

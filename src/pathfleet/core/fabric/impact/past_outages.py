@@ -1,6 +1,10 @@
-"""The outages during ended maintenance windows, which forbid the same work until an admin clears them.
+"""The outages during ended maintenance windows, which forbid work that could repeat them until an admin clears them.
 
-Such an outage shows a dependency that hosts cannot see, such as one switch below two fabrics.
+Such an outage shows a dependency that hosts cannot see, such as one switch below two fabrics. So it forbids
+
+- the components of its window, and those that include them,
+- the next in the same round of work: any other node, switch or fabric, or the other controller,
+- all hardware that carries a working path of its LUNs on its nodes, except a port that failed with it.
 """
 
 from __future__ import annotations
@@ -13,9 +17,11 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.impact.answer import Impact
 from pathfleet.core.fabric.impact.dependencies import Dependencies
-from pathfleet.core.fabric.model.graph import Graph, Part, set_of
+from pathfleet.core.fabric.model import path_states
+from pathfleet.core.fabric.model.graph import Graph, Part, set_of, union
 from pathfleet.core.fabric.model.ids import PartId
 from pathfleet.core.fabric.model.naming import Names, part_name
+from pathfleet.core.fabric.model.parts import ConnectionSet
 from pathfleet.core.fabric.window_outages import PastOutage
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.report.fabric import portal_of
@@ -47,7 +53,7 @@ class PastOutages:
         cut = self._dependencies.needing([part for part in parts if part.kind != "node"])
         for window, worked_on in self._worked_on:
             includes_work = any(part.id in asked or (part.through and not part.through & ~cut) for part in worked_on)
-            if includes_work or any(self._went_down_with(window, part) for part in parts):
+            if includes_work or any(self._is_partner(part, window, worked_on) for part in parts):
                 yield window
 
     def added_to(self, found: Impact, parts: Sequence[Part], names: Names) -> Impact:
@@ -58,10 +64,29 @@ class PastOutages:
         reason = found.reason if found.answer == "no" else outages[-1].reason
         return replace(found, answer="no", reason=reason, returning=False, past_outages=outages)
 
-    def _went_down_with(self, window: Window, part: Part) -> bool:
-        """Return whether a part may be the same hardware as those of a window. One that is down needs its repair."""
-        is_up = bool(part.through & self._graph.current & ~self._graph.down)
-        return is_up and part.kind in _SHARED_KINDS and any(part.id in outage.also_down for outage in window.outages)
+    def _is_partner(self, part: Part, window: Window, worked_on: Sequence[Part]) -> bool:
+        """Return whether work on a part outside of a window could repeat its outage."""
+        if part.kind == "node":
+            return bool(window.nodes)
+        connections = self._dependencies.needing([part])
+        if not connections & self._graph.current & ~self._graph.down:
+            return False  # it is down, and needs its repair
+        if any(part.id in outage.also_down for outage in window.outages):
+            return part.kind in _SHARED_KINDS
+        is_next = any(_are_alike(part, other, self._graph) for other in worked_on)
+        return is_next or bool(connections & self._paths_at_risk[window.id])
+
+    @cached_property
+    def _paths_at_risk(self) -> dict[int, ConnectionSet]:
+        """By window, the working paths of the LUNs of its outages on their nodes."""
+        paths = dict.fromkeys((window.id for window in self._windows), 0)
+        for window in self._windows:
+            for outage in window.outages:
+                nodes = set(outage.nodes)
+                luns = set(outage.luns)
+                hit = (group for group in self._graph.luns if group.node in nodes and not luns.isdisjoint(group.luns))
+                paths[window.id] |= union(path_states.working(group, self._graph) for group in hit)
+        return paths
 
     @cached_property
     def _dependencies(self) -> Dependencies:
@@ -110,3 +135,12 @@ class PastOutages:
             command=f"pathfleet accept {CODE}:window-{window.id} --decommission",
             outages=window.outages,
         )
+
+
+def _are_alike(part: Part, other: Part, graph: Graph) -> bool:
+    """Return whether one round of updates includes both parts."""
+    kinds = {part.kind, other.kind}
+    if kinds <= {"controller", "array-port"}:  # without ALUA, its ports stand for a controller
+        arrays = (array for array in graph.parts.values() if array.kind == "array")
+        return any(array.through & part.through and array.through & other.through for array in arrays)
+    return kinds <= {"fabric", "switch"}

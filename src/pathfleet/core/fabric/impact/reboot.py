@@ -54,7 +54,7 @@ class RebootingNode(Struct, frozen=True):
 def with_reboots(found: Impact, nodes: Iterable[RebootingNode], names: Names) -> Impact:
     """Return the impact `found` with what these nodes lack, or may lack, after their next boot.
 
-    If they lack nothing, a limit says what was not checked. The yes or no stays, because it is about the other nodes.
+    If they lack nothing, a limit says what was not checked. The answer stays, because it is about paths.
     """
     hosts = [host for host in nodes if host.luns]
     if not hosts:

@@ -135,6 +135,7 @@ def _with_progress(
     # the evidence is complete once every part was seen down
     outage_evidence = Grounds.of(window.parts, "no outage of").seeing(seen_down)
     is_work_done = outage_evidence.is_complete() and not missing
+    harmful, harmless = outages.outages_during(placed, placement, reports.hosts, names)
     return replace(
         records.entry(window),
         subject=_present_subject(placed, placement.graph, names),
@@ -148,7 +149,8 @@ def _with_progress(
         warnings=shortfall.warnings(),
         unchecked_nodes=shortfall.unchecked_nodes(),
         unverified=shortfall.unverified(),
-        outages=outages.named(outages.outages_during(placed, placement, reports.hosts), names),
+        outages=outages.named(harmful, names),
+        harmless_losses=outages.named(harmless, names),
     )
 
 

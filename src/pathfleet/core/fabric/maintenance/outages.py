@@ -7,6 +7,8 @@ Each source misses something, so the window stores what any of them has shown:
 | the outages of connections | short and past losses          | paths that fail on a live connection  |
 | the present state of maps  | a loss for any reason          | a loss between two readings           |
 | the failed I/O of a node   | errors, also on working paths  | queued I/O, and failures of long ago  |
+
+A loss is *harmless*, and no outage, if nothing needs its LUNs, or if it has ended within their failover time.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ from pathfleet.core.fabric.maintenance.downtime import outages_since_start
 from pathfleet.core.fabric.maintenance.placement import PlacedWindow, Placement
 from pathfleet.core.fabric.maintenance.window_status import NamedOutage
 from pathfleet.core.fabric.model import path_states
-from pathfleet.core.fabric.model.graph import LunGroup, Outage, union
+from pathfleet.core.fabric.model.graph import LunGroup, Outage, members, union
 from pathfleet.core.fabric.model.host import Host
 from pathfleet.core.fabric.model.naming import Names
 from pathfleet.core.fabric.model.parts import ConnectionSet
@@ -38,6 +40,8 @@ from pathfleet.core.wire.wire import STALE
 _MOST_KEPT: Final = 20
 #: Nodes and sources see one event within this time.
 _TOGETHER_SECONDS: Final = 10
+#: A map shows a path as failed until its next check, and the window sees that only with its next look.
+_LOOK_SECONDS: Final = 10
 #: A node that closes its connections in a shutdown is silent after this time.
 _SHUTDOWN_SECONDS: Final = 45
 _ONGOING: Final = math.inf
@@ -54,24 +58,45 @@ class _Harm(Struct, frozen=True):
     start: int
     end: float
     also_down: tuple[str, ...] = ()
+    is_harmless: bool = False
 
 
-def outages_during(placed: PlacedWindow, placement: Placement, hosts: Mapping[str, Host]) -> list[WindowOutage]:
-    """Return the outages that an open window has stored, together with those that the reports show."""
+def outages_during(
+    placed: PlacedWindow, placement: Placement, hosts: Mapping[str, Host], names: Names
+) -> tuple[list[WindowOutage], list[WindowOutage]]:
+    """Return the outages and the harmless losses that an open window has stored, or that the reports show."""
     evidence = _Evidence(placed, placement, hosts)
-    seen = [*evidence.lost_connections(), *evidence.failed_maps(), *evidence.failed_io()]
-    stored = [_continued(outage, seen, placement.now) for outage in placed.window.outages]
-    return [
-        WindowOutage(
-            kind=harm.kind,
-            nodes=tuple(in_order(harm.nodes)),
-            luns=tuple(sorted(harm.luns)),
-            start=harm.start,
-            end=None if harm.end == _ONGOING else int(harm.end),
-            also_down=evidence.parts_down_at(harm.start) or harm.also_down,
-        )
-        for harm in _joined([*stored, *seen])[:_MOST_KEPT]
-    ]
+    harms = [*evidence.failed_io()]
+    for loss in (*evidence.lost_connections(), *evidence.failed_maps()):
+        is_needed = names.is_error((node, loss.luns) for node in loss.nodes)
+        harms.append(replace(loss, is_harmless=not is_needed or evidence.was_failover(loss)))
+
+    seen = tuple(harms)
+    for outage in placed.window.harmless_losses:
+        harm = _continued(outage, seen, placement.now)
+        harms.append(replace(harm, is_harmless=True))
+    for outage in placed.window.outages:
+        harm = _continued(outage, seen, placement.now)
+        # a loss counts as an outage while it lasts, so only its end can show that it was a failover
+        has_just_recovered = outage.end is None and evidence.are_back(harm)
+        was_failover = has_just_recovered and evidence.was_failover(harm, margin_seconds=_LOOK_SECONDS)
+        harms.append(replace(harm, is_harmless=was_failover))
+
+    joined = _joined(harms)
+    outages = [harm for harm in joined if not harm.is_harmless][:_MOST_KEPT]
+    harmless = [harm for harm in joined if harm.is_harmless][:_MOST_KEPT]
+    return [_stored(harm, evidence) for harm in outages], [_stored(harm, evidence) for harm in harmless]
+
+
+def _stored(harm: _Harm, evidence: _Evidence) -> WindowOutage:
+    return WindowOutage(
+        kind=harm.kind,
+        nodes=tuple(in_order(harm.nodes)),
+        luns=tuple(sorted(harm.luns)),
+        start=harm.start,
+        end=None if harm.end == _ONGOING else int(harm.end),
+        also_down=evidence.parts_down_at(harm.start) or harm.also_down,
+    )
 
 
 def named(outages: Iterable[WindowOutage], names: Names) -> tuple[NamedOutage, ...]:
@@ -148,6 +173,25 @@ class _Evidence:
                     if not self._has_window(node, failure.start):
                         end = max(failure.start, failure.end)
                         yield _Harm("failed-io", frozenset([node]), failure.luns, failure.start, end)
+
+    def are_back(self, loss: _Harm) -> bool:
+        """Return whether the LUNs of a loss have a path again. It also ends if their maps or reports are gone."""
+        for node in loss.nodes:
+            host = self._hosts.get(node)
+            if host is None or host.is_silent:
+                return False
+            if not all(wwid in host.maps and host.maps[wwid].paths_active for wwid in loss.luns):
+                return False
+        return True
+
+    def was_failover(self, loss: _Harm, margin_seconds: int = 0) -> bool:
+        """Return whether a loss has ended within the shortest failover time of its paths. An unknown time is 0."""
+        if loss.end == _ONGOING:
+            return False
+        paths = union(self._worked_before.get(wwid, 0) for wwid in loss.luns)
+        paths &= union(map(self._graph.of_node, loss.nodes))
+        failover_seconds = min((self._graph.pauses.get(number) or 0 for number in members(paths)), default=0)
+        return loss.end - loss.start < failover_seconds + margin_seconds
 
     def parts_down_at(self, time: int) -> tuple[str, ...]:
         """Return the ids of a few parts that explain the connections which failed beside those of the window."""
@@ -266,6 +310,11 @@ def _events(harms: Iterable[_Harm]) -> list[_Harm]:
             events.append(replace(harm, luns=frozenset()))
             continue
         last = events[-1]
-        also_down = last.also_down or harm.also_down
-        events[-1] = replace(last, nodes=last.nodes | harm.nodes, end=max(last.end, harm.end), also_down=also_down)
+        events[-1] = replace(
+            last,
+            nodes=last.nodes | harm.nodes,
+            end=max(last.end, harm.end),
+            also_down=last.also_down or harm.also_down,
+            is_harmless=last.is_harmless and harm.is_harmless,
+        )
     return events

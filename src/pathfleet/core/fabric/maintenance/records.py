@@ -88,7 +88,9 @@ def _logged_in(connections: ConnectionSet, graph: Graph) -> ConnectionSet:
 def with_outages(window: Window, found: MaintenanceWindow) -> Window:
     """Return a window that stores the parts and LUNs that were down by its progress, because reports drop them."""
     down = tuple(part for part in window.parts if part not in found.never_down)
-    return replace(window, down=down, outages=tuple(outage.stored for outage in found.outages))
+    outages = tuple(outage.stored for outage in found.outages)
+    harmless_losses = tuple(loss.stored for loss in found.harmless_losses)
+    return replace(window, down=down, outages=outages, harmless_losses=harmless_losses)
 
 
 def closed(window: Window, now: int, author: str | None, *, abandoned: bool = False) -> Window:
@@ -114,6 +116,7 @@ def closed(window: Window, now: int, author: str | None, *, abandoned: bool = Fa
         unnamed=(),
         up="0",
         outages=tuple(replace(outage, end=outage.end or now) for outage in window.outages),
+        harmless_losses=tuple(replace(loss, end=loss.end or now) for loss in window.harmless_losses),
     )
 
 

@@ -64,6 +64,7 @@ class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
     `unchecked-nodes`: the silent nodes whose paths only their own windows check.
     `outages`: the LUNs that lost their last path or failed I/O during it, on nodes without a window.
     `cleared`: when an admin declared that their cause is gone.
+    `harmless-losses` are no outages, because nothing needed their LUNs, or they ended within the failover time.
     """
 
     id: int
@@ -90,6 +91,7 @@ class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
     unchecked_nodes: tuple[str, ...] = ()
     outages: tuple[NamedOutage, ...] = ()
     cleared: int | None = None
+    harmless_losses: tuple[NamedOutage, ...] = ()
 
     @property
     def end_command(self) -> str:
