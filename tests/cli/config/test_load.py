@@ -21,6 +21,10 @@ async def exported(admin):
     return (await admin.types("config export")).out
 
 
+async def rollouts(admin):
+    return sum(change["before"] != change["after"] for change in await admin.reads("config history"))
+
+
 def saved(admin, text):
     file = admin.directory / "san.yaml"
     file.write_text(text)
@@ -38,11 +42,11 @@ def test_ten_luns_a_default_and_a_name_take_one_rollout():
         text = before.replace("\nluns:\n", f"\nluns:\n{luns}").replace("names: {}", "names:\n  fabric:A: off")
         file = saved(admin, text.replace("\ndefaults:\n", "\ndefaults:\n  verbosity: 3\n"))
         assert (await admin.reads(f"config load {file} --dry-run", code=0))["differs"] is True
-        changes = len(await admin.reads("config history"))
+        changes = await rollouts(admin)
 
         await admin.types(f"config load {file}")  # it removes nothing, so it needs no answer
         await asyncio.sleep(120)
-        assert len(await admin.reads("config history")) == changes + 1
+        assert await rollouts(admin) == changes + 1
         await admin.types("config status")
         for node in ("pve1", "pve2"):
             maps = (await admin.types("maps", on=node)).out

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Collection, Mapping
-from contextlib import asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from typing import Final
 
 from msgspec.structs import replace
 
 from pathfleet.cluster.change.consent import Consent
-from pathfleet.cluster.client.node_tasks import Nodes, Tell
+from pathfleet.cluster.client.node_tasks import Nodes, Stopped, Tell
 from pathfleet.cluster.config import config_files
 from pathfleet.cluster.config.plan import Current, Plan
+from pathfleet.cluster.config.record import noted
 from pathfleet.cluster.config.review import Review
 from pathfleet.cluster.fabric import notes
 from pathfleet.cluster.platform import proxmox, proxmox_change
@@ -24,10 +25,12 @@ from pathfleet.core.config.renames import Confirmed, Rename
 from pathfleet.core.config.retired import is_allowed
 from pathfleet.core.config.rollout.map_changes import some
 from pathfleet.core.storage.unfinished_work import Work
-from pathfleet.errors import Refused
+from pathfleet.errors import Conflict, LockBusy, Refused
 from pathfleet.store import Store
 
 _WITHOUT_PROXMOX: Final = "Proxmox VE does not report there, and needs version 9.3 or later to apply this change"
+#: After these errors, the notes of a plan are not written.
+_LEAVE_NOTES: Final = (Refused, Conflict, LockBusy, Stopped, proxmox_change.Unwatched)
 
 
 class Writer:
@@ -83,20 +86,24 @@ class Writer:
         before, after = self._plan.before.files, self._plan.after.files
         is_one_file = before.content == after.content or before.overrides == after.overrides
         is_atomic = before == after if self._plan.notes else is_one_file
-        async with tracked(store, self._work, is_atomic=is_atomic), self._then_notes(store):
+        async with self._then_notes(store, tracked(store, self._work, is_atomic=is_atomic)):
             await config_files.write(store, self._plan, no_canary=no_canary, confirmed=confirmed)
 
     @asynccontextmanager
-    async def _then_notes(self, store: Store) -> AsyncIterator[None]:
-        """Write the notes of the plan after the body. Raises Conflict or Refused before it, if they cannot be."""
+    async def _then_notes(self, store: Store, work: AbstractAsyncContextManager[None]) -> AsyncIterator[None]:
+        """Run the body and then write the notes of the plan, as one `work`. Raises Conflict or Refused before both."""
         change = self._plan.notes
         if change is None:
-            yield
+            async with work:
+                yield
             return
         seen = await live.look(store)
         await notes.edit_by_admin(store, seen, change.edit, Consent(dry_run=True))
-        yield
-        await notes.change(store, seen.fabric, change.edit)
+        # without this entry, the history would call a load finished that was killed before its notes
+        entry = noted(store, f"loaded from a file: {some(change.plan.changes)}", rejections=_LEAVE_NOTES)
+        async with entry, work:
+            yield
+            await notes.change(store, seen.fabric, change.edit)
 
 
 class _ProxmoxWriter(Writer):
@@ -143,7 +150,7 @@ class _ProxmoxWriter(Writer):
             raise Refused(
                 f"nothing was changed, because Proxmox VE would rename maps ({listed(missing)}); confirm these renames"
             )
-        async with tracked(store, self._work, ends=(proxmox_change.Unwatched,)), self._then_notes(store):
+        async with self._then_notes(store, tracked(store, self._work, ends=(proxmox_change.Unwatched,))):
             if self._plan.changes or review.renames:
                 await proxmox_change.write(store, nodes, self._plan, tell, no_canary=no_canary, renames=review.renames)
 

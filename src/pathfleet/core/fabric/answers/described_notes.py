@@ -92,7 +92,7 @@ def _names(graph: Graph, given: Mapping[str, str], luns: typed_names.LunNames) -
 
 
 def _with_groups(notes: Notes, groups: Sequence[Sequence[str]]) -> Notes:
-    arrays = {}
+    arrays: dict[str, str] = {}
     controllers = []
     counts = Counter(part for group in groups for part in group)
     for group in filter(None, groups):
