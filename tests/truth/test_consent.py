@@ -305,6 +305,9 @@ CHANGES = [
         CONFIGURED,
         meanwhile=("!guest vm1",),
     ),
+    Change("config load ADDING", "none", given=CONFIGURED),
+    Change("config load SHRINKING", "yes", given=CONFIGURED, meanwhile=STORAGE_ON_SPARE),
+    Change("config load EMPTYING", "force", given=CONFIGURED, meanwhile=OTHER_SETTING),
     Change("config clear", "force", given=CONFIGURED, meanwhile=STORAGE_ON_SPARE),
     Change("storage rescan", "none", f"POST {MULTIPATH}/rescan", given=("!forget spare pve1",), repeats=False),
     Change("storage add lun NEW --storage extra", "yes", given=CONFIGURED, meanwhile=OTHER_SETTING),
@@ -398,6 +401,11 @@ class Lab:
         self.words |= {"FILE": str(admin.directory / "backup"), "HIDING": str(admin.directory / "hiding.conf")}
         self.words["TEXT"] = f"blacklist {{\n\twwid {admin.wwid('vm1')}\n}}\n"
         (admin.directory / "hiding.conf").write_text(self.words["TEXT"])
+        for word, luns in (("ADDING", "vm1 vm2 spare new"), ("SHRINKING", "vm1 vm2"), ("EMPTYING", "spare")):
+            file = admin.directory / f"{word.lower()}.yaml"
+            wwids = ", ".join(map(admin.wwid, luns.split()))
+            file.write_text(f"version: 1\nluns: {{{wwids}}}\nnames: {{fabric:A: left}}\nend: true\n")
+            self.words[word] = str(file)
         await asyncio.sleep(90)  # the agents store the ids of the SAN, and report its guests
         await self.happen(change.given)
         if "PROBLEM" in change.line:
