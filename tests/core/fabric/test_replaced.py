@@ -76,3 +76,11 @@ def test_old_paths_that_just_vanish_are_not_removed_on_purpose(readings, by_host
 def test_unusable_connections_explain_only_their_own_share_of_the_paths(letters, paths, baseline, is_explained):
     by_connection = {("hba", str(place)): letter for place, letter in enumerate(letters)}
     assert lacks_only_unusable(by_connection, paths, baseline=baseline) == is_explained
+
+
+@pytest.mark.parametrize(("seconds", "luns"), [(119, set()), (120, {"lun"})])
+def test_paths_that_appear_one_after_the_other_begin_no_move(seconds, luns):
+    first, stages = {"lun": connections("a0")}, Stages()
+    stages.follow({}, first, now=1000)
+    stages.follow(first, {"lun": connections("a0 b0")}, now=1000 + seconds)
+    assert stages.luns == luns

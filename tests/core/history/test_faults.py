@@ -15,6 +15,7 @@ from pathfleet.core.history.faults import (
     with_deliveries,
 )
 from pathfleet.core.history.hits import Hit
+from pathfleet.core.report.log_events import LogEvent
 from tests.agent.outages import LUNS, delivery
 from tests.core.history.incidents.faults import POOL_FULL, failed_io, fault
 from tests.core.tables import table
@@ -52,6 +53,7 @@ def told(outages, *messages, **options):
         "that one ends just after the start": ([begin(9000), end(10_005)], (), ("none", [])),
         "only of a later outage": ([begin(11_000), end(11_500)], (), ("none", [])),
         "its alert was still open": ([begin(9900), end(10_360)], (), ("sent", [9900, 10_360])),
+        "it had been open for hours": ([begin(1000), end(10_360)], (), ("sent", [1000, 10_360])),
         "one of two routes took it": (
             [begin(10_020, outcome="given-up"), begin(10_020, route="mail")],
             (),
@@ -188,3 +190,16 @@ def test_logged_errors_have_no_end_while_status_marks_them(errors_since, has_end
 def test_a_cause_without_a_recorded_impact_is_not_shown_as_harmless(tag, severity):
     outage = of_episode(Episode.of_cause("switch:A", CauseState(START, "down", "Switch A is down", tag)))
     assert (outage.severity, outage.harm, outage.end) == (severity, None, None)
+
+
+@table(
+    ("fields", "is_refusal"),
+    {
+        "the array refused a request": ({"over": END, "events": POOL_FULL}, True),
+        "only the paths were lost": ({"over": END, "events": (LogEvent("n1", "path-failed", "", 1),)}, False),
+        "another array refused it": ({"over": END, "events": POOL_FULL, "luns": WEB}, False),
+        "no I/O failed": ({"events": POOL_FULL}, False),
+    },
+)
+def test_failed_io_belongs_to_an_array_only_if_that_has_refused_it(fields, is_refusal):
+    assert Wanted(0, NOW, array_luns=DB).has_refusal(replace(LOSS, **{"luns": DB} | fields)) == is_refusal

@@ -131,3 +131,14 @@ def test_an_episode_of_the_peer_loses_the_times_that_the_peer_did_not_see(span, 
 def test_both_records_of_a_fault_become_one(own, of_peer, merged):
     own, of_peer = ([fault(*span) for span in spans] for spans in (own, of_peer))
     assert times(merged_episodes(own, of_peer, WINDOW, resumed=2000)) == merged
+
+
+@table(
+    ("own_end", "merged"),
+    {
+        "this node found it gone": (2003, [(100, 1200)]),
+        "it was back by then": (2500, [(100, 1200), (2000, 2500)]),
+    },
+)
+def test_a_peer_that_fills_only_the_first_part_of_a_gap_ends_a_fault(own_end, merged):
+    assert times(merged_episodes([fault(100, own_end)], [fault(100, 1200)], (950, 1500), resumed=2000)) == merged

@@ -11,6 +11,7 @@ from tests.core.tables import table
 from tests.core.view.clusters import DB, ERP, QUEUEING, WEB, WIKI, cluster, failure, host
 
 ON_BOTH = User(GUEST, ERP.name, frozenset({DB, WEB}))
+ON_WEB = User(GUEST, ERP.name, frozenset({WEB}))
 READER = User(GUEST, ERP.name, ERP.luns, only_reads=ERP.luns)
 #: More guests than a report has room for.
 CROWD = [User(GUEST, f"VM {number} ({'x' * 60})", WIKI.luns) for number in range(1000, 1600)]
@@ -57,6 +58,8 @@ def test_a_guest_has_the_worst_state_of_its_luns_on_its_node(n1, n2, health, pat
         "its I/O has failed": (host(ERP, failed=failure(ERP)), host(), "open", True),
         "that of its neighbor has": (host(ERP, WIKI, failed=failure(WIKI)), host(), "none", False),
         "it has migrated since": (host(ERP), host(failed=failure(ERP)), "open", True),
+        "a disk that it has moved since": (host(ERP, failed=failure(ON_WEB)), host(), "open", True),
+        "a namesake on another node and LUN": (host(ERP), host(failed=failure(ON_WEB)), "none", False),
         "its node had no room for all names": (host(ERP, failed=failure(*CROWD)), host(), "unknown", True),
         "another node had none": (host(ERP), host(failed=failure(*CROWD)), "none", False),
         "its node does not report": (host(ERP, age=181), host(), "unknown", False),
@@ -146,6 +149,7 @@ MIXED = {
         "a limit keeps the worst": (GuestFilter(limit=2), "54", 5, ("silent",)),
         "one node": (GuestFilter(node="healthy"), "1", 1, ()),
         "a node that never reported": (GuestFilter(node="new"), "", 0, ("new",)),
+        "a state": (GuestFilter(text="optimal"), "41", 2, ("silent",)),
         "all words must fit": (GuestFilter(text="VM Queued"), "5", 1, ("silent",)),
     },
 )
