@@ -51,7 +51,7 @@ class Work:
     `was_down`: all its connections were down at one time, or its node was off. `is_mimicked`: faults alone did that
     before the outage. `was_seen`: a host could tell its outage from the other admin's.
     `served`: the hosts with their LUNs that had a path at its start. `cut_off`: since when they have had none.
-    `harm`: an outage that `end` must name. `is_blamed`: `end` has named one, so neither its components nor their partners may go.
+    `harm`: an outage that `end` must name. `is_blamed`: `end` has named one, so that similar work must not begin.
     `at_risk`: the hosts with their LUNs that may have had an outage.
     """
 
@@ -119,11 +119,11 @@ class Judge:
         work.at_risk |= {cell for cell, paths in serving.items() if not paths or cell[1].name in changed}
         paths = hardware.paths(self._san)
         for host, lun in work.served:
+            is_needed = lun.in_use and not self.guests.isdisjoint(lun.hosts)
             if not paths[host, lun]:
                 work.cut_off.setdefault((host, lun), now)
             elif now - work.cut_off.pop((host, lun), now) > _NOTICE_SECONDS and self._was_watching(host):
-                if lun.in_use and not self.guests.isdisjoint(lun.hosts):  # the loss of an unused LUN is harmless
-                    work.harm = f"{host} had no path to {lun.name}"
+                work.harm = f"{host} had no path to {lun.name}" if is_needed else work.harm
 
     def _was_watching(self, host):
         """Return whether a host has had neither a window nor a fault of its own."""

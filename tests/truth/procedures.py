@@ -20,6 +20,8 @@ from tests.truth.shell import Shell
 
 #: Each procedure that is `tried` has one of the last three results. It has `started` once it has opened a window.
 COUNTED = ("tried", "started", "finished", "refused", "timed out", "harmed")
+#: The nodes of a drawn SAN differ from the start. A node is ready only once an admin has acknowledged that.
+_BY_DESIGN = ("luns-only-on-peers", "single-point-of-failure", "luns-below-peers")
 #: Seconds from the command of a restart to the outage, and of the outage. The longest outlasts `ctrl_loss_tmo`.
 _DELAYS, _OUTAGES = (0, 0, 5, 100, 100, 200), (20, 20, 90, 90, 200, 700)
 _BLIP_SECONDS = 4
@@ -303,8 +305,12 @@ class _Mishaps:
         self._site, self._random, self._backup = site, random, directory / "backup.json"
 
     async def before(self):
-        """Make a backup that differs from the store, and break parts that stay broken."""
+        """Acknowledge how the nodes differ, make a backup that differs from the store, and break parts for good."""
         site, random = self._site, self._random
+        findings = site.cluster.live.view.findings(time.time())
+        for problem in (*findings.problems, *findings.advice):
+            if problem.code in _BY_DESIGN:
+                assert await site.types("other", "accept", problem.id, "--acknowledge", "--yes") == 0
         await site.types("other", "store", "backup", self._backup)
         if random.random() < 0.3:
             await site.types("other", "fabric", "letter", "A", "B")

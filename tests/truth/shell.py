@@ -35,6 +35,7 @@ _IDLE_SECONDS = 1210
 
 # a module that is imported in simulated time would keep the clock of that run in the defaults of its functions
 for _name in (
+    "cli.doctor.accept",
     "cli.fabric.fabric",
     "cli.fabric.maintenance_end",
     "cli.fabric.maintenance_plan",
