@@ -34,6 +34,7 @@ WITHOUT_STORE = {
 LIMITS = {
     "config show": 120,
     "config overrides show": 120,
+    "config export": 165,
     "config history": 120,
     "config lint": 120,
     "config status": 155,
