@@ -107,7 +107,7 @@ def test_a_repeated_change_succeeds_and_prints_no_secret(place):
     assert (again.code, again.out, "secret cannot be shown again" in again.err) == (0, "", True)
     assert add(place, *same[:3]).code == 69
     missed = run("token", "remove", "pagr", **place)
-    assert (missed.code, "no change" in missed.err, "page" in missed.err) == (0, True, True)
+    assert (missed.code, "did you mean page" in missed.err) == (69, True)
 
 
 @pytest.mark.parametrize("typed", ["PAGE", "page\r"])

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.alerts import deliveries as alert_deliveries
 from pathfleet.cluster.alerts import record_file
+from pathfleet.cluster.change import typos
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.config.record import noted
 from pathfleet.cluster.platform.platform import platform_of
@@ -135,6 +136,9 @@ async def remove(store: Store, name: str, consent: Consent) -> bool:
     async def plan_it() -> ChangePlan:
         nonlocal known
         known = await _read(store)
+        if name not in known:
+            hint = await typos.hint_for_gone(store, "notification target", name, known)
+            return ChangePlan(no_change=f"there is no notification target {name!r}{hint}")
         return _plan_removal(known, name)
 
     if not await consent.allows_current(plan_it):
@@ -146,6 +150,7 @@ async def remove(store: Store, name: str, consent: Consent) -> bool:
             raise Conflict(f"notification target {name} was replaced meanwhile; try again")
         return routes.encode(current) or BLANK[routes.FILE]  # without a file, the default would return
 
+    await typos.note_removal(store, "notification target", name)
     async with noted(store, f"removed notification target {name}"):
         await removals.note(store, routes.mark(name, known[name]), "removed")
         await change_file(store, routes.FILE, change)
@@ -154,9 +159,6 @@ async def remove(store: Store, name: str, consent: Consent) -> bool:
 
 
 def _plan_removal(known: Mapping[str, Route], name: str) -> ChangePlan:
-    if name not in known:
-        hint = typed_names.hint_for_gone(name, known)
-        return ChangePlan(no_change=f"there is no notification target {name!r}{hint}")
     question = f"Remove notification target {name}?"
     if len(known) == 1:
         question = f"Remove the last notification target, {name}? pathfleet then sends no alert, even for an outage."

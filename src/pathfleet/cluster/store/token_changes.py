@@ -5,11 +5,11 @@ from __future__ import annotations
 import time
 from typing import Final
 
+from pathfleet.cluster.change import typos
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.config.record import noted
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.store.tokens import PROXMOX, Access, Role, Token, check_name, mark
-from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
 from pathfleet.errors import Busy, Refused
 from pathfleet.store import Store
@@ -53,7 +53,8 @@ async def remove(store: Store, name: str, consent: Consent) -> None:
     async def plan_it() -> ChangePlan:
         known = await access.tokens()
         if name not in known:
-            return ChangePlan(no_change=f"there is no token {name[:64]!r}{typed_names.hint_for_gone(name, known)}")
+            hint = await typos.hint_for_gone(store, "token", name, known)
+            return ChangePlan(no_change=f"there is no token {name[:64]!r}{hint}")
         return ChangePlan(
             changes=(f"remove token {name} ({known[name].role})",),
             question=f"Remove token {name}? Its clients lose their access.",
@@ -61,6 +62,7 @@ async def remove(store: Store, name: str, consent: Consent) -> None:
         )
 
     if await consent.allows_current(plan_it):
+        await typos.note_removal(store, "token", name)
         async with noted(store, f"removed token {name}"):
             await access.remove(name)
 
