@@ -25,7 +25,7 @@ async def test_two_writers_and_a_stale_device_are_marked(page, tmp_path):
         await table.scroll_into_view_if_needed()
         await picture(page, "lun-contents")
 
-        await page.goto(f"{demo.address('pve1')}/#/storage/vm1")
+        await page.goto(f"{demo.address('pve1')}/#/storage/vm-prod")
         disk = row(page, "vm-102-disk-0")
         await expect(disk.get_by_role("cell", name="pve2", exact=True)).to_be_visible()
         await disk.get_by_role("button", name="Free").click()

@@ -151,9 +151,9 @@ class LabLun(Lun):
             return ()
         place = self._kernel.lun_mounts.get(map_.wwid)
         mounts = (Holder("mount", place, device),) if place else ()
-        return (*mounts, *self._openers(map_, device))
+        return (*mounts, *self._open_holders(map_, device))
 
-    def _openers(self, map_: Map | Head, device: str) -> tuple[Holder, ...]:
+    def _open_holders(self, map_: Map | Head, device: str) -> tuple[Holder, ...]:
         if not map_.open:
             return ()
         group = self._groups.on(map_.wwid)
