@@ -91,7 +91,11 @@ class Watcher:
         """Wait if a boot may hold problems back. States, answers and the errors of guests must be right even now."""
         live, self.step, booting = self._cluster.live, step, self.booting
         status = live.document() if booting else None
-        if not status or not any(each.severity == "info" and booting.keys() & each.nodes for each in status.problems):
+        if not status:
+            return
+        postponed = {name for name, more in live.view.for_alerts(time.time()).items() if more.postponed}
+        held_back = (each for each in status.problems if each.severity == "info" or each.id in postponed)
+        if not any(booting.keys() & each.nodes for each in held_back):
             return
         for rule, text in (*self._cells(status, CRITICAL), *self._answers(live.fabric.document(with_answers=True))):
             self.violated(rule, text)

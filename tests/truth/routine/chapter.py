@@ -8,6 +8,7 @@ from random import Random
 import msgspec
 
 from pathfleet.lab.fabric import san_file
+from tests.truth import hardware
 from tests.truth.deadlines.cases import Scene, simulate
 from tests.truth.deadlines.fleet import Fleet
 from tests.truth.invariants import Outcome
@@ -35,6 +36,8 @@ class Judge:
         self._fleet = fleet
         self._problems = set()
         self._judged_messages = 0
+        #: By host, when it was last seen running without any connection, and with one or switched off.
+        self._cut_off_at, self._connected_at = {}, {}
 
     def _violated(self, rule, text):
         self.outcome.violations.setdefault(rule, f"after '{self.step}': {text}")
@@ -63,10 +66,26 @@ class Judge:
         self._problems = problems
         suffering = {impact.host for impact in self._impacts_since(time.time() - _NOTICED_SECONDS)}
         suffering.update(filter(self._has_waited_for_iscsid, self._fleet.hosts))
+        suffering.update(self._judge_late_storage(status))
         for problem in status["problems"]:
             is_first = f"error without harm: {problem['code']}" not in self.outcome.violations
             if problem["severity"] == "error" and suffering.isdisjoint(problem["nodes"]) and is_first:
                 self._violated(f"error without harm: {problem['code']}", problem["title"])
+
+    def _judge_late_storage(self, status):
+        """Yield the hosts that have just run without their SAN. No guest can start there, so that is never OK."""
+        san, now = self._fleet.san, time.time()
+        faulty = {node for problem in status["problems"] if problem["plugin"] != "OK" for node in problem["nodes"]}
+        for host in self._fleet.hosts:
+            has_link = any(map(san.fabric.has_link, san.fabric.nexuses[host]))
+            if has_link or not hardware.reports(san.node(host)):
+                self._connected_at[host] = now
+            else:
+                self._cut_off_at[host] = now
+            if now - self._connected_at.get(host, now) > _NOTICED_SECONDS and host not in faulty:
+                self._violated("OK without storage", host)
+            if now - self._cut_off_at.get(host, 0) < _NOTICED_SECONDS:
+                yield host
 
     def _has_waited_for_iscsid(self, host):
         """A restart fails no path, but all I/O waits for the new logins."""
