@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor import accepting
 from pathfleet.core.doctor.diagnosis import problems
-from pathfleet.core.doctor.mutes import FOREVER, LOWERED, Mute
+from pathfleet.core.doctor.mutes import LOWERED, Mute
 from pathfleet.core.maps.nvme import Association
 from pathfleet.core.matrix.column import Published
 from pathfleet.core.matrix.expectation import Expected
@@ -165,6 +165,13 @@ ACKNOWLEDGED = cluster(thinned(), mutes=(planned("luns-below-expected", *THINNED
         "decommissioned": ("decommission", THINNED, cluster(column()), True),
         "the node still expects the paths": ("decommission", THINNED, THINNED, False),
         "an earlier acknowledgment completes nothing": ("decommission", ACKNOWLEDGED, ACKNOWLEDGED, False),
+        "its LUN is now missing instead": ("decommission", THINNED, cluster(LUN_GONE), False),
+        "it is missing on another node": (
+            "decommission",
+            THINNED,
+            cluster(column(), replace(LUN_GONE, node="n2")),
+            True,
+        ),
         "the node has fallen silent": ("decommission", THINNED, cluster(column(online=False)), False),
         "acknowledged": ("acknowledge", THINNED, ACKNOWLEDGED, True),
         "the acknowledgment has not arrived": ("acknowledge", THINNED, THINNED, False),
@@ -181,7 +188,7 @@ def lowered(known, node, origin):
 
 
 def test_a_lower_baseline_acknowledges_what_follows_from_it_and_keeps_other_mutes():
-    other = Mute("single-path", FOREVER, "")
+    other = Mute("luns-below-peers", NOW + 600, "")
     kept, *following = lowered(lowered([other], "n1", "part-down:a"), "n2", "part-down:b")
     assert kept == other
     assert {"luns-below-peers", "no-optimized-path", "single-point-of-failure"} <= {mute.code for mute in following}

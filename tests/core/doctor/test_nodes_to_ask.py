@@ -39,6 +39,7 @@ def nodes(first, last):
         "examined in the future": (state(examined_ago=-3600), True, False),
         "its agent has just started": (state(examined_ago=None, examination=None), True, False),
         "its problems do not fit": (state(examination=Examination(1, cut=1)), True, False),
+        "its report is barely on time": (state(report_age=90), False, True),
         "its report is late": (state(report_age=180), True, True),
         "its report is stale": (state(report_age=181), True, False),
         "it may be online": (state(online=None), True, False),

@@ -3,7 +3,7 @@
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.core.report import fabric, lun_contents, node, report, users
+from pathfleet.core.report import fabric, failed_io, lun_contents, node, report, users
 from pathfleet.core.report.lun_contents import LunContents
 from pathfleet.core.report.users import GROUP, GUEST, MOUNT, User, Users
 from pathfleet.core.wire.wire import VALUE_LIMIT, stamp
@@ -17,7 +17,7 @@ WIKI = User(GUEST, "VM 103 (wiki)", frozenset([DB]))
 USERS = (WIKI, User(GROUP, "vmdata", frozenset([DB])), User(MOUNT, "/srv/data", frozenset([WEB])))
 
 
-def values(name, db="uuuu", web="uuuu", *, link="up", on_luns=(), objects=None, **reported):
+def values(name, db="uuuu", web="uuuu", *, link="up", on_luns=(), objects=None, failure=None, **reported):
     """Return what a node publishes. Its HBA ports are `host1` and `host2`."""
     pairs = [(replace(port, host="host1" if port.name == "a" else "host2"), target) for port, target in fc(link)]
     published = column(name, {DB: db, WEB: web}, pairs=pairs, reported=reported).published
@@ -28,6 +28,8 @@ def values(name, db="uuuu", web="uuuu", *, link="up", on_luns=(), objects=None, 
     encoded[users.KEY] = users.encode_report(Users(INFO.start, tuple(on_luns), by_open_devices=True))
     if objects is not None:
         encoded[lun_contents.KEY] = lun_contents.encode(LunContents(INFO.start, NOW, tuple(objects)))
+    if failure:
+        encoded[failed_io.KEY] = stamp(failed_io.content(failure), NOW)
     return encoded
 
 

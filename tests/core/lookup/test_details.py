@@ -5,6 +5,8 @@ from pathfleet.core.lookup.details import describe
 from pathfleet.core.lookup.subjects import Subject, Subjects, unknown_volume
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.fabric import BareDisk, numbers_text
+from pathfleet.core.report.failed_io import FailedIo
+from pathfleet.core.report.log_events import Event
 from tests.core.fabric.reports import NOW
 from tests.core.lookup.cluster import DB, WEB, WIKI, cluster, values
 from tests.core.tables import table
@@ -44,6 +46,13 @@ def test_the_states_and_problems_of_a_match(view, text, node, states, has_proble
 
 def test_a_lun_with_a_problem_comes_first():
     assert [looked_up(view, "n1").luns[0].wwid for view in (DB_FAILED, cluster(web="dddd"))] == [DB, WEB]
+
+
+def test_refused_requests_are_marked_only_on_their_lun_and_node():
+    events = (Event("pool-full", first=NOW, last=NOW, luns=(DB,)),)
+    view = cluster(failure=FailedIo(NOW, NOW, 1, (WIKI,), until=NOW + 900, events=events, lost_paths=False))
+    places = [(DB, None), (DB, "n1"), (DB, "n2"), (WEB, "n1")]
+    assert [looked_up(view, *place).luns[0].io_errors for place in places] == [True, True, False, False]
 
 
 def test_a_stall_is_marked_only_on_its_node():

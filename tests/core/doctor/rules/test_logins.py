@@ -51,6 +51,7 @@ def outcomes(examined, rule=logins.login_without_session):
         "a portal lacks its session": (with_agents(node()), ["alert"]),
         "the node has logged in since": (with_agents(node(letters="uu")), []),
         "the session was lost, which has a cause": (with_agents(node(letters="ug", sessions=("up", "gone"))), []),
+        "so was one without paths": (with_agents(node(letters="u-", sessions=("up", "gone"))), []),
         "its paths are returning": (with_agents(node(letters="ur", sessions=("up", "down"))), []),
         "the boot left it out, which has a cause": (with_agents(node(not_logged_in=LEFT_OUT_AT_BOOT)), []),
         "the loss of another portal hides nothing": (with_agents(node(letters="g", sessions=("gone",))), ["alert"]),

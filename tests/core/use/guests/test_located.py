@@ -33,6 +33,8 @@ def located(guests, *columns, storages=STORAGES):
         "the executor sees a whole LUN": (ON_MAP, IDLE, "stopped", W, False),
         "a LUN that no node has": (f"{ON_SAN}\nscsi1: /dev/mapper/gone", IDLE, "stopped", W, True),
         "a disk by the kernel's name": (f"{ON_SAN}\nscsi1: /dev/sdc", IDLE, "stopped", W, True),
+        "a plug-in without LUNs": (f"{ON_SAN}\nscsi1: linstor:vm-101-disk-1", IDLE, "stopped", W, False),
+        "a start does not need an unused disk": (f"{ON_SAN}\nunused0: pure:vm-101-disk-1", IDLE, "stopped", W, False),
         "a storage whose LUNs no node reports": ("scsi0: cold:vm-101-disk-0", IDLE, "unknown", set(), True),
         "a plug-in's disk that was never seen": (ON_PURE, IDLE, "unknown", set(), True),
         "a plug-in's disk that was": (ON_PURE, node(users=having(plugin_disks=(PURE_DISK,))), "stopped", W, False),
