@@ -35,11 +35,20 @@
 </script>
 
 <Dialog bind:open title={t.title(volume.name)}>
-  {#if volume.users.length && !change.error}<p><strong>{t.usedBy(volume.users.join(", "))}</strong></p>{/if}
-  {#if change.phase === "previewing"}<p class="dim">{texts.loading}</p>{/if}
-  <Outcome action={change} />
-  {#if change.plan}<PlanText plan={change.plan} isStale={false} />{/if}
-  <p>{t.byRoot}</p>
-  <p><code>pathfleet storage free {plain(volume.volid, "STORAGE:NAME")}</code></p>
+  <div>
+    {#if volume.users.length && !change.error}<p><strong>{t.usedBy(volume.users.join(", "))}</strong></p>{/if}
+    {#if change.phase === "previewing"}<p class="dim">{texts.loading}</p>{/if}
+    <Outcome action={change} />
+    {#if change.plan}<PlanText plan={change.plan} isStale={false} />{/if}
+    <p>{t.byRoot}</p>
+    <p><code>pathfleet storage free {plain(volume.volid, "STORAGE:NAME")}</code></p>
+  </div>
   {#snippet actions()}<Button onclick={() => (open = false)}>{texts.close}</Button>{/snippet}
 </Dialog>
+
+<style>
+  div {
+    display: grid;
+    gap: var(--space-2);
+  }
+</style>
