@@ -148,7 +148,8 @@ async def test_each_node_that_ha_may_choose_needs_paths(site):
     site.configures("pve3", 200, "name: diskless\n")
     await site.writes("ha/resources.cfg", "vm: 103\n\nvm: 200\n")
     await site.settled()
-    await site.runs(START, 0, "HA will move VM 103 (wiki) and VM 200 (diskless).")
+    await site.runs(START, 2, "not started: pve2 cannot use LUNs vm1 and vm2")
+    await site.runs(f"{START} --force", 0, "HA will move VM 103 (wiki) and VM 200 (diskless).")
 
 
 @with_ha
@@ -293,7 +294,7 @@ async def test_guests_return_only_to_luns_that_work(site):
     await site.runs(START)
     inflict(site.cluster.san, "suspend", "vm1", "pve3")
     await asyncio.sleep(90)
-    await site.runs("end --no-outage", 2, "VM 103 (wiki): HA may choose pve3 (I/O is stalled)")
+    await site.runs("end --no-outage", 2, "pve3 is not ready: LUN vm1")
     assert await site.settled() == AWAY
     relieve(site.cluster.san, "suspend", "vm1", "pve3")
     await site.settled()

@@ -75,7 +75,7 @@ def test_a_fault_of_the_host_is_predicted_and_then_its_only_problem(shape, fault
         asked = await cluster.command("impact", "pve2", "-o", "json")
         answer = json.loads(asked.out)
         (loss,) = answer["after-reboot"]
-        assert (asked.code, answer["answer"], answer["after-reboot-unknown"]) == (0, "yes", [])
+        assert (asked.code, answer["answer"], answer["after-reboot-unknown"]) == (2, "no", []), "a guest runs there"
         assert predicted in loss["text"]
         assert change in loss["remedy"]
 

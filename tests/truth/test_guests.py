@@ -51,7 +51,7 @@ async def _commands(directory):
         (mail,) = json.loads(await out("status", "mail", "-o", "json"))["guests"]
         assert (mail["health"], mail["problems"]) == ("optimal", [])
         moves = "Migration targets for VM 102 (mail): pve1; not pve3 (no working path). This covers only multipath"
-        assert moves in await out("impact", "pve2")
+        assert moves in await out("impact", "pve2", code=2)
         assert "Migration targets for VM 103 (wiki): pve1 and pve2." in await out("status", "--details")
         assert moves in await out("maintenance", "start", "pve2", "--for", "1h", "--reason", "kernel", code=2)
         inflict(demo.san, "break", "pve3")

@@ -93,7 +93,7 @@ async def test_two_admins_cannot_take_both_fabrics_at_the_same_moment(site):
     starts = (start_window(site.store, live.Live(site.store), f"fabric:{each}") for each in "AB")
     (refused,) = [each for each in await asyncio.gather(*starts) if each.opened is None]
     assert (
-        refused.ready.impact.reason == "LUNs would lose their last path, because other components are in maintenance"
+        refused.checked.impact.reason == "LUNs would lose their last path, because other components are in maintenance"
     )
 
 
@@ -127,7 +127,7 @@ async def test_a_lost_last_path_and_a_wider_failure_alert(site):
 @in_lab()
 async def test_an_earlier_failure_inside_the_part_stays_a_warning_and_is_awaited(site):
     await site.breaks("pve2-hba0")
-    (warning,) = (await site.start("fabric:A")).ready.warnings
+    (warning,) = (await site.start("fabric:A")).checked.warnings
     assert "missing already: pve2 lacks the path" in warning
     assert [each.severity for each in site.live.document().causes] == ["warning"]
     with pytest.raises(Busy, match="8 of 12 paths work, incomplete on pve2"):
@@ -256,7 +256,7 @@ async def rewritten_by_0_3(site):
 @in_lab((FC,), (ISCSI,), (NVME,))
 async def test_an_outage_is_all_connections_at_one_time(site):
     await restarts(site, "switch-a")
-    assert len((await site.start("fabric:A")).ready.ports) == 5
+    assert len((await site.start("fabric:A")).checked.ports) == 5
     for name in ("pve1-hba0", "pve2-hba0", "pve3-hba0"):
         await restarts(site, name)
     await waits(site, "fabric A has not been down yet")
@@ -322,11 +322,11 @@ async def test_a_silent_node_may_still_run_its_guests(site):
     await site.passes(100, 100)
     refused = await site.start("pve3", force=True, no_guests=True)
     assert refused.opened is None
-    assert refused.ready.guests == ("pve3 does not report, so guests may run there; its last report has VM 103",)
+    assert refused.checked.guests == ("pve3 does not report, so guests may run there; its last report has VM 103",)
     assert (await site.start("pve3")).opened is None
     await site.start("pve3", force=True)
     found = await site.start("switch:A/1")
-    assert (found.opened, found.ready.impact.answer, found.ready.impact.users[0].name) == (None, "no", "VM 103")
+    assert (found.opened, found.checked.impact.answer, found.checked.impact.users[0].name) == (None, "no", "VM 103")
     answers = site.live.fabric.document(with_answers=True).answers
     assert (answers["switch:A/1"], answers["switch:B/2"]) == ("no", "without-spare")
     site.alerts.clear()
@@ -340,8 +340,8 @@ async def test_a_safe_answer_names_the_guests_that_a_silent_node_may_run(site):
     await has_guest(site, "pve3")
     inflict(site.cluster.san, "agent", "pve3")
     await site.passes(100, 100)
-    assert (await site.start("pve3", force=True)).ready.impact.limits[0].endswith("its last report has VM 103.")
-    found = (await site.start("switch:A/1")).ready.impact
+    assert (await site.start("pve3", force=True)).checked.impact.limits[0].endswith("its last report has VM 103.")
+    found = (await site.start("switch:A/1")).checked.impact
     assert (found.answer, found.limits[0].partition(",")[0]) == ("without-spare", "VM 103 may still run on pve3")
 
 
@@ -422,8 +422,8 @@ async def test_paths_without_a_named_connection_are_counted(site):
 
 @in_lab((NVME + "\nctrl-loss-tmo = 40",))
 async def test_a_window_that_outlasts_the_timer_warns_and_its_nodes_are_one_problem(site):
-    assert (await start_window(site.store, site.live, "fabric:A", seconds=30, dry_run=True)).ready.warnings == ()
-    (warning,) = (await site.start("fabric:A")).ready.warnings
+    assert (await start_window(site.store, site.live, "fabric:A", seconds=30, dry_run=True)).checked.warnings == ()
+    (warning,) = (await site.start("fabric:A")).checked.warnings
     assert "outlasts `ctrl_loss_tmo` on pve1, pve2 and pve3: after a downtime of 40 s" in warning
     await site.end(force=True)
     await site.breaks("array1-ct0")

@@ -177,9 +177,9 @@ async def _output(demo, line, code=0, **settings):
     ran = await timelapse.beside(
         lambda: run("--config", str(demo.settings_file("pve1")), *shlex.split(line), **settings)
     )
-    assert ran.code == code, ran
+    assert code in (None, ran.code), ran
     print("$", line, ran.out + ran.err, sep="\n")
-    return ran.out if code in (0, 1) else ran.err
+    return ran.out if code in (None, 0, 1) else ran.err
 
 
 async def _commands(demo):
@@ -199,8 +199,9 @@ async def _commands(demo):
         assert [each["paths"] for each in told["nodes"]] == [each["paths"] for each in read["nodes"]]
         api = AsyncClient(demo.settings_file("pve1").with_name("pve1.api"))
         assert (await api.get(("nodes", "pve2", "disks", "multipath", "fast"), dict))["name"] == "fast"
-        for line in "status", "node pve2", "impact pve2", "maps":
+        for line in "status", "node pve2", "maps":
             assert "fast" in await output(line), line
+        assert "fast" in await output("impact pve2", None)  # the answer depends on its guests
         if not wwid.startswith(("uuid.", "eui.")):
             assert "fast" in await output("config lun list")
         assert "(fabric A): link is down" in await output("history --lun fast")

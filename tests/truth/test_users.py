@@ -64,7 +64,7 @@ async def test_hidden_guests_are_unknown_and_not_absent(site):
     start = node.decode((await site.store.values("pve1"))[node.KEY]).start
     await site.store.put(users.KEY, users.encode((), start, users.HIDEPID))
     text = "The guests on pve1 are unknown, because /proc has hidepid."
-    assert (await site.start("pve1", "pve2", force=True)).ready.impact.affected == (text,)
+    assert (await site.start("pve1", "pve2", force=True)).checked.impact.affected == (text,)
     await site.breaks("pve1-hba0", "pve1-hba1", "pve2-hba0", "pve2-hba1")
     causes = site.live.document().causes
     assert {(*each.nodes, each.severity, text in each.effect) for each in causes} == {

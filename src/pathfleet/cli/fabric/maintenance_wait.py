@@ -19,6 +19,7 @@ from pathfleet.cli.fabric import impact
 from pathfleet.cli.terminal import render
 from pathfleet.cli.terminal.arguments import Duration
 from pathfleet.core.fabric.maintenance.window_status import (
+    MISSING_NAMED,
     STEADY_SECONDS,
     MaintenanceWindow,
     WindowProgress,
@@ -105,6 +106,8 @@ class Waiting:
             return True
         if found.why != told:
             render.tell(f"waiting: {found.why}")
+            if found.window.paths_back == found.window.paths:  # the counts then explain nothing
+                render.tell(*(f"  {missing.text}" for missing in found.window.missing[:MISSING_NAMED]))
         return False
 
 
