@@ -437,6 +437,7 @@ async def _default_below_a_built_in_entry(admin):
 @case("config-held", "config apply")
 async def _removal_in_an_editor(admin):
     await configures(admin, f"lun add {admin.wwid('vm1')}", "set no-path-retry=30")
+    await asyncio.sleep(30)  # until all nodes have a configuration to keep
     await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n")
 
 

@@ -5,6 +5,7 @@ import re
 import pytest
 from playwright.async_api import expect
 
+from pathfleet.cluster.config.record import noted
 from pathfleet.core.storage import lun_file as file
 from pathfleet.lab.fabric import san_file
 from pathfleet.store import open_store
@@ -42,7 +43,8 @@ async def test_a_storage_that_nodes_lack_is_a_warning(page, demo, tmp_path):
     learned = {"shared": file.StorageLuns("vg", {lun.wwid: file.Sighting("pve1", 1)})}
     async with open_store(f"sqlite://{tmp_path}/lab/store/cluster.db", node="pve1") as store:
         before = await store.read("storage.cfg")
-        await store.swap("storage.cfg", b"lvm: shared\n\tvgname vg\n\tshared 1\n", before.revision)
+        async with noted(store, "replaced the storages"):
+            await store.swap("storage.cfg", b"lvm: shared\n\tvgname vg\n\tshared 1\n", before.revision)
         await store.swap(file.FILE, file.encode(learned), None)
     await page.evaluate("location.hash = '#/nodes/pve3'")
     await expect(page.get_by_role("status").filter(has_text="1 LUN is missing")).to_be_visible()

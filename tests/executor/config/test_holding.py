@@ -65,6 +65,7 @@ async def site(tmp_path):
         pytest.param(FILE, "\tno-path-retry 30\n", "", True, id="less queueing"),
         pytest.param(FILE, "wwid: LAST", "wwid: 3600", True, id="a cut WWID"),
         pytest.param(OVERRIDES_FILE, '"^36ff"', '"^3"', True, id="hidden maps"),
+        pytest.param(OVERRIDES_FILE, "7\n}\n", "", True, id="a cut section, which is invalid"),
     ],
 )
 async def test_an_edit_is_held_if_a_command_would_ask(site, name, old, new, is_held):

@@ -207,7 +207,7 @@ def test_no_cut_or_changed_backup_is_accepted():
 def test_every_file_of_the_store_is_listed():
     sources = [file for name in ("core", "cluster") for file in (Path(pathfleet.__path__[0]) / name).rglob("*.py")]
     sources.append(Path(pathfleet.__path__[0]) / "stored.py")
-    pattern = re.compile(r'^(?:OVERRIDES_|ROUTES_)?FILE(?:: Final)? = "(?!zz-)(.+)"', re.MULTILINE)
+    pattern = re.compile(r'^(?:OVERRIDES_|ROUTES_|OFFERS_)?FILE(?:: Final)? = "(?!zz-)(.+)"', re.MULTILINE)
     assert {name for file in sources for name in pattern.findall(file.read_text())} == {*store_files.ALL}
 
 

@@ -182,6 +182,7 @@ class Site:
         self.put(renames.FILE, renames.encode({"pve1": {self.lun: ("mpatha", "old")}}))
         self.put("pathfleet-storage-luns.json", b'{"storages":{},"version":1}')
         self.put("pathfleet-losses.json", b'{"files":{},"version":1}')
+        self.put("pathfleet-copies.json", b'{"files":{},"version":1}')
         self.put(last_known.FILE, b'{"nodes":{},"version":1}')
         self.put(forgotten.FILE, forgotten.encode({"former": 1}))
         self.put(unfinished_work.FILE, b'{"runs":[],"version":1}')

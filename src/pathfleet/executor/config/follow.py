@@ -252,7 +252,7 @@ class Follower:
         try:
             if (recovered := await self._applier.recover()) is not None:
                 log.warning("apply-recovered what=%s", recovered)
-            plan = await self._wanted(cluster)
+            plan = await self._valid(cluster)
             await self._refuse_unplanned(plan, cluster)
             await self._note_failure()
             await self._applier.remove_leftovers(plan)
@@ -301,6 +301,16 @@ class Follower:
                 outcome = await self._apply(plan)
                 return outcome if outcome.stops else unchanged
         return unchanged
+
+    async def _valid(self, cluster: Cluster) -> Wanted:
+        """Return the files of this node. Raises Refused for invalid ones, and names the edit that made them so."""
+        try:
+            return await self._wanted(cluster)
+        except Refused as error:
+            files = Files(cluster.content, cluster.overrides)
+            if held := await self._holding.unplanned(self._store, files, records=True):
+                raise _HeldBack(f"{error}; {held}") from error
+            raise
 
     async def _refuse_unplanned(self, plan: Wanted, cluster: Cluster) -> None:
         """Raise Refused if the configuration differs from this node's because of a loss, or without a consent."""

@@ -20,12 +20,13 @@ from pathfleet.store import Store
 class Held(Struct, frozen=True):
     """The `stored` files that a node does not apply, and those that are `planned`.
 
-    `edit` is the id of the change to revert, None if the store is older than the node's configuration.
+    `edit` is the id of the change to revert, if the record has one. `is_outdated`: the store is older than the node.
     """
 
     planned: Files
     stored: Files
     edit: int | None = None
+    is_outdated: bool = False
 
     def __str__(self) -> str:
         difference = record.summary(self.planned, self.stored)
@@ -60,18 +61,15 @@ class Holding:
             await asyncio.to_thread(self._applier.files.note_followed, unplanned.following(changes, files))
         self._saved = files
 
-    async def held(self, store: Store, files: Files, *, records: bool) -> Held | None:
-        """Return why the node must not apply these files, or None. `records`: it adds an edit to the record.
-
-        Also raises Refused if the effects are unknown.
-        """
+    async def unplanned(self, store: Store, files: Files, *, records: bool) -> Held | None:
+        """Return what no command has planned of these files, or None. `records`: add an edit to the record."""
         self._saved = None
         followed = await asyncio.to_thread(self._applier.files.followed)
         if followed is None or followed.files == files:
             return None  # a new node has nothing to keep
         since = unplanned.since(followed, await losses.changes_of(store), files)
         if since.is_outdated or (await losses.outdated(store)).keys() & {*losses.CONFIGURATION}:
-            return Held(followed.files, files)
+            return Held(followed.files, files, is_outdated=True)
         if since.planned == files:
             return None
         if not (files.content + files.overrides).strip():
@@ -79,12 +77,17 @@ class Holding:
         if records:
             await config_record.note_edit(store, since.planned, files)
             since = unplanned.since(followed, await losses.changes_of(store), files)
+        return Held(since.planned, files, since.edits[-1] if since.edits else None)
+
+    async def held(self, store: Store, files: Files, *, records: bool) -> Held | None:
+        """Return what is `unplanned`, unless it is a harmless edit. Also raises Refused if its effects are unknown."""
+        held = await self.unplanned(store, files, records=records)
+        if held is None or held.is_outdated:
+            return held
         from pathfleet.cluster.config.edits import needs_consent  # noqa: PLC0415 - it loads the model of the SAN
 
         try:
             setup = await self._applier.setup()
         except CannotTell as error:
             raise Refused(f"not applied, because the effects of an edit are unknown: {error}") from error
-        if not await needs_consent(store, self._node, setup, since.planned, files):
-            return None
-        return Held(since.planned, files, since.edits[-1] if since.edits else None)
+        return held if await needs_consent(store, self._node, setup, held.planned, files) else None
