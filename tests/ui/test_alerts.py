@@ -15,7 +15,7 @@ from pathfleet.store import change_file
 from pathfleet.system.alerts.deliver import deliver_with
 from tests.api.site import Site, Speech, site
 from tests.system.proxmox_node import Node
-from tests.ui.pages import accessible, cancel_dialog, picture, signed_in
+from tests.ui.pages import accessible, cancel_dialog, is_change, picture, signed_in
 
 
 async def test_an_auditor_sees_that_no_alerts_are_sent(page: Page, here: Site) -> None:
@@ -84,6 +84,28 @@ async def test_consent_answers_no_question_that_comes_after_the_preview(page: Pa
     await dialog.get_by_role("button", name="Remove").click()
     await expect(dialog).to_contain_text("pathfleet then sends no alert")
     assert routes.decode((await here.store.read(routes.FILE)).content) == last
+    await dialog.get_by_role("button", name="Remove").click()
+    await expect(page.get_by_text("No alerts are sent.").first).to_be_visible()
+
+
+async def test_the_server_refuses_a_plan_that_is_outdated_when_the_request_arrives(page: Page, here: Site) -> None:
+    successor = {"ops": Route("json://pager.example.com")}
+
+    async def replace_first(intercepted) -> None:
+        if is_change(intercepted.request):
+            await change_file(here.store, routes.FILE, lambda _: routes.encode(successor))
+        await intercepted.continue_()
+
+    await here.store.swap(routes.FILE, routes.encode({"ops": Route("json://ops.example.com")}), None)
+    await here.service.alerts.step()
+    await signed_in(page, here, "#/settings", token=here.tokens[Role.ADMIN])
+    await page.route("**/alerts/routes/ops*", replace_first)
+    await page.get_by_role("button", name="Remove… ops").click()
+    dialog = page.get_by_role("dialog")
+    await dialog.get_by_role("button", name="Remove").click()
+    await expect(dialog).to_contain_text("Nothing was changed, because the plan is different now")
+    await expect(dialog).to_contain_text("pager.example.com")
+    assert routes.decode((await here.store.read(routes.FILE)).content) == successor
     await dialog.get_by_role("button", name="Remove").click()
     await expect(page.get_by_text("No alerts are sent.").first).to_be_visible()
 

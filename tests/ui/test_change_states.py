@@ -13,7 +13,7 @@ from tests.ui.configured_site import as_admin, change_defaults, here, save, stor
 from tests.ui.pages import accessible, is_change, picture, signed_in
 
 __all__ = ["here"]
-DEFAULTS = "**/multipath/defaults"
+DEFAULTS = "**/multipath/defaults*"
 
 
 def button(within: Page | Locator, name: str) -> Locator:

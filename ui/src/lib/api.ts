@@ -8,7 +8,9 @@ import { texts } from "./texts";
 import { forForm, withLocalTime } from "./wording";
 
 export type Schema = components["schemas"];
-export type Plan = Schema["ChangePlan"];
+/** `digest`: with it, a request confirms this plan and no other. */
+export type Plan = Schema["ChangePlan"] & { digest?: string | undefined };
+type Planned = Pick<Schema["Failure"], "plan" | "plan-digest">;
 export type Fields = Record<string, unknown>;
 type Method = "get" | "post" | "put" | "delete";
 /** The API paths with this method. */
@@ -29,7 +31,7 @@ export interface Asked<B = never> {
   signal?: AbortSignal;
 }
 
-/** A failed call. `status` 0: no response. `errors`: messages by parameter. `plan`: that of a dangerous change. */
+/** A failed call. `status` 0: no response. `errors`: messages by parameter. `plan`: that of a refused change. */
 export class ApiError extends Error {
   constructor(
     readonly status: number,
@@ -87,15 +89,20 @@ export function wish<M extends Exclude<Method, "get">, P extends PathsOf<M>>(
   return { method: method.toUpperCase(), route, fields: fields as Fields, ...asked };
 }
 
-/** Send a change with `more` fields, and return its answer. Throws ApiError. */
-export async function attempt<T>({ method, route, fields, ...asked }: Wish<T>, more: Fields): Promise<{ data: T; plan: Plan | null }> {
+/** Send a change with `more` fields, and return its answer. The server refuses any plan but the `confirmed` one. Throws ApiError. */
+export async function attempt<T>(
+  { method, route, fields, ...asked }: Wish<T>,
+  more: Fields,
+  confirmed: Plan | null = null,
+): Promise<{ data: T; plan: Plan | null }> {
   const all = { ...fields, ...more };
-  const { data, plan } = await envelope(
+  const query = { "plan-digest": confirmed?.digest };
+  const answer = await envelope(
     method,
     route,
-    method === "DELETE" ? { ...asked, query: all as NonNullable<Asked["query"]> } : { ...asked, body: all },
+    method === "DELETE" ? { ...asked, query: { ...(all as Asked["query"]), ...query } } : { ...asked, query, body: all },
   );
-  return { data: data as T, plan: worded(plan) };
+  return { data: answer.data as T, plan: worded(answer) };
 }
 
 /** Return the URL of an API path. */
@@ -142,7 +149,7 @@ async function ask(method: string, path: string, asked: Asked<unknown>): Promise
   return (await envelope(method, path, asked)).data;
 }
 
-async function envelope(method: string, path: string, asked: Asked<unknown>): Promise<{ data: unknown; plan?: Plan }> {
+async function envelope(method: string, path: string, asked: Asked<unknown>): Promise<{ data: unknown } & Planned> {
   const response = await request(method, path, asked);
   try {
     return await response.json();
@@ -151,27 +158,20 @@ async function envelope(method: string, path: string, asked: Asked<unknown>): Pr
   }
 }
 
-function worded(plan: Plan | undefined): Plan | null {
+function worded({ plan, "plan-digest": digest }: Planned): Plan | null {
   if (!plan) return null;
   const all: Plan = JSON.parse(JSON.stringify(plan), (_, value: unknown) => (typeof value === "string" ? forForm(value) : value));
   // steps quote what users have typed
-  return { ...all, changes: plan.changes.map(withLocalTime) };
+  return { ...all, changes: plan.changes.map(withLocalTime), digest };
 }
 
 async function failure(response: Response, isPreview: boolean): Promise<ApiError> {
   try {
-    const {
-      cause,
-      message = response.statusText,
-      errors = {},
-      code,
-      plan,
-      ...rest
-    } = (await response.json()) as Partial<Schema["Failure"]>;
+    const { cause, message = response.statusText, errors = {}, code, ...rest } = (await response.json()) as Partial<Schema["Failure"]>;
     // for the other steps, the page has a field, a button or the sign-in form
     const step = code === "forbidden" ? (texts.wording.steps[rest["next-step"] ?? ""] ?? "") : "";
     const byField = Object.fromEntries(Object.entries(errors).map(([field, why]) => [field, forForm(why, isPreview)]));
-    return new ApiError(response.status, forForm(cause ?? message, isPreview) + step, byField, code, worded(plan));
+    return new ApiError(response.status, forForm(cause ?? message, isPreview) + step, byField, code, worded(rest));
   } catch {
     return new ApiError(response.status, `${response.status} ${response.statusText}`);
   }

@@ -10,8 +10,6 @@ export interface Options<T> {
   quick?: boolean;
   /** Fields that only the real request has, such as a comment. They must not add to the plan. */
   also?: (previewed: T) => Fields;
-  /** Whether the consent holds only for exactly the steps that were shown. */
-  exact?: () => boolean;
   /** The fields with which the request means the same `seconds` later, even if it is done by then. Throws ApiError. */
   repeated?: (previewed: T, seconds: number, sent: Fields) => Fields | Promise<Fields>;
   /** For a change whose plan is never empty: whether a new preview shows it as done. */
@@ -22,7 +20,6 @@ export interface Options<T> {
   onsettled?: () => unknown;
 }
 
-const DURATIONS = /\d+\s(s|min|h)\b/g;
 /** With these codes, an error of the server leaves open whether the change is stored. A proxy's error has no code. */
 const OPEN_CODES = ["", "defect", "store", "store-unavailable", "unreachable", "no-answer-in-time"];
 const AGAIN_MS = 3000;
@@ -227,7 +224,7 @@ export class Change<T> extends Action<T> {
     if (!wasShown || (await this.#stillHolds(wish, shown))) {
       this.isTouched = true;
       this.#check = this.#checkOf(wish, fields);
-      await this.run(async () => (await attempt(wish, fields)).data, this.#check);
+      await this.run(async () => (await attempt(wish, fields, this.plan)).data, this.#check);
     }
     await this.options.onsettled?.();
   }
@@ -240,16 +237,15 @@ export class Change<T> extends Action<T> {
     return plan !== null && !plan.question && !plan["no-change"] && !plan.warnings.length && !objections(plan).length;
   }
 
-  /** The request answers any question and `force` overrides all objections, even those that are new since the preview. */
+  /** The server refuses an outdated plan too, but only a preview has all that the dialog shows of the new one. */
   async #stillHolds(wish: Wish<T>, shown: Plan | null): Promise<boolean> {
-    const isExact = this.options.exact?.() ?? false;
     super.reset("sending");
     const turn = this.turn;
     try {
       const { plan, data } = await attempt(wish, { "dry-run": true });
       if (turn !== this.turn) return false;
       this.previewed = data;
-      if (plan && covers(shown, plan, isExact)) return true;
+      if (plan && !plan["no-change"] && plan.digest === shown?.digest) return true;
       this.#replan(plan);
     } catch (error) {
       if (turn === this.turn) this.fail(error);
@@ -281,13 +277,4 @@ export class Change<T> extends Action<T> {
     if (!this.wasSent || this.error?.code !== "stopped") this.plan = null;
     this.isTouched ||= this.phase === "conflict";
   }
-}
-
-/** Return whether the consent to one plan holds for another. A longer duration is no new objection. */
-function covers(shown: Plan | null, plan: Plan, isExact: boolean): boolean {
-  const timeless = (each: Plan | null) => objections(each).map((text) => text.replace(DURATIONS, ""));
-  const accepted = timeless(shown);
-  if (plan["no-change"] || (plan.question && plan.question !== shown?.question)) return false;
-  if (isExact && plan.changes.join() !== shown?.changes.join()) return false;
-  return timeless(plan).every((text) => accepted.includes(text));
 }

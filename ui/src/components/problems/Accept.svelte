@@ -22,7 +22,6 @@
   const choices = $derived({ acknowledge: t.acknowledge, decommission: problem.code === WORK_OUTAGE ? t.clear : t.decommission });
   const change = new Change(() => wish("post", "/cluster/multipath/problems/accept", { id: problem.id, action, until }), {
     also: () => ({ reason: reason.trim() }),
-    exact: () => action === "decommission",
   });
   const { previewed, errors } = $derived(change);
 

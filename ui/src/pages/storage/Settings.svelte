@@ -27,15 +27,12 @@
   let first = $state.raw<Fields>(values());
 
   // Only edited properties are sent, so the changes of others stay. The plan shows the values that they replace.
-  const change = new Change(
-    () => {
-      const edited = Object.entries(values()).filter(([key, value]) => value !== first[key]);
-      const deleted = edited.filter(([, value]) => !value).map(([key]) => key);
-      const fields = { ...Object.fromEntries(edited.filter(([, value]) => value)), delete: deleted.join(",") };
-      return edited.length ? wish("put", "/storage/{storage}", fields, { path: { storage: name } }) : null;
-    },
-    { exact: () => true },
-  );
+  const change = new Change(() => {
+    const edited = Object.entries(values()).filter(([key, value]) => value !== first[key]);
+    const deleted = edited.filter(([, value]) => !value).map(([key]) => key);
+    const fields = { ...Object.fromEntries(edited.filter(([, value]) => value)), delete: deleted.join(",") };
+    return edited.length ? wish("put", "/storage/{storage}", fields, { path: { storage: name } }) : null;
+  });
   const { errors } = $derived(change);
 </script>
 
