@@ -76,6 +76,7 @@ async def first_hour(page, lab):
         patch.setattr(render, "terminal_width", lambda **_: 100)
         await page.runs("impact")
         await page.runs("impact san-a", 1)
+    await page.runs("impact pve4", 2)
     await page.runs("alerts test")
     assert "Test message from pathfleet" in await lab.mails.next()
 

@@ -298,6 +298,13 @@ async def test_guests_return_only_to_luns_that_work(site):
     assert await site.settled() == AWAY
     relieve(site.cluster.san, "suspend", "vm1", "pve3")
     await site.settled()
+    # the node is ready now, but not for a guest that has got a disk from elsewhere
+    (config,) = site.directory.glob("nodes/*/qemu-server/103.conf")
+    before = config.read_text()
+    config.write_text(f"{before}scsi9: /dev/disk/by-id/dm-uuid-mpath-3600a098038303634722b4d59646c4436\n")
+    await site.runs("end --no-outage", 3, "VM 103 (wiki): HA may choose pve3", "mode stays on")
+    assert await site.settled() == AWAY
+    config.write_text(before)
     await site.runs("end 1 --no-outage", 0, "is off")
     assert await site.settled() == HOME
 

@@ -159,7 +159,7 @@ async def one_cable_fits_on_a_screen(admin) -> None:
         assert max(map(len, lines)) <= 80, text
         assert "VM 103" in text
         assert "other problem" not in text
-    assert "after a reboot" in lines[2], "it follows the answer, which has two lines"
+    assert "after a reboot" in lines[3], "it follows the answer, which has two lines, and the migration targets"
     assert "Not checked" not in text
     assert set(re.findall(r"process\s+(\w+)", text)) == {"fio"}, "only users that the answer has not named"
 
