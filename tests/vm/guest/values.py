@@ -3,7 +3,7 @@
 `values.py SECONDS CONDITION` prints the values as JSON once a condition holds. The condition is a Python expression.
 It can use `values` (text by key), `maps`, `nvme`, `expected`, `detail`, `info` and `applied` (decoded, empty if
 missing), and `wanted` (the digest that nodes must apply).
-`values.py --write NAME` writes standard input to a file of the store.
+`values.py --write NAME` writes standard input to a file of the store. It records that, as a forced command does.
 """
 
 from __future__ import annotations
@@ -15,7 +15,9 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from pathfleet.cluster.config import config_files
+from pathfleet.cluster.config import config_files, record
+from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
+from pathfleet.core.config.record import Files
 from pathfleet.errors import StoreUnavailable
 from pathfleet.settings import Settings, load
 from pathfleet.store import open_store
@@ -85,7 +87,11 @@ async def write(name: str, content: bytes) -> int:
     settings = load()
     async with open_store(settings.store_url, node=settings.node) as store:
         file = await store.read(name)
-        await store.swap(name, content, file.revision if file else None)
+        before = await record.files(store)
+        after = Files(content, before.overrides) if name == FILE else Files(before.content, content)
+        is_configuration = name in (FILE, OVERRIDES_FILE)
+        async with record.recorded(store, before, after) if is_configuration else record.noted(store, f"set {name}"):
+            await store.swap(name, content, file.revision if file else None)
     return 0
 
 

@@ -33,7 +33,7 @@ _AFTER_REPAIR: Final = {
     REMOVALS_FILE: "a restore can bring back removed notification targets now",
 }
 _TO_ACCEPT: Final = (
-    "to use the files of the store instead, first save them with `pathfleet store backup FILE`,"
+    "to use the files of the cluster store instead, first save them with `pathfleet store backup FILE`,"
     " and run `pathfleet store restore FILE` after this repair"
 )
 

@@ -6,6 +6,9 @@ import asyncio
 import sys
 from pathlib import Path
 
+from pathfleet.cluster.config import record
+from pathfleet.core.config.configuration import OVERRIDES_FILE
+from pathfleet.core.config.record import Files
 from pathfleet.settings import load
 from pathfleet.store import open_store
 
@@ -14,7 +17,10 @@ async def main(name: str, content: bytes | None) -> None:
     settings = load()
     async with open_store(settings.store_url, node=settings.node) as store:
         found = await store.read(name)
-        await store.swap(name, content, found.revision if found else None)
+        before = await record.files(store)
+        after = Files(before.content, content or b"") if name == OVERRIDES_FILE else before
+        async with record.recorded(store, before, after):  # otherwise nodes hold a harmful one back
+            await store.swap(name, content, found.revision if found else None)
 
 
 if __name__ == "__main__":
