@@ -124,25 +124,34 @@ async def test_it_fits_a_phone_without_sideways_scrolling(broken: Site, page: Pa
     assert await page.evaluate("document.documentElement.scrollWidth") == 390
 
 
-async def test_only_what_failed_looks_broken_and_only_a_plain_yes_is_green(page: Page) -> None:
-    memory = await stored(Fault("break", "pve3-hba0"), Fault("break", "pve3-hba1"), Fault("break", "pve1-hba1"))
-    guest = users.User(users.GUEST, "VM 102", frozenset([topology("demo").luns[0].wwid]))
-    async with MemoryStore("pve2", memory) as store:
-        await store.put(users.KEY, users.encode([guest], 0))
-    async with MemoryStore("pve4", memory) as store:
-        await store.put(users.KEY, users.encode([], 0, unseen="no executor"))
+async def test_a_node_in_use_shows_its_first_step_and_only_a_plain_yes_is_green(page: Page) -> None:
+    memory = await stored()
+    luns = frozenset([topology("demo").luns[0].wwid])
+    for node, value in (
+        ("pve2", users.encode([users.User(users.GUEST, "VM 102", luns)], 0)),
+        ("pve3", users.encode([users.User(users.MOUNT, "/srv", luns)], 0)),
+        ("pve4", users.encode([], 0, unseen="no executor")),
+    ):
+        async with MemoryStore(node, memory) as store:
+            await store.put(users.KEY, value)
     async with site(name="pve1", memory=memory) as served:
         await signed_in(page, served, "#/fabric?view=table")
-        for name, text in (
-            ("pve2 Node", "Move 1 guest first"),
-            ("pve3 Node", "online, no path"),
-            ("pve4 Node", "Check its guests first"),
-            ("Switch 2", "healthy"),
-        ):
-            await expect(page.get_by_role("row", name=name)).to_contain_text(text)
+        await expect(page.get_by_role("row", name="pve2 Node")).to_contain_text("Move 1 guest first")
+        await expect(page.get_by_role("row", name="pve4 Node")).to_contain_text("Check its guests first")
         answer = page.get_by_role("complementary").get_by_role("status")
         await page.get_by_role("button", name="pve2", exact=True).click()
+        await expect(answer).to_contain_text("No, because VM 102 still runs on pve2")
+        await page.get_by_role("button", name="pve3", exact=True).click()
         await expect(answer).to_have_class(re.compile("conditional"))
+
+
+async def test_only_what_failed_looks_broken(page: Page) -> None:
+    memory = await stored(Fault("break", "pve3-hba0"), Fault("break", "pve3-hba1"), Fault("break", "pve1-hba1"))
+    async with site(name="pve1", memory=memory) as served:
+        await signed_in(page, served, "#/fabric?view=table")
+        await expect(page.get_by_role("row", name="pve3 Node")).to_contain_text("online, no path")
+        await expect(page.get_by_role("row", name="Switch 2")).to_contain_text("healthy")
+        answer = page.get_by_role("complementary").get_by_role("status")
         await page.get_by_role("row", name=re.compile("pve1.* down")).get_by_role("button").click()
         await expect(answer).to_contain_text("None of its paths works")
         await expect(answer).not_to_have_class(re.compile("answer"))

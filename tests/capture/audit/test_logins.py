@@ -227,6 +227,11 @@ def test_the_way_to_the_serving_gateway_cannot_be_taken_out():
     assert [audit.document([f"fabric:{letter}"]).impact.answer for letter in "AB"] == ["no", "without-spare"]
 
 
+def test_a_node_gets_no_yes_because_a_capture_does_not_show_its_guests():
+    audit = Audited(captured(n1=gateways("optimized", "optimized")))
+    assert audit.document(["n1"]).impact.summary == "Cannot tell: a capture does not show which guests run on a node."
+
+
 @pytest.mark.parametrize(("last", "result"), [("optimized", "healthy"), ("inaccessible", "error")])
 def test_a_pasted_list_of_disks_names_the_model_of_ceph(last, result):
     lists = subsystem("/dev/nvme1n1", ("optimized", "inaccessible")) + subsystem(

@@ -25,6 +25,7 @@ from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.rules.captures import apart
 from pathfleet.core.fabric.answers.components import FabricDocument
 from pathfleet.core.fabric.impact.answer import Doubt, Impact
+from pathfleet.core.fabric.model.ids import nodes_among
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix import column
@@ -271,6 +272,8 @@ class Audited:
             found = replace(found, answer="cannot-tell", reason="other paths may depend on it", doubts=(doubt,))
         if found.is_safe and self._apart:
             found = replace(found, answer="cannot-tell", reason="the captures show different times")
+        if found.is_safe and nodes_among(found.components):
+            found = replace(found, answer="cannot-tell", reason="a capture does not show which guests run on a node")
         if found.after_reboot is not None and self._lacking("initramfs"):
             found = replace(found, limits=(*found.limits, "An audit does not check the initramfs."))
         scope = "This covers only the captured hosts at the time of their capture, and no flapping paths."
