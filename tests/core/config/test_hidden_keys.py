@@ -16,6 +16,10 @@ def entries(**keys):
         ("reservation_key 0xAb1", "reservation_key hidden"),
         ('\treservation_key\t"0x1:aptpl" # ours', '\treservation_key\t"hidden:aptpl" # ours'),
         ("reservation_key 4711", "reservation_key hidden"),
+        ("reservation_key c0ffee", "reservation_key hidden"),
+        ("reservation_key x1f:aptpl", "reservation_key hidden:aptpl"),
+        ('reservation_key "DEADBEEF" ! ours', 'reservation_key "hidden" ! ours'),
+        ("# reservation_key added for fencing", "# reservation_key added for fencing"),
         (
             "# Reservation key: 0x1, before: reservation_key=0x2",
             "# Reservation key: hidden, before: reservation_key=hidden",

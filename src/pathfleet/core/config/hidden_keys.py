@@ -10,7 +10,8 @@ from pathfleet.core.config.reservations import HIDDEN, KEYWORD
 
 #: What precedes a key in multipath.conf, also in a comment or with a misspelled keyword.
 _BEFORE_KEY = r"(?ai)(reserv\w{0,8}[ _-]?key[^\w\n]*)"
-_KEY_IN_TEXT = re.compile(rf"{_BEFORE_KEY}([0-9]\w*)")
+#: multipathd needs no `0x` (parse_prkey in libmultipath). Only letters are no key if a sentence goes on after them.
+_KEY_IN_TEXT = re.compile(rf"{_BEFORE_KEY}(x?[a-f]*[0-9]\w*|x?[a-f]+(?![ \t]*\w))")
 _HIDDEN_IN_TEXT = re.compile(rf"{_BEFORE_KEY}{HIDDEN}\b")
 
 
