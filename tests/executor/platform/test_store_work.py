@@ -14,7 +14,7 @@ import pytest
 
 from pathfleet.agent.maps.collector import Snapshot
 from pathfleet.agent.report.publish import Publisher
-from pathfleet.cluster.store import tokens
+from pathfleet.cluster.store import losses, tokens
 from pathfleet.core.alerts import routes
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.config import configuration
@@ -28,6 +28,7 @@ from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage import store_tasks as tasks
 from pathfleet.core.wire import wire
+from pathfleet.core.wire.losses import Age, Offer, checksum
 from pathfleet.errors import Conflict, LockBusy, PathfleetError, Refused, StoreError, StoreUnavailable
 from pathfleet.executor.platform import store_work
 from pathfleet.executor.platform.store_work import StoreWork, check_storages
@@ -120,6 +121,18 @@ async def test_the_agent_reads_and_changes_the_routes_of_alerts(agent: PmxcfsAge
     file = await agent.read(routes.FILE)
     assert file is not None
     assert (file.revision, routes.decode(file.content)) == (revision, {"ops": Route("json://x")})
+    await agent.swap(routes.FILE, None, revision)
+
+
+async def test_the_agent_sees_that_a_private_file_is_back(agent, monkeypatch):
+    monkeypatch.setattr("os.geteuid", lambda: 33)
+    await losses.renew(agent, {routes.FILE: "a"})
+    await losses.offer(agent, {routes.FILE: Offer("a", Age(), "copy", checksum(None), is_outdated=True)})
+    assert await losses.listed(agent) == {routes.FILE: "a"}
+    revision = await agent.swap(routes.FILE, b"{}", None)
+    assert (await losses.missing(agent), await losses.outdated(agent)) == ({}, {})
+    await losses.renew(agent, {})
+    await losses.offer(agent, {})
     await agent.swap(routes.FILE, None, revision)
 
 

@@ -73,7 +73,9 @@ class _Proxmox(Platform):
     has_heartbeats = False
 
     def can_read(self, file: str) -> bool:
-        return os.geteuid() == 0 or not file.startswith("priv/")
+        if not file.startswith("priv/"):
+            return True
+        return os.geteuid() == 0 or getattr(self._store, "reads_through_executor", False)
 
     def lun_lock(self, wwid: str) -> str:
         # as `with_lun_lock` in PVE::Storage::SAN

@@ -30,6 +30,9 @@ class Do(Protocol):
 class PmxcfsAgentStore(PmxcfsStore):
     """The store at `mount`. `do` reaches the executor of this node."""
 
+    #: So the agent can read the tokens and the routes, although it is not root.
+    reads_through_executor = True
+
     def __init__(self, mount: Path, *, do: Do, **options: Any) -> None:  # noqa: ANN401 - those of PmxcfsStore
         super().__init__(mount, **options)
         self._do = do
