@@ -192,8 +192,12 @@ def settled(record: Record, now: Files, time: int) -> Record:
     if record.digest is None or record.digest == now.digest:
         return record
     for entry in takewhile(lambda each: each.is_action, reversed(record.changes)):
-        plan, before = record.begun.get(entry.id), record.versions.get(entry.before)
-        if plan and before and (after := record.versions.get(plan.after)) and _has_part(now, before, after):
+        plan = record.begun.get(entry.id)
+        if plan is None:
+            continue
+        before = record.versions.get(entry.before)
+        after = record.versions.get(plan.after)
+        if plan.after == now.digest or (before and after and _has_part(now, before, after)):
             written = replace(entry, summary=entry.comment, comment=plan.comment)
             return left(_with(record, entry.id, written), entry.id, now)
     outside = Change(record.changes[-1].id + 1, time, record.digest, now.digest)

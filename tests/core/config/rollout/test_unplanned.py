@@ -1,6 +1,7 @@
 """Which part of the configuration came through no plan."""
 
 import pytest
+from msgspec.structs import replace
 
 from pathfleet.core.config import record
 from pathfleet.core.config.record import Change, Files, Record
@@ -64,6 +65,16 @@ def test_a_change_counts_as_soon_as_its_files_are_written():
     changes, before = history("abc")
     begun = record.begun(changes, Change(0, 200, "", "", "root", summary="removed"), before, files("ab"))
     assert unplanned.since(unplanned.following(begun, before), begun, files("ab")).planned == files("ab")
+
+
+@pytest.mark.parametrize("is_finished", [True, False])
+def test_a_command_counts_although_its_files_are_too_large_for_the_record(is_finished):
+    changes, before = history("abc")
+    followed = unplanned.following(changes, before)
+    changes = record.begun(changes, Change(0, 200, "", "", "root", summary="removed"), before, files("ab"))
+    if is_finished:
+        changes = record.settled(changes, files("ab"), 200)
+    assert unplanned.since(followed, replace(changes, versions={}), files("ab")) == unplanned.Unplanned(files("ab"))
 
 
 @pytest.mark.parametrize(

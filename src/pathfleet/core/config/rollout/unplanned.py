@@ -48,12 +48,14 @@ def since(followed: Followed, changes: Record, now: Files) -> Unplanned:
         return Unplanned(followed.files, is_outdated=True)
     files = followed.files
     edits: list[Change] = []
+    # the record has no room for the files of some thousand LUNs
+    versions = {**changes.versions, files.digest: files, now.digest: now}
     for change in _missed(followed.age, record.settled(changes, now, followed.age.time + 1)):
         if not change.is_planned:
             edits.append(change)
             continue
-        before = changes.versions.get(change.before)
-        after = changes.versions.get(change.after)
+        before = versions.get(change.before)
+        after = versions.get(change.after)
         if before and after and edits:
             files = _with_change(files, before, after)
         elif after:
