@@ -10,6 +10,7 @@ from pathfleet.cluster.config.record import note
 from pathfleet.cluster.store import copies, store_files, tokens
 from pathfleet.cluster.store.repair import repair
 from pathfleet.cluster.view.live import Live
+from pathfleet.cluster.view.scaled_live import Pace, ScaledLive
 from pathfleet.core.report import notes
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.text.plan import PlanChanged
@@ -80,6 +81,32 @@ async def test_an_old_store_brings_no_token_back(tmp_path, has_seen_removal):
             await stale.read()
         access = tokens.Access(store, read_files=(current if has_seen_removal else stale).read_files)
         assert (await access.verify(gone), bool(await access.verify(kept))) == (None, has_seen_removal)
+
+
+@in_simulated_time
+async def test_an_old_store_brings_no_token_back_on_a_node_without_the_view(tmp_path):
+    async with MemoryStore(node="a") as store:
+        store.file_changes = store.changes
+        plain = ScaledLive(store)
+        plain.copies = copies.Copies(tmp_path / "plain", "store")
+        following = asyncio.create_task(plain.run_at(Pace.NEVER))
+        gone, kept = [await tokens.Access(store).add(name, tokens.Role.ADMIN) for name in ("gone", "kept")]
+        await note(store, "added tokens")
+        old = await contents(store)
+        await tokens.Access(store).remove("gone")
+        await note(store, "removed a token")
+        holder = await agent(store, tmp_path / "holder")
+
+        async def valid():
+            access = tokens.Access(store, read_files=plain.read_files)
+            return [secret for secret in (gone, kept) if await access.verify(secret)]
+
+        await put(store, old)
+        await holder.read()
+        await until(valid, lambda secrets: gone not in secrets)
+        await repair(store, Consent(), holder.copies)
+        await until(valid, lambda secrets: secrets == [kept])
+        following.cancel()
 
 
 @pytest.mark.parametrize(

@@ -106,6 +106,10 @@ class Copies:
             await losses.offer(store, dict(self.offers))
         self._superseded = {name for name, offer in current.items() if await self._must_yield(store, name, offer)}
 
+    async def follow_list(self, store: Store) -> None:
+        """Use no tokens that other nodes have found outdated. For a node that does not `report`. Raises StoreError."""
+        self._superseded = {tokens.FILE}.intersection(await losses.outdated(store))
+
     async def _must_yield(self, store: Store, name: str, offer: Offer) -> bool:
         if offer.used is not None or not self.is_behind(name, offer):
             return False

@@ -15,6 +15,7 @@ from pathfleet.core.view.view import Change as ViewChange
 from pathfleet.core.view.view import Values, View
 from pathfleet.core.wire import wire
 from pathfleet.core.wire.cluster_size import SMALL
+from pathfleet.core.wire.losses import OFFERS_FILE
 from pathfleet.errors import StoreError
 from pathfleet.store import Change, Members
 from pathfleet.store.common.extras import LargeStore
@@ -76,6 +77,8 @@ class ScaledLive(Live):
     async def _follow_files(self) -> None:
         async for change in self._store.file_changes():
             self.file_changes += 1
+            if self.copies and (change == Change() or OFFERS_FILE in change.files):
+                await self.copies.follow_list(self._store)
             if change == Change() or not change.files.isdisjoint(FILES):
                 self._view.take_files(await self.read_files(FILES), self._wall_clock())
                 self._view.update(self._wall_clock())
