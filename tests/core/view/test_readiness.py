@@ -151,3 +151,14 @@ def test_an_acknowledgment_excuses_only_what_the_node_never_had(node, peers, ans
     mute = plan(problem, view.examined(NOW), view.fabric, None, "on purpose", date="").mute
     view = view_with(node, *peers, files={mutes.FILE: mutes.encode([mute])})
     assert readiness(view, "n1", NOW).answer == answer
+
+
+def test_a_new_node_is_compared_at_once_although_much_advice_is_renewed_seldom():
+    many = dict.fromkeys(map(str, range(200)), "uuuu")
+    peers = [column(f"n{number}", many) for number in (2, 3, 4)]
+    view = view_with(*peers, column("without-san", {}))
+    view.findings(NOW)
+    view.online = {**view.online, "n1": True}
+    view._published["n1"] = column(luns={"0": "uuuu"}).published
+    view.update(NOW + 1)
+    assert [lack.kind for lack in readiness(view, "n1", NOW + 1).lacks] == ["peers"]

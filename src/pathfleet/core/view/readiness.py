@@ -32,18 +32,17 @@ _DEAD_PORTS: Final = (logins.login_without_session.code, network.bond_member_dow
 def readiness(view: View, node: str, now: float, steady_seconds: int = STEADY_SECONDS) -> NodeReadiness:
     """Return whether a member of the cluster can take guests, with all that it lacks."""
     san = view.fabric.snapshot
-    findings = view.findings(now)
-    problems = [problem for problem in (*findings.problems, *findings.advice) if node in problem.nodes]
-    explaining = tuple(problem for problem in problems if not problem.advice or _stands_against(problem))
+    of_cluster = (*view.findings(now).problems, *view.current_advice(compared.luns_only_on_peers, now))
+    problems = tuple(problem for problem in of_cluster if node in problem.nodes)
 
     if doubts := node_lacks.doubts(san, node):
-        return NodeReadiness(node, "cannot-tell", tuple(Lack("unknown", text) for text in doubts), explaining)
+        return NodeReadiness(node, "cannot-tell", tuple(Lack("unknown", text) for text in doubts), problems)
 
     lacks = node_lacks.lacks(san, node)
     for problem in filter(_stands_against, problems):
         lacks += _lacks_by(problem, node, view)
     if lacks:
-        return NodeReadiness(node, "not-ready", tuple(lacks), explaining)
+        return NodeReadiness(node, "not-ready", tuple(lacks), problems)
 
     if abs(now - node_lacks.last_return(san, node)) < steady_seconds:
         recent = Lack("time", f"all paths work, but for less than {steady_seconds} s")
@@ -55,11 +54,7 @@ def _stands_against(problem: Problem) -> bool:
     """Return whether a problem keeps guests away, although the node may have all that it ever had."""
     if problem.mute:
         return False
-    if problem.code == compared.luns_only_on_peers.code:
-        return True
-    if problem.advice:  # for example, most nodes have as few paths
-        return False
-    if problem.code in (*_FEWER_PATHS, *_DEAD_PORTS):
+    if problem.code in (compared.luns_only_on_peers.code, *_FEWER_PATHS, *_DEAD_PORTS):
         return True
     is_about_own_paths = bool(problem.cause) or PATHS in rule_of(problem.code).groups
     return problem.severity == "error" and not is_about_own_paths

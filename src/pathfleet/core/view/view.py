@@ -13,10 +13,10 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from pathfleet.core.doctor.diagnosis import in_turn, joined_matches, judged, unchecked
-from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.findings import Examined, Rule
 from pathfleet.core.doctor.harm import harm
 from pathfleet.core.doctor.impacts import impacts
-from pathfleet.core.doctor.problems.assembly import ForAlerts, for_alerts, id_of, problem_of
+from pathfleet.core.doctor.problems.assembly import ForAlerts, for_alerts, id_of, joined, problem_of
 from pathfleet.core.doctor.problems.examined import Captured, Noticed
 from pathfleet.core.doctor.problems.outputs import Harm, Problem, ProblemImpact, Unchecked
 from pathfleet.core.doctor.rules.failed_io import marked_failures
@@ -345,6 +345,12 @@ class View:
     def findings(self, now: float) -> ProblemsChange:
         """Return the problems with their harm, the advice and what is not examined, as `status` has them."""
         return self._problems_of(self.examined(now))
+
+    def current_advice(self, rule: Rule, now: float) -> tuple[Problem, ...]:
+        """Return the advice of one rule. That in `findings` can be minutes old."""
+        examined = replace(self.examined(now), noticed=self.noticed)
+        matches = joined(((rule, match) for match in rule.matches(examined)), examined)
+        return in_turn(problem_of(rule, match, examined) for _rule, match in matches)
 
     def causes(self, now: float) -> CausesDocument:
         """Return the causes, together with the errors that the states of paths do not show."""
