@@ -161,9 +161,9 @@ def _luns_of_most_nodes(examined: Examined) -> set[str]:
         users = (user for column in columns for user in last_reported(column).users)
         luns = uneven & {wwid for user in users if user.kind == GUEST for wwid in user.luns}
     luns -= {wwid for wwid, expected in examined.expectations.items() if expected.anywhere}
-    for column in columns:
-        luns -= {wwid for wwid in luns & column.maps.keys() if examined.is_on_demand(column.node, wwid)}
-    return luns
+    # a LUN has the same array on all its nodes, so one of them is enough
+    first_holders = {wwid: next(column.node for column in columns if wwid in column.maps) for wwid in luns}
+    return {wwid for wwid, node in first_holders.items() if not examined.is_on_demand(node, wwid)}
 
 
 @rule(
