@@ -59,6 +59,15 @@ def test_a_failed_map_is_judged_by_its_use_then_and_by_its_end(names, seconds, a
         window = records.with_outages(window, after)
 
 
+@cases(("seconds", "expected"), {"with the next check": (10, HARMLESS), "much later": (120, OUTAGE)})
+def test_a_short_loss_of_the_connections_is_harmless_only_if_the_paths_return_too(seconds, expected):
+    window = started([n1()], "fabric:A")
+    failed = n1("dddd", outages=(outage((0, 1, 2, 3), 30, 32),), **FAILOVER)
+    window = records.with_outages(window, progress(window, [failed], hosts=[FAILED], seconds=35))
+    back = n1(outages=failed.report.outages, **FAILOVER)
+    assert kinds(progress(window, [back], seconds=30 + seconds)) == expected
+
+
 def test_an_outage_stays_although_its_lun_is_no_longer_needed():
     window = started([n1()], "fabric:A")
     window = records.with_outages(window, progress(window, [all_down(60)]))

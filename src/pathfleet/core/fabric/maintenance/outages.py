@@ -79,7 +79,8 @@ def outages_during(
         harm = _continued(outage, seen, placement.now)
         # a loss counts as an outage while it lasts, so only its end can show that it was a failover
         has_just_recovered = outage.end is None and evidence.are_back(harm)
-        was_failover = has_just_recovered and evidence.was_failover(harm, margin_seconds=_LOOK_SECONDS)
+        until_now = replace(harm, end=placement.now)  # the connections can be back long before the paths
+        was_failover = has_just_recovered and evidence.was_failover(until_now, margin_seconds=_LOOK_SECONDS)
         harms.append(replace(harm, is_harmless=was_failover))
 
     joined = _joined(harms)
