@@ -30,6 +30,7 @@ def all_down(seconds, **fields):
         "within the failover time": (all_down(2, **FAILOVER), NAMES, HARMLESS),
         "beyond it": (all_down(8, **FAILOVER), NAMES, OUTAGE),
         "beyond that of one path": (all_down(8, pauses=(15, 15, 15, 5)), NAMES, OUTAGE),
+        "without fast_io_fail_tmo": (all_down(60, pauses=(600, 600, 600, 600)), NAMES, OUTAGE),
         "an unknown failover time": (all_down(2), NAMES, OUTAGE),
         "an unused LUN": (all_down(60, **FAILOVER), UNUSED, HARMLESS),
     },

@@ -42,6 +42,8 @@ _MOST_KEPT: Final = 20
 _TOGETHER_SECONDS: Final = 10
 #: A map shows a path as failed until its next check, and the window sees that only with its next look.
 _LOOK_SECONDS: Final = 10
+#: The default timeout of a disk in Linux. A longer stall can harm a guest, however long the timers of its paths are.
+_GUEST_TIMEOUT_SECONDS: Final = 30
 #: A node that closes its connections in a shutdown is silent after this time.
 _SHUTDOWN_SECONDS: Final = 45
 _ONGOING: Final = math.inf
@@ -192,7 +194,7 @@ class _Evidence:
         paths = union(self._worked_before.get(wwid, 0) for wwid in loss.luns)
         paths &= union(map(self._graph.of_node, loss.nodes))
         failover_seconds = min((self._graph.pauses.get(number) or 0 for number in members(paths)), default=0)
-        return loss.end - loss.start < failover_seconds + margin_seconds
+        return loss.end - loss.start < min(failover_seconds + margin_seconds, _GUEST_TIMEOUT_SECONDS)
 
     def parts_down_at(self, time: int) -> tuple[str, ...]:
         """Return the ids of a few parts that explain the connections which failed beside those of the window."""
