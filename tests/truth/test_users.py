@@ -200,3 +200,29 @@ def test_a_lun_that_is_mounted_without_a_map_is_not_retired():
 
     raw = f'\n[[luns]]\nname = "raw"\nsize = "1G"\nmount = "/mnt"\nwwid = "{wwid}"\n'
     admins.rehearse(admins.site(admins.ISCSI) + raw, work)
+
+
+def test_an_open_window_reads_the_guests_because_they_decide_whether_a_past_loss_was_harmless():
+    class WithGuests(SQLiteStore):
+        async def guests_revision(self):
+            return "1"
+
+        async def guest_files(self):
+            return {}
+
+    async def work(admin):
+        await admin.types("maintenance start fabric:A fabric:B --for 1h --reason restore --yes --force")
+        await admin.breaks("array1", wait=20)
+        await admin.repairs("array1", wait=20)
+        async with WithGuests.from_url(f"sqlite://{admin.directory}/store/cluster.db", node="pve1") as store:
+            (window,) = (await live.look(store)).fabric.planned.windows
+        assert (len(window.outages), len(window.harmless_losses)) == (0, 1)
+
+    unused = """
+        name = "site"
+        switches = [{name = "switch-a", fabric = "a"}, {name = "switch-b", fabric = "b"}]
+        arrays = [{name = "array1", transport = "fc", controllers = 2, ports = 2}]
+        hosts = [{name = "pve", count = 2}]
+        luns = [{name = "spare", size = "1G", in-use = false}]
+    """
+    admins.rehearse(unused, work)

@@ -242,7 +242,6 @@ async def end_expired(store: Store, live: Live) -> None:
     while True:
         await asyncio.sleep(_EXPIRY_SECONDS)
         if live.ready and not live.outage and keeper.changed(live.fabric, int(time.time())):
-            await live.read_guests()  # until then, every lost LUN counts as needed
             try:
                 await change(store, live, keeper.changed)
             except PathfleetError as error:

@@ -309,7 +309,9 @@ class Live:
     async def _follow_guests(self) -> None:
         # only the guests tell a static LUN from a leftover on an array on demand, and whether a map's name matters
         rules_need_guests = self.notes.on_demand or self.view.noticed.disputed
-        if self._platform.has_guests and (rules_need_guests or self.view.has_lost_luns(self._wall_clock())):
+        # without the guests, a LUN that an open window has lost earlier counts as needed
+        is_needed = rules_need_guests or any(window.ended is None for window in self.fabric.windows)
+        if self._platform.has_guests and (is_needed or self.view.has_lost_luns(self._wall_clock())):
             await self.read_guests()
 
     async def refresh(self) -> None:
