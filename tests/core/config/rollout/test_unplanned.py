@@ -41,7 +41,8 @@ def history(steps, *, start=100):
         pytest.param("abc", "!ab abc a", "a", (), id="the node was off during a cut, its revert and a removal"),
         pytest.param("abc", "ab !abd", "ab", (3,), id="the node was off during a removal and an edit"),
         pytest.param("abc", "! a", "a", (), id="a restore after a loss"),
-        pytest.param("abc", "!a aB", "aB", (), id="a restore after a cut"),
+        pytest.param("aBc", "!a ab", "abc", (2,), id="adding one LUN of a cut again does not accept the rest"),
+        pytest.param("abc", "!a aBc", "aBc", (), id="a restore after a cut"),
     ],
 )
 def test_a_node_follows_only_the_commands_that_it_has_missed(seen, missed, planned, edits):

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from collections.abc import Mapping
+from typing import Literal, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import record
+from pathfleet.core.config import configuration, record
 from pathfleet.core.config.record import Change, Files, Record
 from pathfleet.core.wire.losses import Age
 from pathfleet.errors import Refused
+
+_V = TypeVar("_V")
 
 
 class Followed(Struct, frozen=True):
@@ -68,15 +71,43 @@ def since(followed: Followed, changes: Record, now: Files) -> Unplanned:
 
 
 def _with_change(files: Files, before: Files, after: Files) -> Files:
-    """Return the files with the difference of a command. One that repairs an edit, as a restore does, decides all."""
+    """Return the files with the difference of a command. One that replaces a lost file decides all."""
     has_lost_luns = not _is_blank(files.content) and _is_blank(before.content)
     has_lost_overrides = not _is_blank(files.overrides) and _is_blank(before.overrides)
     if has_lost_luns or has_lost_overrides:
         return after
+    overrides = files.overrides if before.overrides == after.overrides else after.overrides
+    if files.content == before.content:
+        return Files(after.content, overrides)
     try:
-        return record.undone(files, after, before)
-    except Refused:  # it sets what the edit has changed
+        return Files(_with_settings(files.content, before.content, after.content), overrides)
+    except Refused:  # this release does not know a value
+        return files
+
+
+def _with_settings(content: bytes, before: bytes, after: bytes) -> bytes:
+    """Return a multipath.cfg with the LUNs and properties that a command has set or removed. Raises Refused."""
+    text = content.decode(errors="replace")
+    own = configuration.parse(text)
+    old = configuration.parse(before.decode(errors="replace"))
+    new = configuration.parse(after.decode(errors="replace"))
+    luns = _merged(own.wwids, old.wwids, new.wwids)
+    for wwid in own.wwids.keys() & old.wwids.keys() & new.wwids.keys():
+        luns[wwid] = _merged(own.wwids[wwid], old.wwids[wwid], new.wwids[wwid])
+    defaults = _merged(own.defaults, old.defaults, new.defaults)
+    if luns == new.wwids and defaults == new.defaults:
         return after
+    text = configuration.with_wwids(text, luns)
+    if defaults != own.defaults:
+        changed = dict(defaults.items() - own.defaults.items())
+        text = configuration.set_defaults(text, changed, own.defaults.keys() - defaults.keys())
+    return text.encode()
+
+
+def _merged(own: Mapping[str, _V], old: Mapping[str, _V], new: Mapping[str, _V]) -> dict[str, _V]:
+    """Return `own` with the difference from `old` to `new`."""
+    kept = {name: value for name, value in own.items() if name in new or name not in old}
+    return kept | {name: value for name, value in new.items() if value != old.get(name)}
 
 
 def _is_blank(content: bytes) -> bool:
