@@ -75,6 +75,14 @@ def test_an_outage_stays_although_its_lun_is_no_longer_needed():
     assert kinds(progress(window, [all_down(60)], names=UNUSED)) == OUTAGE
 
 
+@cases(("seconds", "expected"), {"after the loss": (300, HARMLESS), "during it": (60, OUTAGE)})
+def test_a_lun_comes_into_use(seconds, expected):
+    window = started([n1()], "fabric:A")
+    so_far = all_down(60) if seconds > 90 else n1("dddd", outages=(outage((0, 1, 2, 3), 30),))
+    window = records.with_outages(window, progress(window, [so_far], names=UNUSED, seconds=seconds))
+    assert kinds(progress(window, [all_down(60)], seconds=400)) == expected
+
+
 def test_failed_io_is_an_outage_however_short_the_loss():
     failing = host(failed_io=FailedIo(NOW + 30, NOW + 31, 1, (VM,)))
     window = progress(started([n1()], "fabric:A"), [all_down(2, **FAILOVER)], hosts=[failing])

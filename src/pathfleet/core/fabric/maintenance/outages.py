@@ -70,7 +70,8 @@ def outages_during(
     evidence = _Evidence(placed, placement, hosts)
     harms = [*evidence.failed_io()]
     for loss in (*evidence.lost_connections(), *evidence.failed_maps()):
-        is_needed = names.is_error((node, loss.luns) for node in loss.nodes)
+        luns = loss.luns - _found_harmless(loss, placed.window.harmless_losses)
+        is_needed = bool(luns) and names.is_error((node, luns) for node in loss.nodes)
         harms.append(replace(loss, is_harmless=not is_needed or evidence.was_failover(loss)))
 
     seen = tuple(harms)
@@ -89,6 +90,16 @@ def outages_during(
     outages = [harm for harm in joined if not harm.is_harmless][:_MOST_KEPT]
     harmless = [harm for harm in joined if harm.is_harmless][:_MOST_KEPT]
     return [_stored(harm, evidence) for harm in outages], [_stored(harm, evidence) for harm in harmless]
+
+
+def _found_harmless(loss: _Harm, harmless_losses: Iterable[WindowOutage]) -> set[str]:
+    """Return the LUNs for which a loss was stored as harmless after its end. Their later use changes nothing."""
+    luns = set[str]()
+    for stored in harmless_losses:
+        includes_time = stored.end is not None and stored.start <= loss.start and loss.end <= stored.end
+        if includes_time and loss.nodes.issubset(stored.nodes):
+            luns.update(stored.luns)
+    return luns
 
 
 def _stored(harm: _Harm, evidence: _Evidence) -> WindowOutage:
