@@ -359,7 +359,7 @@ class Member:
             store=self._store,
             live=self._live,
             maps=self._maps,
-            access=Access(self._store, read_files=self._live.read_files),
+            access=Access(self._store, with_copies=self._live.with_copies),
             peers=self._peers,
             executor=self._executor,
             examine=self._examiner.examine,

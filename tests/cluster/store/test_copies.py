@@ -79,7 +79,7 @@ async def test_an_old_store_brings_no_token_back(tmp_path, has_seen_removal):
         if not has_seen_removal:
             await current.read()
             await stale.read()
-        access = tokens.Access(store, read_files=(current if has_seen_removal else stale).read_files)
+        access = tokens.Access(store, with_copies=(current if has_seen_removal else stale).with_copies)
         assert (await access.verify(gone), bool(await access.verify(kept))) == (None, has_seen_removal)
 
 
@@ -98,7 +98,7 @@ async def test_an_old_store_brings_no_token_back_on_a_node_without_the_view(tmp_
         holder = await agent(store, tmp_path / "holder")
 
         async def valid():
-            access = tokens.Access(store, read_files=plain.read_files)
+            access = tokens.Access(store, with_copies=plain.with_copies)
             return [secret for secret in (gone, kept) if await access.verify(secret)]
 
         await put(store, old)

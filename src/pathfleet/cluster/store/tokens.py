@@ -22,7 +22,7 @@ from pathfleet.cluster.store import removals
 from pathfleet.core.wire.removals import mark as removal_mark
 from pathfleet.core.wire.wire import Time
 from pathfleet.errors import BadRequest, Busy, Conflict, StoreError, StoreUnavailable
-from pathfleet.store import Store, change_file
+from pathfleet.store import File, Store, change_file
 from pathfleet.stored import Damaged, Form
 
 #: The file of the store. Proxmox VE shows what is below `priv/` to root only.
@@ -134,18 +134,18 @@ def new_secret() -> str:
 
 
 class Access:
-    """The tokens in an open store. `read_files` returns files without what an old store has brought back."""
+    """The tokens in an open store. `with_copies` returns their file without what an old store has brought back."""
 
     def __init__(
         self,
         store: Store,
         *,
-        read_files: Callable[[list[str]], Awaitable[Mapping[str, bytes]]] | None = None,
+        with_copies: Callable[[list[str], Mapping[str, File]], Awaitable[Mapping[str, bytes]]] | None = None,
         clock: Callable[[], float] = time.monotonic,
         wall_clock: Callable[[], float] = time.time,
     ) -> None:
         self._store = store
-        self._read_files = read_files
+        self._with_copies = with_copies
         self._clock = clock
         self._wall_clock = wall_clock
         self._known: dict[str, Token] = {}
@@ -242,9 +242,10 @@ class Access:
             return self._known
 
     async def _valid(self) -> dict[str, Token]:
-        stored = await self.tokens()  # raises for a damaged file
-        if stored and self._read_files:
-            return decode((await self._read_files([FILE])).get(FILE))
+        file = await self._store.read(FILE)
+        stored = decode(file.content if file else None)  # raises for a damaged file
+        if file and stored and self._with_copies:
+            return decode((await self._with_copies([FILE], {FILE: file})).get(FILE))
         return stored
 
     async def _look(self, now: float) -> None:

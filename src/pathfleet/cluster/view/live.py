@@ -277,10 +277,11 @@ class Live:
 
     async def read_files(self, names: Collection[str]) -> dict[str, bytes]:
         """Return those of these files that exist, or of which this node has a copy. Raises StoreError."""
-        stored = await self._with_copies(names, await extras(self._store).read_each(names))
+        stored = await self.with_copies(names, await extras(self._store).read_each(names))
         return {name: migrated_file(name, content) for name, content in stored.items()}
 
-    async def _with_copies(self, names: Collection[str], files: Mapping[str, File]) -> dict[str, bytes]:
+    async def with_copies(self, names: Collection[str], files: Mapping[str, File]) -> dict[str, bytes]:
+        """Return the contents of the `files` that were read, with a copy for each faulty one. Raises StoreError."""
         contents = {name: file.content for name, file in files.items()}
         return await self.copies.completed(self._store, names, contents) if self.copies else contents
 
@@ -406,7 +407,7 @@ class Live:
         self._failing_routes = record.failing_routes(record.decode(kept.content if kept else None))
         try:
             files = await store_files.read(self._store, store_files.WATCHED)
-            usable = await self._with_copies(store_files.WATCHED, files)
+            usable = await self.with_copies(store_files.WATCHED, files)
             damaged = {name for name, file in files.items() if store_files.is_damaged(name, file.content)}
             lost = set(self.copies.offers if self.copies else ())
             listed = await losses.listed(self._store) if LOSSES_FILE in files or OFFERS_FILE in files else {}
