@@ -158,11 +158,6 @@ def test_an_error_names_its_line(planned, text, error):
     assert "c0ffee" not in str(raised.value)
 
 
-def test_a_file_with_too_many_values_is_refused():
-    with pytest.raises(BadLine, match="line 2: the file has more than"):
-        description.read(whole("luns: [" + "a," * 300_001 + "]"))
-
-
 def any_cluster(seed):
     """Return files and notes as commands and editors leave them, with the texts that YAML misreads."""
     chance = random.Random(seed)

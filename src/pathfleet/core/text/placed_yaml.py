@@ -16,8 +16,6 @@ from pathfleet.errors import BadRequest, Refused
 #: The parser in C is ten times as fast, but PyYAML can be built without it.
 _LOADER: Final = yaml.CBaseLoader if yaml.__with_libyaml__ else yaml.BaseLoader
 _DEPTH_LIMIT: Final = 8
-#: Of keys and values. It takes about a second to reach it.
-_COUNT_LIMIT: Final = 300_000
 
 
 class Text(str):
@@ -56,7 +54,7 @@ def read(content: str) -> Value | None:
     """Return the only document in a text, None if it has none. Raises BadLine."""
     if control := yaml.reader.Reader.NON_PRINTABLE.search(content):
         raise BadLine(content.count("\n", 0, control.start()) + 1, f"remove the character {control[0]!r}")
-    events = _limited(yaml.parse(content, _LOADER))
+    events = yaml.parse(content, _LOADER)
     document = None
     try:
         for event in events:
@@ -67,13 +65,6 @@ def read(content: str) -> Value | None:
     except yaml.MarkedYAMLError as error:
         raise _not_yaml(error, content) from None
     return document
-
-
-def _limited(events: Iterator[yaml.Event]) -> Iterator[yaml.Event]:
-    for count, event in enumerate(events):
-        if count > _COUNT_LIMIT:
-            raise BadLine(_line(event), f"the file has more than {_COUNT_LIMIT} keys and values, which is the limit")
-        yield event
 
 
 def _not_yaml(error: Any, content: str) -> BadLine:  # noqa: ANN401 - the stubs make its marks optional
