@@ -59,6 +59,7 @@ doctor unmute {problem} --dry-run
 impact fabric:B
 impact {node}
 impact
+ready {node}
 maintenance list
 maintenance plan fabric:A fabric:B
 maintenance start fabric:A --for 1h --reason test --dry-run
@@ -70,9 +71,11 @@ alerts routes add hook {webhook} --dry-run
 config alias {unused} other --dry-run
 config clear --force --dry-run
 config diff
+config export
 config history
 config import --dry-run
 config lint {directory}/overrides.conf
+config load {directory}/san.yaml --dry-run
 config lun add {new} --dry-run
 config lun list
 config lun remove {unused} --dry-run
@@ -184,6 +187,7 @@ _READS = """
 ~/node?name={node}
 ~/overrides
 ~/own-status
+~/ready?node={node}
 ~/properties
 ~/report
 ~/report/page

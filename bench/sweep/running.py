@@ -97,6 +97,7 @@ class Site:
         self._done = {""}
         self._values = _values(facts, directory)
         (directory / "overrides.conf").write_text(_OVERRIDES)
+        (directory / "san.yaml").write_text("version: 1\ndefaults:\n  no-path-retry: 30\nend: true\n")
         #: The share of a core that the nodes use without requests.
         self.idle_rate = 0.0
 

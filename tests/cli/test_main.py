@@ -84,10 +84,10 @@ async def test_only_a_service_collects_garbage_as_often_as_usual(command: str, i
     assert out.decode().split()[-1] == str(is_usual)
 
 
-def test_the_help_describes_eight_daily_commands_first_and_names_the_others() -> None:
+def test_the_help_describes_the_daily_commands_first_and_names_the_others() -> None:
     _, _, daily, others, _, options = run("--help").out.split("\n\n")
     first = [line.split()[0] for line in daily.splitlines()[1:]]
-    assert first == ["status", "doctor", "impact", "maintenance", "accept", "alerts", "config", "storage"]
+    assert first == ["status", "doctor", "impact", "ready", "maintenance", "accept", "alerts", "config", "storage"]
     assert {*pathfleet.list_commands(click.Context(pathfleet))} - {*others.replace(",", "").split()} == {
         *first,
         *HIDDEN,

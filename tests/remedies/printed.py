@@ -31,7 +31,7 @@ PLACEHOLDER = r"\b(?!ALL\b|KILL\b|CDB\b)(?<![,+])([A-Z]{3,}|ID|N)\b(?![={*,])"
 _VALUE = re.compile(rf"{PLACEHOLDER}|(?<![$A-Z])\{{\w*\}}")
 #: Several words in backticks are a command, unless they begin like this.
 _NO_COMMAND = re.compile(
-    r"[^a-z/]|[\w.]+ [={]|(?!sg_)[a-z]+_\w+ "
+    r"[^a-z/]|[\w.]+ [={]|\w+: |(?!sg_)[a-z]+_\w+ "
     r"|(devices|failback|mtu|permission|product|property|shared|show|status|vendor|wwid) "
 )
 #: One word in backticks is a name, unless it is one of these.

@@ -181,7 +181,8 @@ TABLE = {
         "timedatectl", "udevadm settle", "date -R", "dmsetup status", "grep . /sys/block/*/queue/max_sectors_kb",
         "ip -d address", "journalctl --since today", "journalctl -b", "nvme list", "pvs -a",
         "ss -xlp", "systemctl status systemd-journald",
-        *_own("alerts routes", "config diff", "config history", "config lint", "config lun list"),
+        *_own("alerts routes", "config diff", "config export", "config history", "config lint"),
+        *_own("config lun list"),
         *_own("config properties", "config show", "config status", "doctor", "doctor mutes", "fabric list", "history"),
         *_own("maintenance list", "maps", "status", "storage list", "storage status", "store check"),
     ],
@@ -228,6 +229,8 @@ TABLE = {
     Own("cluster/etcd/test_membership.py::test_further_nodes_join_as_clients_and_change_their_role"): _own(
         "cluster demote", "cluster promote",
     ),
+    Own("cli/config/test_load.py::test_ten_luns_a_default_and_a_name_take_one_rollout"): _own("config load"),
+    Own("truth/test_ready.py::test_without_evidence_it_cannot_tell"): _own("ready"),
     Own("cli/config/test_config.py::test_overrides_can_be_edited"): _own("config overrides edit"),
     Own("cli/config/test_config.py::test_a_change_is_listed_with_its_comment_and_can_be_reverted"): _own(
         "config revert",

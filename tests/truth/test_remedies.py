@@ -27,7 +27,7 @@ from tests.truth.upgrading import rehearse_before_9_3
 
 #: The commands that change nothing.
 SHOWING = {
-    *("status", "top", "impact", "history", "doctor"),
+    *("status", "top", "impact", "history", "doctor", "ready"),
     *("store check", "config show", "config history", "config status", "cluster members"),
 }
 #: The commands that no case runs, and why.

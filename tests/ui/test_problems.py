@@ -331,9 +331,7 @@ async def test_an_error_stands_above_the_harm_of_a_stopped_multipathd(page: Page
         await signed_in(page, here, "#/problems")
         main = page.get_by_role("main")
         await expect(main).to_contain_text(
-            re.compile(
-                "A file of the cluster store is lost, damaged.*pve2 has 12 LUNs in an unknown state", re.DOTALL
-            )
+            re.compile("A file of the cluster store is lost, damaged.*pve2 has 12 LUNs in an unknown state", re.DOTALL)
         )
         await page.get_by_role("link", name="Cluster", exact=True).click()
         await expect(page.get_by_role("columnheader", name="pve2")).to_contain_text(

@@ -39,7 +39,7 @@ COMMANDS = {
     "Daily work": {
         "status": "Show the health of every LUN on every node.",
         "doctor": "Find problems in the cluster and print the fix for each.",
-        "impact": "Check whether a port, switch or array can be taken out.",
+        "impact": "Check whether a port, switch, array or node can be taken out.",
         "ready": "Check whether a node can take guests.",
         "maintenance": "Announce work on a component, and wait until its paths are back.",
         "accept": "Acknowledge a problem, or decommission what is gone.",

@@ -119,10 +119,10 @@ async def test_nodes_send_only_the_luns_and_paths_that_are_asked_for(tmp_path, m
         assert {lun.paths for lun in sent} == {()}
         of_controller = await top("flash-01", "--stalls")
 
-        def without_filters(request, type_, of_query=parameters.of_query):
+        def without_filters(request, type_, of_query=parameters.of_query, **options):
             if {"wwid", "paths"} & request.query_params.keys():
                 raise BadRequest({"wwid": "unknown parameter"})
-            return of_query(request, type_)
+            return of_query(request, type_, **options)
 
         monkeypatch.setattr(parameters, "of_query", without_filters)
         assert await top("--stalls") == stalls

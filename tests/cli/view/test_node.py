@@ -168,6 +168,7 @@ async def test_json_has_the_source(cluster: Path) -> None:
         "advice",
         "hardware",
         "problems",
+        "readiness",
     ]
     assert (found["source"], found["answer"], found["node"]["online"]) == ("store", None, True)
     assert [each["wwid"] for each in found["reported"]] == ["x", "y"]

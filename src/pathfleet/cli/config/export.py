@@ -13,7 +13,7 @@ from pathfleet.core.config import description
 @click.command()
 @click.pass_context
 def export(ctx: click.Context) -> None:
-    """Print the defaults, LUNs, custom configuration and names as YAML.
+    """Print the configuration and the names as one YAML file.
 
     The file has no reservation keys, so you can keep it in git. `pathfleet config load` reads it.
     """
