@@ -1,6 +1,5 @@
 """Nodes with the four connections of `reports.fc`, whose failures are written as one letter for each."""
 
-import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.causes import entries, watch
@@ -15,11 +14,6 @@ CONNECTION = "connection:n1/a>array-a1"
 TARGET = "array-port:array-a1"
 CONTROLLER = "controller:array/1"
 SWITCH = "switch:A/1"
-
-
-def table(names, cases):
-    """Run a test for each case, with its key as the id."""
-    return pytest.mark.parametrize(names, cases.values(), ids=list(cases))
 
 
 def host(name, db="uuuu", web=None, *, pairs=None, current=True, **fields):

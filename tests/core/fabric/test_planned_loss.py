@@ -7,11 +7,8 @@ from pathfleet.core.fabric.planned_loss import planned_losses
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.report.examination import trait
 from tests.core.fabric.reports import NOW, fc, node
-from tests.core.fabric.work import (
-    cases,
-    n1,
-    started,
-)
+from tests.core.fabric.work import n1, started
+from tests.core.tables import table
 
 
 class Reported(Fabric):
@@ -24,7 +21,7 @@ class Reported(Fabric):
         return build(self.reports, stored)
 
 
-@cases(
+@table(
     ("before", "now", "ended", "is_planned"),
     {
         "the paths of the window": ("uuuu", "dduu", None, True),

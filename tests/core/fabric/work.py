@@ -1,6 +1,5 @@
 """Nodes and maintenance windows before and during planned work. A profile has two paths in fabric A, then two in B."""
 
-import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.maintenance.maintenance import Maintenance
@@ -19,11 +18,6 @@ from tests.core.fabric.reports import NOW, fc, iscsi, node
 NAMES = Names({}.get, {})
 ON_DEMAND = Notes(on_demand=("cluster",))
 VM = User(GUEST, "VM 100", frozenset({"lun"}))
-
-
-def cases(names, rows):
-    """Parametrize a test with rows by their ids."""
-    return pytest.mark.parametrize(names, list(rows.values()), ids=list(rows))
 
 
 def n1(profile=None, **fields):

@@ -11,7 +11,7 @@ from pathfleet.core.view.window_nodes import NodeCheck, document_with_answers, j
 from pathfleet.core.view.window_start import Work, check_work
 from tests.core.fabric.published import NOW, values
 from tests.core.fabric.san import Fault
-from tests.core.fabric.work import cases
+from tests.core.tables import table
 from tests.core.views import view_of
 
 LUN = min(view_of(values(), NOW).fabric.columns["pve1"].maps)
@@ -38,7 +38,7 @@ def cluster(faults=(), *, in_maintenance=(), off=(), **running):
     return view
 
 
-@cases(
+@table(
     ("faults", "state", "answer", "verdict"),
     {
         "empty": ((), {}, "yes", "yes"),
@@ -71,7 +71,7 @@ def test_guests_do_not_change_the_grade_of_a_switch():
     assert judged(view.fabric.impact(["switch:A/1"]), view, NOW).answer == "without-spare"
 
 
-@cases(
+@table(
     ("fields", "state", "is_refused"),
     {
         "a LUN that it needs": ({"luns": (LUN,), "is_total": True}, {"pve2": [VM]}, True),
@@ -104,7 +104,7 @@ def test_the_worst_reason_decides(by_paths, obstacles, summary):
     assert with_obstacles(impact, [Obstacle(answer, f"{answer}. Remedy") for answer in obstacles]).summary == summary
 
 
-@cases(
+@table(
     ("faults", "state", "is_known"),
     {
         "ready": ((), {}, set()),

@@ -4,7 +4,8 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.causes.actions import action_of
 from pathfleet.core.matrix.causes import CauseEntry, Slowness
-from tests.core.fabric.failures import SWITCH, table
+from tests.core.fabric.failures import SWITCH
+from tests.core.tables import table
 
 DOWN = CauseEntry(SWITCH, "switch", "down", True, "warning", "", "", "")
 SLOW = Slowness(("n1",), 0, 5)

@@ -11,8 +11,9 @@ from pathfleet.core.fabric.causes.flapping import Flaps, follow_flaps
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.report.fabric import Outage, Target
 from pathfleet.core.report.notes import Notes
-from tests.core.fabric.failures import PORT, table
+from tests.core.fabric.failures import PORT
 from tests.core.fabric.reports import NOW, fc, node
+from tests.core.tables import table
 
 DAY = 86400
 NODES = ("n1", "n2", "n3")

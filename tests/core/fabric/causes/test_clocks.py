@@ -3,8 +3,9 @@
 from pathfleet.core.fabric.causes.clocks import offset_after, on_one_clock
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.report.fabric import Outage
-from tests.core.fabric.failures import host, table
+from tests.core.fabric.failures import host
 from tests.core.fabric.reports import NOW
+from tests.core.tables import table
 
 
 @table(

@@ -5,8 +5,9 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.report.fabric import BareDisk, Omission, Outage
-from tests.core.fabric.failures import NAMES, PORT, san, shown, table, with_ports
+from tests.core.fabric.failures import NAMES, PORT, san, shown, with_ports
 from tests.core.fabric.reports import NOW, fc, node, told
+from tests.core.tables import table
 
 
 @pytest.mark.parametrize(

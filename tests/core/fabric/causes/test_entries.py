@@ -16,10 +16,10 @@ from tests.core.fabric.failures import (
     not_logged_in,
     san,
     shown,
-    table,
     with_ports,
 )
 from tests.core.fabric.reports import NOW
+from tests.core.tables import table
 
 VM = User("guest", "VM 1", frozenset({"db"}))
 WITH_VM = replace(NAMES, users={"n1": Users(users=(VM,))})

@@ -9,8 +9,8 @@ from pathfleet.core.fabric.answers import edits
 from pathfleet.core.fabric.causes.flapping import flapping
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.report.fabric import Outage, Target
-from tests.core.fabric.failures import table
 from tests.core.fabric.reports import NOW, asked, fc, iscsi, node, told
+from tests.core.tables import table
 
 DAY, THRICE = 86400, (500, 400, 300)
 SIDE_A, CONTROLLER, PORT = (0, 1), (0, 2), "unsteady:host-port:n1/a"

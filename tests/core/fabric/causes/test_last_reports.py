@@ -4,8 +4,9 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.report.fabric import Outage
-from tests.core.fabric.failures import CONTROLLER, PORT, SWITCH, TARGET, host, ids, sessions, table
+from tests.core.fabric.failures import CONTROLLER, PORT, SWITCH, TARGET, host, ids, sessions
 from tests.core.fabric.reports import NOW
+from tests.core.tables import table
 
 
 def failed(name, profile, since):

@@ -1,7 +1,8 @@
 """Where LUNs fail although their connections work."""
 
-from tests.core.fabric.failures import CONNECTION, CONTROLLER, TARGET, ids, san, table
+from tests.core.fabric.failures import CONNECTION, CONTROLLER, TARGET, ids, san
 from tests.core.fabric.reports import causes
+from tests.core.tables import table
 
 
 @table(

@@ -4,8 +4,9 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.causes.on_demand import with_demand
 from pathfleet.core.fabric.model.building import build
-from tests.core.fabric.failures import san, sessions, shown, table
+from tests.core.fabric.failures import san, sessions, shown
 from tests.core.fabric.reports import causes, fc, iscsi, node
+from tests.core.tables import table
 
 
 def amended(graph, arrays=("cluster",)):

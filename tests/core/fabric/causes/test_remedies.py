@@ -9,8 +9,9 @@ from pathfleet.core.fabric.model.building import build
 from pathfleet.core.fabric.model.naming import Names
 from pathfleet.core.maps.nvme import Association
 from pathfleet.core.report.fabric import Initiator, Target
-from tests.core.fabric.failures import NAMES, san, sessions, shown, table, with_ports
+from tests.core.fabric.failures import NAMES, san, sessions, shown, with_ports
 from tests.core.fabric.reports import fc, iscsi, node
+from tests.core.tables import table
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,8 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.causes.replay import replay
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.report.fabric import Outage
-from tests.core.fabric.failures import host, san, table
+from tests.core.fabric.failures import host, san
+from tests.core.tables import table
 
 
 def state(graph, connection):

@@ -5,8 +5,9 @@ import pytest
 from pathfleet.core.fabric.causes import watch
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.report.fabric import Outage
-from tests.core.fabric.failures import PORT, san, sessions, table
+from tests.core.fabric.failures import PORT, san, sessions
 from tests.core.fabric.reports import NOW, fc, iscsi, node
+from tests.core.tables import table
 
 #: By second, the nodes whose port in fabric A is down. Then the second at which all causes have settled.
 CASES = {

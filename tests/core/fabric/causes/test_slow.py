@@ -5,8 +5,9 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.causes.slow import evidence
 from pathfleet.core.matrix.causes import Slowness
 from pathfleet.core.report.fabric import Impaired
-from tests.core.fabric.failures import CONTROLLER, PORT, TARGET, ids, san, shown, table
+from tests.core.fabric.failures import CONTROLLER, PORT, TARGET, ids, san, shown
 from tests.core.fabric.reports import NOW, causes
+from tests.core.tables import table
 
 CRC = Impaired(0, NOW, counter="crc")
 

@@ -5,8 +5,9 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.causes.successor import successor
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.report.fabric import StuckLun
-from tests.core.fabric.failures import host, ids, table
+from tests.core.fabric.failures import host, ids
 from tests.core.fabric.reports import causes
+from tests.core.tables import table
 
 DB, ALL = "stalled:lun:db", (0, 1, 2, 3)
 

@@ -9,10 +9,11 @@ from pathfleet.core.fabric.causes.successor import CLOSED, GIVEN_UP, successor, 
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.report.fabric import Impaired
 from pathfleet.core.report.notes import Notes
-from tests.core.fabric.failures import CONNECTION, TARGET, host, san, table, with_ports
+from tests.core.fabric.failures import CONNECTION, TARGET, host, san, with_ports
 from tests.core.fabric.reports import NOW, causes, fc
 from tests.core.fabric.san import Fault, San, topology
 from tests.core.fabric.small_cluster import by_name, column, followed
+from tests.core.tables import table
 
 PORT, SWITCH = Fault("break", "pve1-hba0"), Fault("break", "switch-a")
 HIDDEN, ARRAY = Fault("unmap", "pve1", "vm1"), Fault("break", "array1")

@@ -4,8 +4,9 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.report.fabric import Outage
-from tests.core.fabric.failures import CONNECTION, PORT, SWITCH, TARGET, host, ids, san, table, with_ports
+from tests.core.fabric.failures import CONNECTION, PORT, SWITCH, TARGET, host, ids, san, with_ports
 from tests.core.fabric.reports import NOW, causes, fc
+from tests.core.tables import table
 
 
 @table(

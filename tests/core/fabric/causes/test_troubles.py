@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.causes.troubles import NodeTrouble, StoreTrouble, of_node, of_store
 from pathfleet.core.maps.maps import Daemon
-from tests.core.fabric.failures import table
+from tests.core.tables import table
 
 
 @table(

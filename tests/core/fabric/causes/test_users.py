@@ -4,7 +4,7 @@ import pytest
 
 from pathfleet.core.report import cause_users as users
 from pathfleet.core.report.users import HIDEPID, User, Users
-from tests.core.fabric.failures import table
+from tests.core.tables import table
 
 VM = User("guest", "VM 1", frozenset({"db", "web"}))
 GROUP = User("volume-group", "data", frozenset({"web"}))

@@ -1,7 +1,8 @@
 """What is remembered from one update of the causes to the next."""
 
 from pathfleet.core.fabric.causes import watch
-from tests.core.fabric.failures import CONTROLLER, PORT, san, table
+from tests.core.fabric.failures import CONTROLLER, PORT, san
+from tests.core.tables import table
 
 HEALTHY = san("uuuu", "uuuu")
 STALLED = san("uuuu", "uuuu", stalled=(0,))

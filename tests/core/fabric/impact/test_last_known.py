@@ -12,12 +12,8 @@ from pathfleet.core.report.fabric import BareDisk, Impaired, Omission
 from pathfleet.core.report.report import NO_MAP, MapReport
 from pathfleet.core.report.users import GUEST, User, Users
 from tests.core.fabric.reports import NOW, fc, node
-from tests.core.fabric.work import (
-    cases,
-    host,
-    n1,
-    silent,
-)
+from tests.core.fabric.work import host, n1, silent
+from tests.core.tables import table
 
 WITH_GUEST = Users(users=(User(GUEST, "VM 100", frozenset({"lun"})),))
 
@@ -45,7 +41,7 @@ def test_a_node_in_maintenance_needs_the_last_paths_of_luns_that_may_be_in_use(p
 MOUNTED_DISK = (BareDisk("sda", 0, users=("/srv",)),)
 
 
-@cases(
+@table(
     ("report", "fields", "forbids"),
     {
         "a spare": (silent(n1()), {}, False),

@@ -12,14 +12,8 @@ from pathfleet.core.report.examination import mark
 from pathfleet.core.report.fabric import BareDisk, Detour, Impaired, Omission, PhysicalPort
 from pathfleet.core.report.users import GUEST, Users
 from tests.core.fabric.reports import NOW, asked, fc, iscsi, node
-from tests.core.fabric.work import (
-    VM,
-    bonded,
-    cases,
-    in_maintenance,
-    n1,
-    n2,
-)
+from tests.core.fabric.work import VM, bonded, in_maintenance, n1, n2
+from tests.core.tables import table
 
 A, B = (0, 1), (2, 3)
 ETH0, ETH1 = (PhysicalPort("eth0", "up"),), (PhysicalPort("eth1", "up"),)
@@ -38,7 +32,7 @@ def second_address(**fields):
     return node("n1", [first, (replace(port, **fields), target)])
 
 
-@cases(
+@table(
     ("report", "part", "answer", "reason"),
     {
         "the spare has size 0": (
@@ -115,7 +109,7 @@ def test_the_gravest_reason_is_given(report, part, answer, reason):
     assert result.reason.endswith(reason)
 
 
-@cases(
+@table(
     ("report", "part", "doubt"),
     {
         "an unknown controller": (
@@ -147,7 +141,7 @@ def test_storage_that_may_need_the_part_leaves_a_doubt(report, part, doubt):
     assert (result.answer == "cannot-tell") == bool(doubt)
 
 
-@cases(
+@table(
     ("report", "held", "part", "answer", "blames_window"),
     {
         "the spare": (n1(), "fabric:B", "fabric:A", "no", True),
@@ -162,7 +156,7 @@ def test_parts_in_maintenance_are_no_spare(report, held, part, answer, blames_wi
     assert (result.answer, "in maintenance" in result.reason) == (answer, blames_window)
 
 
-@cases(
+@table(
     ("held", "unknown", "answer", "doubts"),
     {
         "silent": ((), ("n2",), "cannot-tell", 0),
@@ -185,7 +179,7 @@ def test_a_weakened_bond_is_no_single_point_beside_another_cable():
     assert asked([report], "interface:n1/eth0").single == (Loss(("n1",), ("c",), ("interface:n1/eth1",)),)
 
 
-@cases(
+@table(
     ("profile", "failed", "fields", "helps"),
     {
         "the spare": ("uudd", "fabric:B", {}, True),
@@ -218,7 +212,7 @@ def test_io_pauses_for_the_slowest_path_that_goes(profile, pauses, pause):
     assert asked([n1(profile, pauses=pauses)], "fabric:A").pause == pause
 
 
-@cases(
+@table(
     ("report", "part", "limits"),
     {
         "a fabric with switches": (TWO_ARRAYS, "fabric:A", []),

@@ -4,10 +4,8 @@ from pathfleet.core.fabric.impact.answer import Impact
 from pathfleet.core.fabric.impact.reboot import LossSinceBoot, RebootingNode, with_reboots
 from pathfleet.core.facts.boot.outlook import Fault, NextBoot, Outcome, Unmounted
 from pathfleet.core.report.examination import mark
-from tests.core.fabric.work import (
-    NAMES,
-    cases,
-)
+from tests.core.fabric.work import NAMES
+from tests.core.tables import table
 
 LUN = mark("lun")
 DISABLED = Fault("disabled", "iscsid.service")
@@ -20,7 +18,7 @@ def predicted(boot, parts=("node:n1",), luns=("lun", "other"), **fields):
     return with_reboots(Impact(parts, "yes"), [RebootingNode("n1", luns, boot, **fields)], NAMES)
 
 
-@cases(
+@table(
     ("outcomes", "fields", "texts"),
     {
         "all return": ([Outcome(LUN, 4, 4)], {}, []),
@@ -53,7 +51,7 @@ def test_luns_that_do_not_return_whole(outcomes, fields, texts):
     assert bool(answer.limits) == (not texts)
 
 
-@cases(
+@table(
     ("boot", "text", "remedy"),
     {
         "no _netdev": (NextBoot(stops=("/srv",), faults=(NO_NETDEV,)), EMERGENCY, "without _netdev"),
@@ -88,7 +86,7 @@ def test_mounts_that_suffer(boot, text, remedy):
     assert remedy in loss.remedy
 
 
-@cases(
+@table(
     ("faults", "has_command", "refers_to_doctor"),
     {
         "none": ([], False, True),
@@ -104,7 +102,7 @@ def test_the_doctor_has_the_changes_that_are_not_printed(faults, has_command, re
     assert set(loss.codes) == {fault.code for fault in faults}
 
 
-@cases(
+@table(
     ("boot", "fields", "doubt"),
     {
         "no prediction": (None, {"doubt": "too old"}, "too old"),

@@ -9,14 +9,8 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report.fabric import BareDisk
 from pathfleet.core.report.users import GROUP, MOUNT, Users
 from tests.core.fabric.reports import fc, node
-from tests.core.fabric.work import (
-    VM,
-    cases,
-    host,
-    in_maintenance,
-    n1,
-    silent,
-)
+from tests.core.fabric.work import VM, host, in_maintenance, n1, silent
+from tests.core.tables import table
 
 RUNNING = Users(users=(VM, replace(VM, name="VM 200", luns=frozenset({"other"}))))
 MOUNTED = (replace(VM, kind=MOUNT),)
@@ -24,7 +18,7 @@ CANNOT_TELL = "n1 cannot tell which guests run there"
 AT_RISK = "on n1, which does not report, {} may still run and lose the last path"
 
 
-@cases(
+@table(
     ("is_silent", "users", "text"),
     {
         "nothing": (False, Users(), None),
@@ -48,7 +42,7 @@ def test_the_check_for_guests(is_silent, users, text):
     assert runs_guests(reported) == ("still run" in (text or ""))
 
 
-@cases(
+@table(
     ("report", "fields", "reason"),
     {
         "a guest": (n1("uudd"), {"users": RUNNING}, AT_RISK.format("VM 100")),
@@ -80,7 +74,7 @@ def test_a_guest_that_loses_only_a_spare_is_mentioned():
     assert limit.startswith("VM 100 may still run on n1, whose multipathd does not work.")
 
 
-@cases(
+@table(
     ("profile", "fields", "cut_off"),
     {
         "the spare is down": ("uuuu", {}, {"n1"}),

@@ -4,11 +4,8 @@ from pathfleet.core.fabric.impact.takeover import takeover
 from pathfleet.core.fabric.model.building import build
 from pathfleet.core.report.fabric import BareDisk
 from tests.core.fabric.reports import fc, node
-from tests.core.fabric.work import (
-    cases,
-    n1,
-    n2,
-)
+from tests.core.fabric.work import n1, n2
+from tests.core.tables import table
 
 
 @pytest.mark.parametrize(
@@ -27,7 +24,7 @@ def test_the_parts_with_the_remaining_active_paths_take_over(profile, part, part
     assert [partner.id for partner in takeover(graph, [graph.parts[part]], ()).through] == partners
 
 
-@cases(
+@table(
     ("nodes", "unknown", "is_all", "is_everywhere"),
     {
         "all alike": ([n1(), n2()], (), True, True),

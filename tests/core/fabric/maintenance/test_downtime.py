@@ -6,25 +6,14 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.maintenance import downtime, records
 from pathfleet.core.report.boot import Boot
 from tests.core.fabric.reports import NOW, fc, node
-from tests.core.fabric.work import (
-    bonded,
-    cases,
-    host,
-    n1,
-    n2,
-    new_adapter,
-    outage,
-    progress,
-    silent,
-    started,
-    with_sessions,
-)
+from tests.core.fabric.work import bonded, host, n1, n2, new_adapter, outage, progress, silent, started, with_sessions
+from tests.core.tables import table
 
 A, B = (0, 1), (2, 3)
 REBOOTED = host(start=NOW + 100, boot=Boot("second", NOW + 100))
 
 
-@cases(
+@table(
     ("part", "outages", "was_down"),
     {
         "both cables together": ("fabric:A", (outage(A, 10, 20),), True),
@@ -42,7 +31,7 @@ def test_all_connections_must_be_down_at_one_time(part, outages, was_down):
     assert progress(started([n1()], part), [n1(outages=outages)]).was_down == was_down
 
 
-@cases(
+@table(
     ("before", "part", "now", "was_down"),
     {
         "down from the start": (n1(down=A), "fabric:A", n1(down=A), True),
@@ -103,7 +92,7 @@ def test_a_reboot_is_an_outage_of_the_node_and_its_ports(part, was_down):
     assert progress(started([n1()], part), [n1()], hosts=[REBOOTED]).was_down == was_down
 
 
-@cases(
+@table(
     ("boots", "start", "boot", "rebooted"),
     {
         "only the agent restarted": ((("n1", "first"),), NOW + 1, Boot("first", NOW + 1), False),
@@ -120,7 +109,7 @@ def test_a_restart_of_the_agent_counts_only_without_a_boot_id(boots, start, boot
     assert downtime.has_rebooted(started([n1()], "node:n1", boots=boots), host(start=start, boot=boot)) == rebooted
 
 
-@cases(
+@table(
     ("before", "now", "has_window", "end", "was_down"),
     {
         "it fell silent unplanned": (n1(), silent(n1()), False, 200, False),
@@ -153,7 +142,7 @@ def test_a_node_cannot_see_an_outage_during_its_boot(boot_id, end, was_down):
     assert state.was_down == was_down
 
 
-@cases(
+@table(
     ("part", "lost", "ended", "was_down"),
     {
         "the array went": ("fabric:A", A + B, None, False),
@@ -169,7 +158,7 @@ def test_work_on_the_array_is_no_outage_of_a_fabric(part, lost, ended, was_down)
     assert progress(started([n1()], part), [now], others=[other]).was_down == was_down
 
 
-@cases(
+@table(
     ("part", "now", "since"),
     {
         "the last return": (

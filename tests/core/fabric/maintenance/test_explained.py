@@ -12,14 +12,8 @@ from pathfleet.core.matrix.causes import CauseEntry, Cells
 from pathfleet.core.report.cause_users import AffectedUser, UsedDisk
 from pathfleet.core.report.users import GROUP, GUEST
 from tests.core.fabric.reports import NOW, fc, node
-from tests.core.fabric.work import (
-    NAMES,
-    ON_DEMAND,
-    cases,
-    n1,
-    outage,
-    started,
-)
+from tests.core.fabric.work import NAMES, ON_DEMAND, n1, outage, started
+from tests.core.tables import table
 
 ENTRY = CauseEntry("id", "fabric", "down", True, "warning", "It is down", "", "Repair it.", nodes=("n1",))
 NO_PATH = replace(
@@ -33,7 +27,7 @@ def marked(window, graph, failed_id, entry=ENTRY, were_down=(), **fields):
     return Maintenance([window], graph, NOW).marked(entry, cause, were_down=were_down)
 
 
-@cases(
+@table(
     ("before", "failed", "fields", "is_planned"),
     {
         "the part": ("uuuu", "fabric:A", {}, True),
@@ -69,7 +63,7 @@ def test_a_controller_may_take_the_ports_whose_controller_is_unknown():
     assert marked(ports, graph, part.id, through=with_unknown).severity == "warning"
 
 
-@cases(
+@table(
     ("part", "fields", "is_planned"),
     {
         "unused": ("node:n1", {}, True),
@@ -90,7 +84,7 @@ def test_the_loss_of_a_last_path_alerts_unless_nothing_uses_it(part, fields, is_
     assert entry.note == "firmware (by an unknown author)"
 
 
-@cases(
+@table(
     ("part", "failed", "is_in_window"),
     {
         "the switch": ("switch:A/1", "switch:A/1", True),
@@ -105,7 +99,7 @@ def test_an_outage_says_to_stop_the_work_on_a_part_in_maintenance(part, failed, 
     assert entry.in_window == entry.action.startswith("stop its maintenance") == is_in_window
 
 
-@cases(
+@table(
     ("failed", "down", "were_down", "not_back"),
     {
         "before the outage": ("array-port:array-a1", (0,), (), False),
@@ -120,7 +114,7 @@ def test_a_port_that_stays_down_has_not_come_back(failed, down, were_down, not_b
     assert entry.not_back == entry.remedy.startswith("It has not come back.") == not_back
 
 
-@cases(
+@table(
     ("kind", "name", "cut_off", "seconds", "severity"),
     {
         "no report": ("report", "n1", (), 0, "info"),
@@ -164,7 +158,7 @@ def test_a_loss_during_the_window_does_not_count_as_flapping(start, ended, is_ex
     assert shares == ([(0b1000, True), (0b0001, False)] if is_excused else [(0b1001, False)])
 
 
-@cases(
+@table(
     ("part", "fields", "answer"),
     {
         "the other fabric": ("fabric:A", {}, "no"),

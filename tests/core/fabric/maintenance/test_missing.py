@@ -13,7 +13,6 @@ from tests.core.fabric.reports import fc, iscsi, node, nvme
 from tests.core.fabric.work import (
     ON_DEMAND,
     bonded,
-    cases,
     host,
     n1,
     n2,
@@ -23,6 +22,7 @@ from tests.core.fabric.work import (
     started,
     with_sessions,
 )
+from tests.core.tables import table
 
 PATH = "n1 lacks the path from a to array-a1 for lun"
 CONNECTION = "n1 lacks the connection from a to array-a1"
@@ -34,7 +34,7 @@ def texts(state):
     return [missing.text for missing in state.missing]
 
 
-@cases(
+@table(
     ("before", "now", "missing"),
     {
         "down before the window": (n1(down=(0,)), n1(down=(0,)), [PATH]),
@@ -91,7 +91,7 @@ def test_luns_on_demand_and_luns_without_paths_may_need_any_connection():
     assert texts(progress(started(unused, PORT), [n1("----", down=(0,))])) == [CONNECTION]
 
 
-@cases(
+@table(
     ("link", "peers", "waits"),
     {
         "no sign of a fault": ("up", [n2()], False),
@@ -106,7 +106,7 @@ def test_a_vanished_connection_without_luns_is_awaited_only_if_a_port_is_down(li
     assert (texts(state), list(state.unverified)) == (([CONNECTION], []) if waits else ([], [CONNECTION]))
 
 
-@cases(
+@table(
     ("before", "now", "unverified"),
     {
         "after one that exists": (n1("u-uu"), node("n1", [fc()[0], *fc()[2:]]), 1),
@@ -118,7 +118,7 @@ def test_which_vanished_connections_are_not_verified(before, now, unverified):
     assert len(progress(started([before], "fabric:A"), [now]).unverified) == unverified
 
 
-@cases(
+@table(
     ("now", "missing"),
     {
         "it reaches the same targets": ([node("n1", new_adapter())], []),
@@ -135,7 +135,7 @@ def test_a_new_port_replaces_the_former_one(now, missing):
     assert texts(progress(started([n1()], "host-port:n1/a"), now)) == missing
 
 
-@cases(
+@table(
     ("now", "waits"),
     {
         "up": (bonded(), False),
@@ -153,7 +153,7 @@ UNNAMED = (Omission("unnamed", 1),)
 BELOW = {"lun": MapDetail((Flag.BELOW_EXPECTED,))}
 
 
-@cases(
+@table(
     ("part", "report", "fields", "back", "expected"),
     {
         "all work": ("fabric:A", n1(omitted=UNNAMED), {"maps": {"lun": MapReport("optimal", 6, 6)}}, 4, 4),

@@ -6,7 +6,8 @@ from pathfleet.core.fabric.maintenance import records
 from pathfleet.core.report.failed_io import FailedIo
 from pathfleet.core.report.report import MapReport
 from tests.core.fabric.reports import NOW
-from tests.core.fabric.work import NAMES, VM, cases, host, n1, outage, progress, started
+from tests.core.fabric.work import NAMES, VM, host, n1, outage, progress, started
+from tests.core.tables import table
 
 FAILOVER = {"pauses": (5, 5, 5, 5)}
 UNUSED = replace(NAMES, is_error=lambda _cells: False)
@@ -24,7 +25,7 @@ def all_down(seconds, **fields):
     return n1(outages=(outage((0, 1), 10, 100), outage((2, 3), 30, 30 + seconds)), **fields)
 
 
-@cases(
+@table(
     ("report", "names", "expected"),
     {
         "within the failover time": (all_down(2, **FAILOVER), NAMES, HARMLESS),
@@ -39,7 +40,7 @@ def test_lost_connections(report, names, expected):
     assert kinds(progress(started([n1()], "fabric:A"), [report], names=names)) == expected
 
 
-@cases(
+@table(
     ("names", "seconds", "afterward", "expected"),
     {
         "back with the next check": (NAMES, 10, host(), HARMLESS),
@@ -60,7 +61,7 @@ def test_a_failed_map_is_judged_by_its_use_then_and_by_its_end(names, seconds, a
         window = records.with_outages(window, after)
 
 
-@cases(("seconds", "expected"), {"with the next check": (10, HARMLESS), "much later": (120, OUTAGE)})
+@table(("seconds", "expected"), {"with the next check": (10, HARMLESS), "much later": (120, OUTAGE)})
 def test_a_short_loss_of_the_connections_is_harmless_only_if_the_paths_return_too(seconds, expected):
     window = started([n1()], "fabric:A")
     failed = n1("dddd", outages=(outage((0, 1, 2, 3), 30, 32),), **FAILOVER)
@@ -75,7 +76,7 @@ def test_an_outage_stays_although_its_lun_is_no_longer_needed():
     assert kinds(progress(window, [all_down(60)], names=UNUSED)) == OUTAGE
 
 
-@cases(("seconds", "expected"), {"after the loss": (300, HARMLESS), "during it": (60, OUTAGE)})
+@table(("seconds", "expected"), {"after the loss": (300, HARMLESS), "during it": (60, OUTAGE)})
 def test_a_lun_comes_into_use(seconds, expected):
     window = started([n1()], "fabric:A")
     so_far = all_down(60) if seconds > 90 else n1("dddd", outages=(outage((0, 1, 2, 3), 30),))

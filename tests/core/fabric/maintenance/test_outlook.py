@@ -6,21 +6,13 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.answers import window_list
 from pathfleet.core.fabric.model.building import build
 from tests.core.fabric.reports import node, nvme
-from tests.core.fabric.work import (
-    NAMES,
-    bonded,
-    cases,
-    host,
-    n1,
-    progress,
-    silent,
-    started,
-)
+from tests.core.fabric.work import NAMES, bonded, host, n1, progress, silent, started
+from tests.core.tables import table
 
 NVME = node("n1", nvme())
 
 
-@cases(
+@table(
     ("report", "part", "fields", "warning"),
     {
         "healthy": (n1(), "node:n1", {}, None),
