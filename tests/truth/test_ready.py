@@ -52,6 +52,7 @@ def test_without_evidence_it_cannot_tell():
         await admin.types("ready pve2")
         for name in ("''", "pve9"):
             await admin.types(f"ready {name}", code=69)
+        assert "waiting: no node 'pve9'" in (await admin.types("ready pve9 --wait 1s", code=69)).err
 
         with (
             pytest.MonkeyPatch.context() as patch

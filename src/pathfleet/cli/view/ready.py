@@ -22,7 +22,7 @@ from pathfleet.cli.view.node_names import complete_node
 from pathfleet.core.fabric.answers.messages import Lack
 from pathfleet.core.text.words import and_more
 from pathfleet.core.view.known_node import NodeReadiness
-from pathfleet.errors import StoreError
+from pathfleet.errors import NotFound, StoreError
 from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
@@ -53,9 +53,15 @@ def ready(ctx: click.Context, node: str | None, wait: int, output: str) -> None:
     told = ""
     while True:
         started = time.monotonic()
-        readiness = _asked(current, name)
-        if readiness.answer == "ready" or time.monotonic() >= deadline:
-            break
+        try:
+            readiness = _asked(current, name)
+        except NotFound as error:  # a new node appears with its first report
+            if time.monotonic() >= deadline:
+                raise
+            readiness = _unknown(name, str(error))
+        else:
+            if readiness.answer == "ready" or time.monotonic() >= deadline:
+                break
         progress = readiness.lacks[0].text + and_more(len(readiness.lacks) - 1, "; ")
         if progress != told:
             render.tell(f"waiting: {progress}")
@@ -76,12 +82,16 @@ def _asked(current: Settings, node: str) -> NodeReadiness:
     try:
         readiness = Asker(current).ask("ready", NodeReadiness, of_store, {"node": node}, more_seconds=CURRENT_SECONDS)
     except StoreError as error:  # after a boot, the store can come up later than the shell
-        return NodeReadiness(node, "cannot-tell", (Lack("unknown", str(error)),))
+        return _unknown(node, str(error))
     # after a reset, the store still has the last report, which can count as current for minutes
     booted_at = time.time() - time.clock_gettime(time.CLOCK_BOOTTIME)
     if readiness.node == current.node and readiness.reported and readiness.reported < booted_at:
-        return NodeReadiness(current.node, "cannot-tell", (Lack("unknown", "it has not reported since its boot"),))
+        return _unknown(current.node, "it has not reported since its boot")
     return readiness
+
+
+def _unknown(node: str, why: str) -> NodeReadiness:
+    return NodeReadiness(node, "cannot-tell", (Lack("unknown", why),))
 
 
 def _lines(readiness: NodeReadiness) -> Iterator[Line]:
