@@ -9,7 +9,7 @@ import pytest
 
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import InUse, Stopped
-from pathfleet.cluster.config import config_files, effects, revert
+from pathfleet.cluster.config import applying, config_files, effects, revert
 from pathfleet.cluster.platform import proxmox_change
 from pathfleet.cluster.storage.bad_time import cautions
 from pathfleet.cluster.storage.grow import grow
@@ -138,10 +138,33 @@ async def test_each_preview_names_windows_and_lost_paths_in_one_line(site):
 
 
 @in_lab
+async def test_a_late_yes_covers_no_path_that_has_failed_meanwhile(site):
+    store, nodes = site.store, site.nodes
+    change = await config_files.plan_overrides(store, "overrides {\n\tno_path_retry fail\n}\n")
+    wwid = site.cluster.live.document().luns[0].wwid
+
+    async def plans():
+        growing = Consent(dry_run=True)
+        await grow(store, nodes, wwid, growing, lambda _: None)
+        restart = await applying.plan_restart(store, no_canary=False)
+        return (await effects.preview(store, nodes, change)).plan, restart, growing.plan
+
+    await site.announces("fabric:A")  # so that each of them asks
+    shown = await plans()
+    site.breaks("switch-a")
+    await site.cluster.after(1, 10, 25)
+    for first, second in zip(shown, await plans(), strict=True):
+        assert "paths are down on pve1" in " ".join(second.beyond(first))
+        assert not second.is_covered_by(first.digest)
+        assert first.beyond(second) == []
+        assert first.is_covered_by(second.digest)
+
+
+@in_lab
 async def test_damaged_windows_are_not_known_and_excuse_nothing(site):
     await site.announces("fabric:A")
     await site.store.swap(windows.FILE, b"", (await site.store.read(windows.FILE)).revision)
-    (line,) = await cautions(site.store)
+    (line,) = (await cautions(site.store)).warnings
     assert line.startswith("it is not known whether a maintenance window is open")
     with pytest.raises(Failed, match="maps got worse"):
         await site.applies("switch-a")

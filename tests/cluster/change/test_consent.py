@@ -78,6 +78,7 @@ SHOWN = ChangePlan(
     dangers=("pve2 has had no path for 59 s, since 22:10:05",),
     question="Free it?",
     identity=("uuid-1",),
+    reasons=("paths are down on pve1", "paths are down on pve2"),
 )
 
 
@@ -96,7 +97,9 @@ def reworded(old, new):
         (reworded("22:10:05", "22:10:06"), None),
         (replace(SHOWN, warnings=("pve3 is in maintenance",)), None),
         (replace(SHOWN, changes=SHOWN.changes[:1], affected=("VM 101",), dangers=()), None),
+        (replace(SHOWN, reasons=SHOWN.reasons[1:]), None),
         (DONE, None),
+        (replace(SHOWN, reasons=("paths are down on pve3",)), "paths are down on pve3"),
         (reworded("8 MiB", "64 MiB"), "free vm:a of 64 MiB"),
         (reworded("10:11", "10:12"), "hold 20:00:00:25:b5:00:10:12"),
         (reworded("60 s", "5 s"), "queue I/O for 5 s"),
@@ -135,3 +138,12 @@ def test_a_request_is_refused_unless_its_digest_names_the_plan():
     with pytest.raises(PlanChanged) as refusal:
         Consent(digest=SHOWN.digest).allows(ASKING)
     assert refusal.value.plan == ASKING
+
+
+def test_a_digest_covers_fewer_reasons_to_ask_but_no_other():
+    consent = Consent(force=True, digest=SHOWN.digest)
+    assert consent.allows(replace(SHOWN, reasons=SHOWN.reasons[1:]))
+    assert consent.allows(replace(SHOWN, reasons=(), question=None))
+    for other in (replace(SHOWN, reasons=("paths are down on pve3",)), replace(SHOWN, question="Free all?")):
+        with pytest.raises(PlanChanged):
+            consent.allows(other)

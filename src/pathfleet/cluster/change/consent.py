@@ -47,7 +47,7 @@ class Consent:
             return False
         self.refuse_dangers(plan)
         if self.digest is not None:
-            if self.digest != plan.digest:
+            if not plan.is_covered_by(self.digest):
                 raise PlanChanged(plan, [])
             self._confirmed = plan
         if plan.question and not self.yes:

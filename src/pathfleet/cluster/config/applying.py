@@ -14,7 +14,8 @@ async def plan_restart(store: Store, *, no_canary: bool) -> ChangePlan:
     order = "on all nodes in parallel" if no_canary else "on a canary node, then on the others"
     return ChangePlan(
         changes=(f"apply the cluster configuration {order}",),
-        warnings=bad_time,
-        question="Apply the configuration now?" if bad_time else None,
+        warnings=bad_time.warnings,
+        reasons=bad_time.reasons,
+        question="Apply the configuration now?" if bad_time.reasons else None,
         identity=((await config_record.files(store)).digest,),
     )

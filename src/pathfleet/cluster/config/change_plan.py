@@ -25,12 +25,16 @@ from pathfleet.core.text.plan import ChangePlan
 
 
 class Harm(Struct, frozen=True):
-    """What a change does to the users of maps. `disturbs`: it alters the I/O of a map that may be in use."""
+    """What a change does to the users of maps. `disturbs`: it alters the I/O of a map that may be in use.
+
+    `bad_time`: the reasons not to make it now.
+    """
 
     dangers: tuple[str, ...] = ()
     unchecked: tuple[str, ...] = ()
     affected: tuple[str, ...] = ()
     disturbs: bool = False
+    bad_time: tuple[str, ...] = ()
 
 
 def of(plan: Plan, review: Review, harm: Harm, renames: Collection[Rename], warnings: Collection[str]) -> ChangePlan:
@@ -60,7 +64,14 @@ def of(plan: Plan, review: Review, harm: Harm, renames: Collection[Rename], warn
         question=question,
         # the summary names only the first differences, and no line of the custom configuration
         identity=(f"{plan.before.combined_digest} -> {plan.after.combined_digest}",),
+        reasons=(*harm.bad_time, *dict.fromkeys(_losses(review))),
     )
+
+
+def _losses(review: Review) -> Iterator[str]:
+    """Yield the other reasons to ask that only a warning shows."""
+    yield from (f"it hides map {name}" for hidden in review.hidden for name in hidden.maps.values())
+    yield from (f"it replaces {value.keyword} {value.before}" for value in review.replaced)
 
 
 def _why_no_change(review: Review) -> str:

@@ -18,7 +18,7 @@ from pathfleet.cluster.config.plan import Plan
 from pathfleet.cluster.config.review import HiddenOn, OutrankedOn, ReplacedOn, Review, ValuesOn, together
 from pathfleet.cluster.config.writers import configured, writer_of
 from pathfleet.cluster.storage import lun_list
-from pathfleet.cluster.storage.bad_time import cautions_in
+from pathfleet.cluster.storage.bad_time import BadTime, cautions_in
 from pathfleet.cluster.view import live
 from pathfleet.core.config import effects, renames
 from pathfleet.core.config.drift import Difference
@@ -115,7 +115,7 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
     hidden = _hidden(answers, found)
     now = await live.look(store)
     harm = await map_users.harm(store, nodes, _going(hidden), found, estimated, columns=now.columns)
-    bad_time = cautions_in(now.view) if plan.changes or new else ()
+    bad_time = cautions_in(now.view) if plan.changes or new else BadTime()
     told = found | await asyncio.to_thread(_by_name, plan, answers, found, await lun_list.given_names(store))
     seen = Review(
         effects=together(told),
@@ -124,7 +124,7 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
         outranked=_outranked(found),
         on_one_node={wwid: min(nodes_of[wwid]) for wwid in sorted(added) if len(nodes_of.get(wwid, ())) == 1},
         dangers={node: there.dangers for node, there in found.items() if there.dangers},
-        cautions=(*bad_time, *harm.dangers, *harm.unchecked),
+        cautions=(*bad_time.warnings, *harm.dangers, *harm.unchecked),
         implied=writer.implied_renames(new, errors),
         initramfs=await _with_initramfs(store, plan, answers),
         hidden=hidden,
@@ -132,7 +132,7 @@ async def _examine(store: Store, nodes: Nodes, plan: Plan, naming: str | None) -
         values=_values(answers, found),
         unlisted=_unlisted(plan, answers),
     )
-    return seen, harm
+    return seen, replace(harm, bad_time=bad_time.reasons)
 
 
 def _refuse_taken_aliases(found: Mapping[str, Effects], nodes_of: Mapping[str, set[str]]) -> None:

@@ -23,7 +23,7 @@ from pathfleet.cluster.config.plan import Current, Plan
 from pathfleet.cluster.config.review import Review, together
 from pathfleet.cluster.platform import proxmox, proxmox_change
 from pathfleet.cluster.platform.platform import platform_of
-from pathfleet.cluster.storage.bad_time import cautions
+from pathfleet.cluster.storage.bad_time import BadTime, cautions
 from pathfleet.cluster.storage.unfinished_work import tracked
 from pathfleet.cluster.view import live
 from pathfleet.core.config.effects import Configured, of_migration
@@ -56,6 +56,8 @@ class Planned(Struct, frozen=True):
     renames: tuple[Rename, ...] = ()
     #: The new values and the dangers on the nodes.
     review: Review = Review()
+    #: Why this is a bad time.
+    reasons: tuple[str, ...] = ()
 
     @property
     def change_plan(self) -> ChangePlan:
@@ -73,6 +75,7 @@ class Planned(Struct, frozen=True):
             warnings=(*self.cautions, *ending, *_reasons_for_names(self.migration), *staying),
             dangers=(*self.review.dangers_on_nodes, *guests_losing_names(self.renames)),
             question=f"Move the configuration to Proxmox VE{', and rename these maps' if self.renames else ''}?",
+            reasons=self.reasons,
         )
 
     @property
@@ -125,10 +128,12 @@ async def plan(store: Store, nodes: Nodes) -> Planned:
     staying = {node: str(error) for node, error in errors.items()}
     staying |= {node: _TOO_OLD for node in left if node in older}
     changed, handing = Plan(before, after), tuple(node for node in left if node not in older)
-    against = await cautions(store) if changed.changes or handing else ()
+    against = await cautions(store) if changed.changes or handing else BadTime()
     renames = await of_renamed(store, nodes, found.renames)
     seen = await asyncio.to_thread(_review, after, {node: setups[node] for node in handing})
-    return Planned(changed, found, handing, staying, (*found.remarks, *against), renames, seen)
+    return Planned(
+        changed, found, handing, staying, (*found.remarks, *against.warnings), renames, seen, against.reasons
+    )
 
 
 def _review(after: Current, setups: Mapping[str, Setup]) -> Review:

@@ -121,8 +121,9 @@ async def _plan(
             for node in usage.left_out
             if node not in usage.shut_down
         ),
-        warnings=bad_time,
-        question="Grow the LUN now?" if bad_time else None,
+        warnings=bad_time.warnings,
+        reasons=bad_time.reasons,
+        question="Grow the LUN now?" if bad_time.reasons else None,
         identity=(wwid,),
     )
     foresee(await outlook_of(store, usage, steps, plan, refusals, force=force))

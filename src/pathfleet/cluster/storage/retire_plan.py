@@ -107,11 +107,13 @@ async def plan_retirement(
     current = await config_files.read(store)
     has_entry = wwid in current.configuration.wwids
     steps = [*_steps(scope, usage.uses, proxmox_configures=current.proxmox_configures, has_entry=has_entry)]
+    bad_time = await cautions(store)  # of all LUNs, because each node reconfigures
     plan = replace(
         plan,
         changes=sentences(steps),
         dangers=(*plan.dangers, *filter(None, [await _danger_to_data(store, usage, scope)])),
-        warnings=(*await cautions(store), *plan.warnings, *remarks_of(usage)),  # all LUNs: each node reconfigures
+        warnings=(*bad_time.warnings, *plan.warnings, *remarks_of(usage)),
+        reasons=bad_time.reasons,
         question=f"Remove LUN {await lun_names.title(store, wwid)} from {_where(scope)}?",
         identity=(wwid,),
     )

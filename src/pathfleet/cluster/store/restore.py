@@ -22,7 +22,7 @@ from pathfleet.cluster.config.writers import writer_of
 from pathfleet.cluster.fabric import notes as fabric_notes
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.storage import unfinished_work
-from pathfleet.cluster.storage.bad_time import cautions
+from pathfleet.cluster.storage.bad_time import BadTime, cautions
 from pathfleet.cluster.storage.stranding import combined, harm_of
 from pathfleet.cluster.store import losses, removals, store_files, tokens
 from pathfleet.cluster.store.backup import Backup
@@ -174,11 +174,13 @@ async def plan(store: Store, nodes: Nodes, backup: Backup, *, with_tokens: bool 
     warnings += (f"{name} stays damaged: no backup has it; run `pathfleet store repair`" for name in sorted(left))
     await _refuse_moving_windows(store, others)
     # the preview of a configuration has the cautions already
-    warnings += await cautions(store) if others and not planned.changes else ()
+    bad_time = await cautions(store) if others and not planned.changes else BadTime()
+    warnings += bad_time.warnings
     shown = await preview(store, nodes, planned)
     lines = [*shown.diff, *(line for each in others for line in each.diff())]
     shown = replace(shown, diff=lines, warnings=(*shown.warnings, *warnings))
     change = await _with_stranding(store, nodes, others, _change_plan(shown, others))
+    change = replace(change, reasons=change.reasons + bad_time.reasons)
     return Restoration(backup.time, planned, tuple(others), replace(shown, plan=change))
 
 

@@ -9,6 +9,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
+from pathfleet.core.text.words import first_few
 from pathfleet.errors import Busy, Refused
 
 _TIME_OF_DAY: Final = r"\d\d:\d\d(:\d\d)?"
@@ -17,6 +18,8 @@ _DURATION: Final = re.compile(r"\b\d+ (d \d+ h|h \d+ min|min|s)\b")
 _CLOCK: Final = re.compile(
     rf"(?<![\w:.-])(\d{{4}}-\d\d-\d\d( {_TIME_OF_DAY})?|{_TIME_OF_DAY}|{_DURATION.pattern} ago)(?!\w|[:.-]\w)"
 )
+#: A digest must fit into a URL, so it has a sample of a longer list of reasons.
+_REASONS_IN_DIGEST: Final = 128
 
 
 class ChangePlan(Struct, frozen=True, kw_only=True, rename="kebab"):
@@ -26,6 +29,7 @@ class ChangePlan(Struct, frozen=True, kw_only=True, rename="kebab"):
     `dangers`: harm that is known. `unchecked`: checks that did not finish. Either refuses the change without `force`.
     `question`: what a person must confirm, or null for a harmless change. `no-change`: why nothing is left to do.
     `identity`: what the sentences leave open, such as the UUID of a volume that the change destroys.
+    `reasons`: the facts in the warnings that make a change ask, such as each node on which paths are down.
     """
 
     changes: tuple[str, ...] = ()
@@ -36,6 +40,7 @@ class ChangePlan(Struct, frozen=True, kw_only=True, rename="kebab"):
     question: str | None = None
     no_change: str | None = None
     identity: tuple[str, ...] = ()
+    reasons: tuple[str, ...] = ()
 
     @property
     def objections(self) -> tuple[str, ...]:
@@ -44,17 +49,28 @@ class ChangePlan(Struct, frozen=True, kw_only=True, rename="kebab"):
 
     @property
     def digest(self) -> str:
-        """A checksum of all that a consent to this plan covers."""
-        return checksum(sorted(self._terms()))
+        """Checksums of all that a consent covers. The question and each reason have their own, as they can end."""
+        question = [checksum(self.question)] if self.question else []
+        reasons = sorted(checksum(reason)[:6] for reason in self.reasons)
+        return "-".join((checksum(sorted(self._terms())), *question, *reasons[:_REASONS_IN_DIGEST]))
+
+    def is_covered_by(self, digest: str) -> bool:
+        """Return whether a digest is that of this plan, or of one that only had more reasons to ask."""
+        return set(self.digest.split("-")) <= set(digest.split("-"))
 
     def beyond(self, confirmed: ChangePlan) -> list[str]:
         """Return a sentence for each thing that this plan does and a `confirmed` one did not. It may do less."""
         covered = confirmed._terms()
         news = [sentence for term, sentence in self._terms().items() if term not in covered]
+        if self.question and self.question != confirmed.question:
+            news.append(f"it asks: {self.question}")
+        known = set(confirmed.reasons)
+        if new_reasons := [reason for reason in self.reasons if reason not in known]:
+            news.append(first_few(new_reasons, 8, "; "))
         return list(dict.fromkeys(news))
 
     def _terms(self) -> dict[str, str]:
-        """Return what needs consent: each sentence, by a form of it that stays while time passes."""
+        """Return what the change does: each sentence, by a form of it that stays while time passes."""
         terms = {}
         for step in self._binding_steps():
             terms[f"step {_CLOCK.sub('', step)}"] = step.strip()  # a duration in a step is a value that it sets
@@ -64,8 +80,6 @@ class ChangePlan(Struct, frozen=True, kw_only=True, rename="kebab"):
             terms[f"objection {_DURATION.sub('', _CLOCK.sub('', objection))}"] = objection
         for identity in self.identity:
             terms[f"identity {identity}"] = "what it changes is no longer the same"
-        if self.question:
-            terms[f"question {self.question}"] = f"it asks: {self.question}"
         return terms
 
     def _binding_steps(self) -> tuple[str, ...]:
