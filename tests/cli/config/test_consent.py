@@ -49,3 +49,17 @@ def test_more_idle_luns_than_nodes_are_queried_about_can_leave_together():
         assert (plan["dangers"], plan["unchecked"]) == ([], [])
 
     rehearse(site(hosts=2) + '[[luns]]\nname = "idle"\nsize = "1G"\ncount = 20\nin-use = false\nlisted = false', work)
+
+
+def test_a_change_whose_rollout_fails_on_the_terminal_is_not_done(monkeypatch):
+    async def work(admin):
+        await admin.types("config import --yes --no-canary")
+        await asyncio.sleep(60)
+        await admin.breaks("pve2", "dead", wait=1)
+        monkeypatch.setattr("pathfleet.cli.terminal.render.terminal_width", lambda **_: 200)
+        with admin.hurrying():
+            ran = await admin.types("config set verbosity=3 --yes --force --no-canary", code=None)
+        assert "applied on 1 of 2 nodes" in ran.out
+        assert (ran.code, "the change is written" in ran.err) == (69, True)
+
+    rehearse(site(hosts=2), work)

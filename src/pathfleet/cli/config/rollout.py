@@ -15,7 +15,7 @@ from pathfleet.cluster.config import drift, rollout_state
 from pathfleet.cluster.config.drift import ClusterDrift, Standing
 from pathfleet.core.config.rollout.stages import Roll
 from pathfleet.core.text.words import count, listed
-from pathfleet.errors import StoreError
+from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.store import Store
 
 WAIT_SECONDS: Final = 300
@@ -24,15 +24,21 @@ _RETRY_SECONDS: Final = 30
 
 
 def follow_on_terminal(ctx: click.Context, output: str) -> None:
-    """Follow the rollout of a written change if a person watches. The change stays, whatever happens here."""
+    """Follow the rollout of a written change if a person watches. The change stays, whatever happens here.
+
+    Raises PathfleetError if a node that reports has not applied it.
+    """
     if output != "table" or not render.terminal_width():
         return
     try:
-        follow(ctx)
+        result = follow(ctx)
     except KeyboardInterrupt:
         render.say("the rollout continues; see `pathfleet config status`")
     except StoreError as error:
         render.warn(f"the change is written, but its rollout is unknown: {error}")
+    else:
+        if behind := [node.node for node in result.nodes if node.state in (Standing.FAILED, Standing.PENDING)]:
+            raise PathfleetError(f"the change is written, but not applied on {listed(behind, 8)}")
 
 
 def follow(ctx: click.Context) -> ClusterDrift:
