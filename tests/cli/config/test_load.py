@@ -12,6 +12,7 @@ from pathfleet.core.report import notes
 from pathfleet.settings import load
 from pathfleet.store import open_store
 from tests.cli.commands import run
+from tests.manual.reader import skip_pauses
 from tests.truth.admin import ISCSI, rehearse, site
 
 NEW_LUNS = '[[luns]]\nname = "new"\nsize = "1G"\ncount = 10\nin-use = false\nlisted = false\n'
@@ -136,3 +137,30 @@ def test_a_file_from_windows_or_a_pipe_is_read(tmp_path):
         ran = run("config", "load", "-", stdin=text.encode(encoding), **settings)
         assert (ran.code, outcome in ran.both) == (0, True), ran
     assert "names:\n  cluster: Zürich\n" in run("config", "export", **settings).out
+
+
+def test_an_old_file_does_not_undo_a_retirement(monkeypatch):
+    async def work(admin):
+        skip_pauses(monkeypatch)
+        lun = admin.wwid("spare")
+        await admin.types("config import --yes --no-canary")
+        await asyncio.sleep(60)
+        file = saved(admin, await exported(admin))
+
+        async def is_refused(advice):
+            error = (await admin.types(f"config load {file} --yes", code=69)).err
+            assert "rescan" not in error
+            return re.search(rf"line \d+: LUN {lun} was retired.*{advice} {lun}", error)
+
+        await admin.types(f"storage retire {lun} --node pve2 --yes")
+        await asyncio.sleep(90)
+        assert await is_refused("on pve2.*config lun set")
+        await admin.types(f"storage retire {lun} --yes")
+        assert await is_refused("delete.*config lun add")
+        await admin.types("storage rescan")
+        assert await is_refused("delete.*config lun add")
+        await admin.types(f"config lun add {lun} --yes")
+        await asyncio.sleep(90)
+        await admin.types(f"config load {file} --yes")
+
+    rehearse(site(hosts=2), work)

@@ -6,21 +6,26 @@ import difflib
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import partial
+from shlex import quote
 
 from msgspec.structs import replace
 
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.config import allowlist, config_files, export, node_lists
 from pathfleet.cluster.config.plan import Current, NotesChange, Plan, check, trimmed
+from pathfleet.cluster.config.record import retired_luns
 from pathfleet.cluster.fabric import notes
 from pathfleet.cluster.storage.lun_list import Ask
 from pathfleet.cluster.view import live
 from pathfleet.core.config import configuration, described_settings, description, hidden_keys, proxmox, reservations
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.config.description import Description
+from pathfleet.core.config.retired import is_allowed
 from pathfleet.core.fabric.answers import described_notes
 from pathfleet.core.report.notes import Notes
 from pathfleet.core.text.placed_yaml import BadLine, line_of
+from pathfleet.core.text.words import listed
+from pathfleet.core.view.luns.learning import has_retired
 from pathfleet.store import Store
 
 
@@ -42,20 +47,46 @@ async def plan(store: Store, ask: Ask, file: Description, *, digest: str | None 
         changed = dict(sorted(defaults.items() - after.defaults.items()))
         after = after.edited(lambda text: configuration.set_defaults(text, changed, unset))
     planned = await config_files.plan_files(store, before, after.files, digest=digest)
-    added = {wwid: values for wwid, values in (file.luns or {}).items() if wwid not in before.configuration.wwids}
-    unseen = await allowlist.check_seen(store, ask, added, warnings.append)
+    luns = file.luns or {}
+    dangers = await _undone_retirements(store, before.configuration, after.configuration)
+    new = {wwid: values for wwid, values in luns.items() if wwid not in before.configuration.wwids}
+    # a rescan is no remedy for a retired LUN
+    added = {wwid: values for wwid, values in new.items() if wwid not in dangers}
+    dangers |= await allowlist.check_seen(store, ask, added, warnings.append)
     notes_change = await _notes_change(store, file, stored, after.configuration, warnings)
     was = export.described(before, stored)
     becomes = export.described(planned.after, notes_change.after if notes_change else stored)
     return replace(
         planned,
         warnings=(*planned.warnings, *dict.fromkeys(warnings)),
-        dangers=(*planned.dangers, *(f"line {line_of(wwid)}: {why}" for wwid, why in unseen.items())),
+        dangers=(*planned.dangers, *(f"line {line_of(wwid)}: {dangers[wwid]}" for wwid in luns if wwid in dangers)),
         always_asks=bool(Counter(_entries(was)) - Counter(_entries(becomes))),
         no_change="the cluster already matches the file",
         notes=notes_change,
         own_diff=_diff(was, becomes),
     )
+
+
+async def _undone_retirements(store: Store, before: Configuration, after: Configuration) -> dict[str, str]:
+    """Return a danger for each retired LUN that would get a map again, because the file may be older than that."""
+    dangers = {}
+    for wwid in after.wwids.keys() & await retired_luns(store):
+        if wwid not in before.wwids:
+            dangers[wwid] = (
+                f"LUN {wwid} was retired; delete its entry from the file, or bring it back with"
+                f" `pathfleet config lun add {quote(wwid)}`"
+            )
+        elif before.wwids[wwid].get("nodes") != after.wwids[wwid].get("nodes"):
+            columns = (await live.look(store)).columns
+            gaining = (
+                node for node in columns if is_allowed(after, wwid, node) and not is_allowed(before, wwid, node)
+            )
+            if nodes := [node for node in gaining if has_retired(columns[node], wwid)]:
+                dangers[wwid] = (
+                    f"LUN {wwid} was retired on {listed(nodes)}; correct its `nodes` in the file, or bring it back"
+                    f" with `pathfleet config lun set {quote(wwid)} nodes=NODES`"
+                )
+    return dangers
 
 
 async def _with_luns(

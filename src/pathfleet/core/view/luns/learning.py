@@ -98,7 +98,7 @@ class _Reports:
         """Return whether a node has a LUN, misses it, or may have it without a current report."""
         if not self.current or any(_has_or_had(column, wwid) for column in self.current.values()):
             return True
-        if any(_has_retired(column, wwid) for column in self.current.values()):
+        if any(has_retired(column, wwid) for column in self.current.values()):
             return False
         silent = (column for node, column in self._columns.items() if node not in self.current)
         # Proxmox VE keeps no reports over a restart of the cluster
@@ -109,7 +109,8 @@ def _has_or_had(column: Column, wwid: str) -> bool:
     return wwid in column.maps or wwid in column.had
 
 
-def _has_retired(column: Column, wwid: str) -> bool:
+def has_retired(column: Column, wwid: str) -> bool:
+    """Return whether a node reports that a LUN was retired there."""
     traits = column.published.examination.traits if column.published.examination else {}
     return any(mark(wwid) in marks for _, marks in values_in(traits.get(RETIRED, "")))
 
