@@ -26,6 +26,7 @@ from pathfleet.core.facts.boot.outlook import NextBoot
 from pathfleet.core.facts.node_facts import Lvm, LvmDevice, LvmGroup
 from pathfleet.core.report.notes import CLUSTER, Notes
 from pathfleet.core.storage import storagecfg
+from pathfleet.executor.doctor.boot_changes import BootChanges
 from pathfleet.executor.doctor.private_files import watching
 from pathfleet.system.boot import files as boot_files
 from pathfleet.system.boot import logins
@@ -572,6 +573,26 @@ async def test_the_executor_notices_a_changed_record_or_wwids_file(host):
             changed.clear()
             change()
             assert await changed.wait()
+
+
+@pytest.mark.parametrize(
+    ("change", "is_noticed"),
+    [
+        pytest.param(lambda host: host.record(B, "manual"), True, id="a record"),
+        pytest.param(lambda host: host.write("etc/iscsi/nodes/iqn.x/a,3260", "#"), True, id="a record of Debian 12"),
+        pytest.param(lambda host: host.write("etc/nvme/config.json", "[{}]"), True, id="config.json"),
+        pytest.param(lambda host: host.write("etc/rc.local", "iscsiadm -m node -l"), True, id="a script"),
+        pytest.param(lambda host: host.link("etc/systemd/system/iscsid.service", "/dev/null"), True, id="a unit"),
+        pytest.param(lambda host: host.record(B, "automatic"), False, id="a discovery writes an equal record"),
+    ],
+)
+async def test_the_executor_notices_other_contents_when_it_is_asked(host, change, is_noticed):
+    host.record(B, "automatic")
+    changes = BootChanges(host.root)
+    await changes.look()
+    change(host)
+    await changes.look()
+    assert (changes.noticed_at is not None) == is_noticed
 
 
 IMAGE = {"init": "#!", "conf/initramfs.conf": "", "usr/sbin/lvm": "elf", "usr/sbin/multipath": "elf"}

@@ -13,7 +13,7 @@ from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.client.node_tasks import Nodes
 from pathfleet.cluster.config.author import author
 from pathfleet.cluster.fabric import maintenance, notes
-from pathfleet.cluster.fabric.impact import recent_guests, without_executor
+from pathfleet.cluster.fabric.impact import recent_guests, with_outdated_predictions, without_executor
 from pathfleet.cluster.platform import ha
 from pathfleet.cluster.storage import in_use
 from pathfleet.cluster.view.live import Live
@@ -155,8 +155,11 @@ class Start:
     def _completed(self, checked: WorkCheck) -> WorkCheck:
         """Return a check by the reports, with what the nodes and agents have answered."""
         users = self._users
+        impact, outdated = with_outdated_predictions(checked.impact, users, self._live.fabric)
         return replace(
             checked,
+            impact=impact,
+            of_reboot=(*checked.of_reboot, *outdated),
             guests=checked.guests or users.machines,
             of_guests=checked.of_guests or recent_guests(users),
             warnings=(*checked.warnings, *users.warnings, *self._ha_steps, *self._agents.warnings),

@@ -14,7 +14,7 @@ from pathfleet.core.fabric.impact.answer import Impact
 from pathfleet.core.fabric.impact.residents import last_users
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.storage.holders import is_machine
-from pathfleet.core.storage.tasks import AllOpeners, Holder, Openers
+from pathfleet.core.storage.tasks import AllOpeners, Holder, Openers, UsersByLun
 from pathfleet.core.text.words import listed
 from pathfleet.errors import CannotTell, PathfleetError, Refused
 
@@ -28,10 +28,12 @@ class NodeUsers(Struct, frozen=True):
     """What has LUNs open right now, which reports show only later.
 
     `users`: by node and WWID. `errors`: by node, why its users are unknown.
+    `boot_changed`: by node, when its executor last noticed a change of the files for the next boot.
     """
 
     users: Mapping[tuple[str, str], tuple[Holder, ...]]
     errors: Mapping[str, PathfleetError]
+    boot_changed: Mapping[str, int] = {}
 
     @property
     def machines(self) -> tuple[str, ...]:
@@ -77,7 +79,7 @@ async def node_users(
         for node in loss.nodes:
             luns_by_node.setdefault(node, []).extend(loss.luns)
 
-    async def query(node: str) -> Mapping[str, tuple[Holder, ...]]:
+    async def query(node: str) -> UsersByLun:
         if node in without_executor:
             raise Refused("its executor is disabled")
         try:
@@ -88,17 +90,18 @@ async def node_users(
 
     replies, errors = await asked(luns_by_node, query)
     users = {}
-    for node, users_by_lun in replies.items():
+    for node, reply in replies.items():
         for wwid in luns_by_node[node]:
-            if users_by_lun.get(wwid):
-                users[node, wwid] = users_by_lun[wwid]
-    return NodeUsers(users, errors)
+            if reply.users.get(wwid):
+                users[node, wwid] = reply.users[wwid]
+    boot_changed = {node: reply.boot_changed for node, reply in replies.items() if reply.boot_changed}
+    return NodeUsers(users, errors, boot_changed)
 
 
-async def _users_by_lun(nodes: Nodes, node: str, wwids: Sequence[str]) -> Mapping[str, tuple[Holder, ...]]:
+async def _users_by_lun(nodes: Nodes, node: str, wwids: Sequence[str]) -> UsersByLun:
     if found := await if_supported(nodes, node, AllOpeners()):
-        return found.users
-    return {wwid: (await nodes.do(node, Openers(wwid))).users for wwid in wwids}
+        return found
+    return UsersByLun({wwid: (await nodes.do(node, Openers(wwid))).users for wwid in wwids})
 
 
 async def with_use(found: Impact, san: Fabric, nodes: Nodes) -> Impact:

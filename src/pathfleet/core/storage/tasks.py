@@ -235,9 +235,13 @@ class Identities(Struct, frozen=True, rename="kebab"):
 
 
 class UsersByLun(Struct, frozen=True, rename="kebab"):
-    """By the WWID of each LUN that is in use, its users."""
+    """By the WWID of each LUN that is in use, its users.
+
+    `boot_changed`: when the executor last noticed a change of the files for the next boot (epoch seconds).
+    """
 
     users: dict[str, tuple[Holder, ...]] = {}
+    boot_changed: int | None = None
 
 
 class PathCounts(Struct, frozen=True, rename="kebab"):

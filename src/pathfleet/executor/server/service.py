@@ -30,6 +30,7 @@ from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask, ChangeProxmox, 
 from pathfleet.core.storage.store_tasks import StoreTask
 from pathfleet.core.storage.tasks import Done, VolumeList, Zeroed
 from pathfleet.errors import Busy, CannotTell, Malformed, PathfleetError, Refused
+from pathfleet.executor.doctor.boot_changes import BootChanges
 from pathfleet.executor.logs.journal import Journal, JournalSource
 from pathfleet.executor.platform import proxmox
 from pathfleet.executor.platform.store_work import StoreWork
@@ -118,6 +119,7 @@ class Executor:
         self._retired = retired
         self._open_devices = OpenDevicesWork(root / "proc", maps.open_counts)
         self._locks = TaskLocks()
+        self._boot_changes = BootChanges(root)
 
     async def do(self, task: messages.Accepted, *, is_root: bool = True) -> object:
         """Run a task within its deadline and return its answer. Raises PathfleetError.
@@ -145,6 +147,7 @@ class Executor:
             return await self._ask_kernel(task)
         match task:
             case tasks.Examine() | tasks.ExamineWithoutLvm():
+                await self._boot_changes.look()
                 return await (self._examine if isinstance(task, tasks.Examine) else self._examine_without_lvm)()
             case tasks.ReadSetup():
                 return await self._setup(task)
@@ -165,7 +168,8 @@ class Executor:
             case tasks.OpenMaps():
                 return await self._maps.opened()
             case tasks.AllOpeners():
-                return await self._maps.all_openers()
+                await self._boot_changes.look()
+                return replace(await self._maps.all_openers(), boot_changed=self._boot_changes.noticed_at)
             case tasks.CountPaths():
                 return await self._maps.count_paths()
             case tasks.CheckIdentities():
@@ -334,6 +338,7 @@ class TaskSocket:
         self._log = _TaskLog(self._root)
         self._open: dict[int, int] = {}
         self._file: Path | None = None
+        self._boot_changed: int | None = None
         self._busy: set[asyncio.Task[None]] = set()
 
     @asynccontextmanager
@@ -428,6 +433,9 @@ class TaskSocket:
             return await self._journal.past(task)
         if not isinstance(task, StoreTask):
             answer = await self._executor.do(task, is_root=is_root)
+            if isinstance(answer, tasks.UsersByLun) and answer.boot_changed != self._boot_changed:
+                self._boot_changed = answer.boot_changed  # a client that waits causes only one examination
+                self.touch()
             if isinstance(task, tasks.Discover) and not task.dry_run:
                 self.touch()
             return answer

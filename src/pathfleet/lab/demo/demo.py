@@ -45,6 +45,7 @@ from pathfleet.core.doctor.rules.nodes import no_executor
 from pathfleet.core.report import notes
 from pathfleet.core.storage import storagecfg
 from pathfleet.errors import SettingsError, StoreUnavailable
+from pathfleet.executor.doctor.private_files import watching
 from pathfleet.lab import MARKER
 from pathfleet.lab.demo import panel
 from pathfleet.lab.demo.control import Control
@@ -279,7 +280,7 @@ class Demo:
         state = self._directory / node.name
         write_sysfs = self._trees[node.name].write if self._is_small else lambda: None
         tasks = executor.counter(node, state, state / "sys", self.groups, write_sysfs=write_sysfs)
-        async with tasks.open(Path(f"{state}.executor")):
+        async with tasks.open(Path(f"{state}.executor")), watching(state, tasks.touch):
             await executor.follower_of(self._settings(node.name), node.sysfs).serve()
 
     def _of(self, node: Node) -> Agent:
