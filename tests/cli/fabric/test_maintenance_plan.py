@@ -63,7 +63,10 @@ def test_it_agrees_with_start_about_an_earlier_outage_and_a_dead_agent(monkeypat
         reasons = await agrees(admin, {"switch:A/1": "no", "switch:B/2": "no"}, "no")
         clear = "accept maintenance-outage:window-1 --decommission"
         assert all("During window 1" in reason and clear in reason for reason in reasons.values())
+        assert "Similar work is refused" in (await admin.types("maintenance wait 1", code=None)).out
         await admin.types(f"{clear} --yes")
+        result = (await admin.types("maintenance wait 1", code=None)).out
+        assert ("Outage during the window" in result, "Similar work" in result) == (True, False)
 
         # the store shows a killed agent only later
         for module in ("maintenance_plan", "maintenance_start"):

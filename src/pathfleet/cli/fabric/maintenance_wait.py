@@ -26,6 +26,7 @@ from pathfleet.core.fabric.maintenance.window_status import (
     cancel_command,
 )
 from pathfleet.core.fabric.model.ids import nodes_among
+from pathfleet.core.fabric.window_outages import is_outage_expected
 from pathfleet.core.text.words import listed
 from pathfleet.errors import StoreError
 
@@ -38,7 +39,7 @@ F = TypeVar("F", bound=Callable[..., None])
 #: Each reading has the reports of all nodes, so the pause between two is a second for this number of them.
 _NODES: Final = 16
 _UNVERIFIED: Final = "A plug-in may log in only on demand. Check the links of these ports before guests need them."
-_AFTER_OUTAGE: Final = "Find the cause before further work: see `pathfleet history`. Similar work is refused."
+_AFTER_OUTAGE: Final = "Find the cause before further work: see `pathfleet history`."
 window_argument = click.argument(
     "window",
     required=False,
@@ -177,8 +178,9 @@ def print_result(
     if why:
         lines.append(_way_out(found, expect_outage=expect_outage))
     notes = [*of_ha, *(f"Harmless, no outage: {loss.text}" for loss in found.harmless_losses)]
-    if found.outages:
-        notes += [*(f"Outage during the window: {outage.text}" for outage in found.outages), _AFTER_OUTAGE]
+    notes += (f"Outage during the window: {outage.text}" for outage in found.outages)
+    if found.outages and found.cleared is None and not is_outage_expected(found.components, forced=found.forced):
+        notes.append(_AFTER_OUTAGE if found.ended is None else f"{_AFTER_OUTAGE} Similar work is refused.")
     render.warn(*found.warnings)
     render.show(found, output, lambda: render.say(*lines, *notes))
     if output != "table":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Literal
 
 from msgspec import Struct
@@ -21,6 +22,11 @@ class WindowOutage(Struct, frozen=True, rename="kebab"):
     start: Time
     end: Time | None = None
     also_down: tuple[str, ...] = ()
+
+
+def is_outage_expected(parts: Iterable[str], *, forced: bool) -> bool:
+    """Return whether an outage is part of the plan of a window, as it is for a whole array."""
+    return forced and any(part.startswith("array:") for part in parts)
 
 
 class PastOutage(Struct, frozen=True):

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.model.ids import nodes_among
 from pathfleet.core.fabric.outage_log import KEPT_SECONDS
-from pathfleet.core.fabric.window_outages import WindowOutage
+from pathfleet.core.fabric.window_outages import WindowOutage, is_outage_expected
 from pathfleet.core.wire.wire import Time
 from pathfleet.errors import ValueTooBig
 from pathfleet.stored import Form
@@ -81,7 +81,7 @@ class Window(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     @property
     def has_uncleared_outage(self) -> bool:
         """Whether it has ended after an outage that may recur. That of a whole array was part of the plan."""
-        was_expected = self.forced and any(part.startswith("array:") for part in self.parts)
+        was_expected = is_outage_expected(self.parts, forced=self.forced)
         return bool(self.outages) and self.ended is not None and self.cleared is None and not was_expected
 
     @property
