@@ -11,7 +11,6 @@ from pathfleet.core.config.rollout import applied
 from pathfleet.core.doctor import mutes
 from pathfleet.core.doctor.accepting import plan
 from pathfleet.core.doctor.diagnosis import problems
-from pathfleet.core.doctor.findings import Match
 from pathfleet.core.doctor.rules import NOW as CURRENT
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.maps.health import Flag
@@ -99,16 +98,6 @@ def test_read_only_maps_and_namespaces_each_get_their_step(namespaces, steps):
     vars(examined)["namespaces"] = frozenset(namespaces)
     (problem,) = problems(examined)
     assert [command in problem.remedy for command in ("reload map", "rescan_controller")] == steps
-
-
-@pytest.mark.parametrize("code", ["single-point-of-failure", "luns-below-peers", "luns-only-on-peers"])
-@pytest.mark.parametrize(("namespaces", "command"), [("w", "storage rescan"), ("vw", "rescan_controller")])
-def test_a_node_that_lacks_only_namespaces_gets_the_rescan_for_nvme(code, namespaces, command):
-    (rule,) = (rule for rule in RULES if rule.code == code)
-    examined = view_of({"a": values()}, NOW).examined(NOW)
-    vars(examined)["namespaces"] = frozenset(namespaces)
-    match = rule.with_remedy(Match("node", "a", "", ("a",), luns=("v", "w")), examined)
-    assert command in (match.remedy or rule.remedy)
 
 
 def test_no_flag_lacks_a_problem_or_advice():

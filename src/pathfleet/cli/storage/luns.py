@@ -45,7 +45,7 @@ class Course(Struct, frozen=True):
 @render.output_option()
 @click.pass_context
 def rescan(ctx: click.Context, *, consent: Asking, output: str) -> None:
-    """Find new LUNs on all nodes, over FC, iSCSI and SAS. Run it after you mapped a LUN on the array.
+    """Find new LUNs on all nodes, over FC, iSCSI, SAS and NVMe. Run it after you mapped a LUN on the array.
 
     Lists the new LUNs, and those that several nodes see but do not use. It does not read the size or the write
     protection of known disks again.

@@ -301,7 +301,7 @@ class Rule(Struct, frozen=True):
     def with_remedy(self, match: Match, examined: Examined) -> Match:
         """Return a match with the remedy for an audit, or for NVMe namespaces if it has no other LUNs."""
         match = self.adjust(examined, match) if self.adjust else match
-        luns = [each.wwid for each in match.broken] or match.luns or [match.subject]
+        luns = [each.wwid for each in match.broken] or [match.subject]
         variant = self.for_nvme if self.for_nvme and examined.namespaces.issuperset(luns) else ""
         if self.without_allowlist and not examined.is_managed and match.key != RETIRING:
             variant = self.without_allowlist

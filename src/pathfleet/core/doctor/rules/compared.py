@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor import rescan
 from pathfleet.core.doctor.findings import ITEMS, REDUNDANCY, RESCAN, USERS, Examined, Match, on_node, rule
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.rules.logins import if_login_refused, if_not_logged_in
@@ -29,10 +28,6 @@ _SET_UP_SECONDS = 600
 _SLOWER_TIMES = 4
 #: The kinds of causes that keep no new LUN from its paths.
 _NO_PARTS = (*OF_UNKNOWN, "lun", "path", "scattered")
-_CONNECT_NVME = (
-    "Compare the cables, zones and `nvme list-subsys` of NODE with those of the other nodes, and connect the missing "
-    f"controllers. Then run {rescan.NAMESPACES} there."
-)
 
 
 @rule(
@@ -48,7 +43,6 @@ _CONNECT_NVME = (
     needs=("cluster",),
     without_agent="Compare the cables, zones and portals of NODE with those of the other nodes.",
     groups=(REDUNDANCY, USERS, RESCAN),
-    for_nvme=_CONNECT_NVME,
     harm="one-part",
     accepted="follows",
     adjust=if_login_refused,
@@ -73,7 +67,6 @@ def single_point_of_failure(examined: Examined) -> Iterator[Match]:
     needs=("cluster",),
     without_agent="Compare the cables, zones and portals of NODE with those of the other nodes.",
     groups=(REDUNDANCY, USERS, RESCAN),
-    for_nvme=_CONNECT_NVME,
     accepted="follows",
     adjust=if_login_refused,
 )
@@ -143,8 +136,6 @@ def _counts(found: Weakness) -> str:
     "Map the LUN to NODE on the array, and run `pathfleet storage rescan`. If the node does not need it, acknowledge "
     "this, so that `pathfleet ready` does not wait for it.",
     action="check the mapping on the array",
-    for_nvme=f"Map the namespace to the host NQN of NODE on the array, and run {rescan.NAMESPACES} there. If the node "
-    "does not need it, acknowledge this, so that `pathfleet ready` does not wait for it.",
     is_advice=True,
     needs=("cluster",),
 )
