@@ -164,3 +164,21 @@ def test_an_old_file_does_not_undo_a_retirement(monkeypatch):
         await admin.types(f"config load {file} --yes")
 
     rehearse(site(hosts=2), work)
+
+
+def test_an_edit_that_the_nodes_hold_back_is_not_exported():
+    async def work(admin):
+        await admin.types("config import --yes --no-canary")
+        await asyncio.sleep(60)
+        whole = await exported(admin)
+        async with open_store(load(admin.demo.settings_file("pve1")).store, node="pve1") as store:
+            file = await store.read(configuration.FILE)
+            await store.swap(configuration.FILE, file.content.rpartition(b"wwid:")[0], file.revision)
+        await admin.problem("config-held")
+        refused = await admin.types("config export", code=69)
+        assert (refused.out, "pathfleet config revert" in refused.err) == ("", True)
+        await admin.types(f"config load {saved(admin, whole)} --yes")
+        await asyncio.sleep(60)
+        assert await exported(admin) == whole
+
+    rehearse(site(hosts=1), work)

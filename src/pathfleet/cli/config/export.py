@@ -17,7 +17,7 @@ def export(ctx: click.Context) -> None:
 
     The file has no reservation keys, so you can keep it in git. `pathfleet config load` reads it.
     """
-    files, notes = this_node.in_store(ctx, config_export.read, writing=False)
+    files, notes = this_node.in_store(ctx, config_export.read_to_export, writing=False)
     for problem in (*files.configuration.problems, *files.configuration.skipped):
         render.warn(f"not exported: multipath.cfg, line {problem.line}: {problem.message}")
     # bytes, so that the file is the same in every locale

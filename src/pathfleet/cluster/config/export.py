@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import time
+from contextlib import suppress
+
 from msgspec.structs import replace
 
 from pathfleet.cluster.config import config_files
@@ -10,10 +13,14 @@ from pathfleet.cluster.store import losses
 from pathfleet.core.config import hidden_keys
 from pathfleet.core.config.described_settings import without_key
 from pathfleet.core.config.description import Description
+from pathfleet.core.config.rollout import applied
 from pathfleet.core.fabric.answers import described_notes
 from pathfleet.core.report import notes
 from pathfleet.core.report.notes import Notes
+from pathfleet.core.wire.wire import STALE
+from pathfleet.errors import Malformed, Refused
 from pathfleet.store import Store
+from pathfleet.store.common.extras import values_with
 
 
 async def read(store: Store) -> tuple[Current, Notes]:
@@ -21,6 +28,18 @@ async def read(store: Store) -> tuple[Current, Notes]:
     await losses.refuse_lost(store, (*losses.CONFIGURATION, notes.FILE))
     file = await store.read(notes.FILE)
     return await config_files.read(store), notes.decode(file.content if file else None)
+
+
+async def read_to_export(store: Store) -> tuple[Current, Notes]:
+    """Return the same as `read`. Also raises Refused while a node holds back an edit, because the file may be cut."""
+    files, stored = await read(store)
+    for node, value in sorted((await values_with(store, applied.KEY)).items()):
+        with suppress(Malformed):  # an invalid report is a problem of its node
+            report = applied.decode(value)
+            # a stale report, or one from before a revert, is about an earlier edit
+            if report.held and time.time() - report.time <= STALE and report.digest != files.wanted_digest:
+                raise Refused(f"nothing was exported, because {node} holds back the configuration: {report.error}")
+    return files, stored
 
 
 def described(files: Current, stored: Notes) -> Description:
