@@ -189,7 +189,7 @@ def test_unset_property_can_be_deleted(text: str) -> None:
     assert set_defaults(text, {}, ["failback"]) == text
 
 
-@pytest.mark.parametrize("name", ["of-a-newer-version", "alias", "digest", ""])
+@pytest.mark.parametrize("name", ["not-in-the-file", "alias", "digest", ""])
 def test_unknown_property_cannot_be_deleted(name: str) -> None:
     with pytest.raises(BadValue, match="the properties of the defaults"):
         set_defaults(TEXT, {}, [name])
@@ -360,3 +360,15 @@ def test_only_the_first_unknown_settings_have_a_hint() -> None:
     assert len(found) == 1000
     assert "did you mean polling-interval?" in found[0].message
     assert "did you mean" not in found[-1].message
+
+
+@pytest.mark.parametrize("name", ["no-path-rety", "no_path_retry"])
+def test_unknown_property_that_the_file_has_can_be_deleted(name: str) -> None:
+    defaults = "defaults: defaults\n\tverbosity 3\n"
+    assert set_defaults(f"{defaults}\t{name} 12\n", {}, [name]).strip() == defaults.strip()
+    assert set_wwid(f"wwid: 3600a\n\t{name} 12\n", "3600a", {}, [name]).strip() == "wwid: 3600a"
+
+
+def test_unknown_property_is_blamed_instead_of_its_value() -> None:
+    with pytest.raises(BadValue, match=r"'no-path-rety' is invalid.*did you mean no-path-retry"):
+        set_defaults(TEXT, {"no-path-rety": "12"})

@@ -152,10 +152,10 @@ def _repeated_aliases(counting: Collection[Section], wwids: Mapping[str, dict[st
 def set_defaults(text: str, changes: Mapping[str, str], delete: Collection[str] = ()) -> str:
     """Return the text with changed defaults, and without their section if it becomes empty. Raises BadValue."""
     delete = [*map(_name, delete)]
-    checked = _checked(changes, delete, None)
+    found = _read(text)
+    checked = _checked(changes, delete, None, found.find(_DEFAULTS, _DEFAULTS))
     merged = {name: value for name, value in {**parse(text).defaults, **checked}.items() if name not in delete}
     check_together(merged, {*checked, *delete})
-    found = _read(text)
     if found.find(_DEFAULTS, _DEFAULTS) is None:
         return found.add(_DEFAULTS, _DEFAULTS, checked).render() if checked else text
     changed = _changed(found, _DEFAULTS, _DEFAULTS, checked, delete)
@@ -186,7 +186,7 @@ def set_wwid(text: str, name: str, changes: Mapping[str, str], delete: Collectio
     """Return the text with changed properties of a LUN. `name` is its WWID or its alias. Raises BadValue, NotFound."""
     found, wwid = _with_lun(text, name)
     delete = [*map(_name, delete)]
-    checked = _checked(changes, delete, wwid)
+    checked = _checked(changes, delete, wwid, found.find(_WWID, wwid))
     _refuse_taken_alias(text, wwid, checked)
     return _changed(found, _WWID, wwid, checked, delete).render()
 
@@ -231,18 +231,24 @@ def _name(text: str) -> str:
     return text.replace("_", "-")
 
 
-def _checked(changes: Mapping[str, str], delete: Collection[str], wwid: str | None) -> dict[str, str]:
+def _checked(
+    changes: Mapping[str, str], delete: Collection[str], wwid: str | None, section: Section | None = None
+) -> dict[str, str]:
     changes = {_name(name): value for name, value in changes.items()}
+    present = {_name(line.key) for line in section.properties} if section else set()
     for name in delete:
-        settable(name, per_lun=wwid is not None)
+        if name not in present:  # an edit by hand can leave a misspelled name
+            settable(name, per_lun=wwid is not None)
         if name in changes:
             raise BadValue(name, changes[name], "either to set or to delete the property")
     return {name: check_typed(name, value, wwid=wwid) for name, value in changes.items()}
 
 
 def _changed(found: Sections, kind: str, name: str, changes: Mapping[str, str], delete: Collection[str]) -> Sections:
-    for key in delete:
-        found = found.unset(kind, name, key)
+    section = found.find(kind, name)
+    for line in section.properties if section else ():
+        if _name(line.key) in delete:
+            found = found.unset(kind, name, line.key)
     for key, value in changes.items():
         found = found.set(kind, name, key, value)
     return found

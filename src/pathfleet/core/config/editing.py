@@ -16,7 +16,7 @@ _OVERRIDES = "overrides"
 def above_devices(text: str, changes: Mapping[str, str], delete: Collection[str] = ()) -> str:
     """Return the text with a changed section `overrides`, which outranks all device entries. Raises BadValue."""
     for name in (*changes, *delete):
-        row = properties.settable(name, changes.get(name, ""), per_lun=False)
+        row = properties.settable(name, per_lun=False)
         if (_OVERRIDES,) not in places_of(row.keyword):
             allowed = "a property that a device entry can have; set this one without `--overrides`"
             raise BadValue(name, changes.get(name, ""), allowed)

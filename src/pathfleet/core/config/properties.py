@@ -113,7 +113,7 @@ BY_NAME = {row.name: row for row in PROPERTIES}
 
 def check(name: str, value: str, *, wwid: str | None = None) -> str:
     """Return a value as the file has it, for the LUN `wwid` or, without one, for the defaults. Raises BadValue."""
-    row = settable(name, value, per_lun=wwid is not None)
+    row = settable(name, per_lun=wwid is not None)
     keyword, written = _KEYWORDS[row.keyword], value
     if row.kind in ("boolean", "words"):
         same = keyword.kind.canonical
@@ -132,14 +132,14 @@ def check_typed(name: str, value: str, *, wwid: str | None = None) -> str:
     return check(name, f"{value} 0" if is_short else value, wwid=wwid)
 
 
-def settable(name: str, value: str = "", *, per_lun: bool) -> Property:
+def settable(name: str, *, per_lun: bool) -> Property:
     """Return the property of that name, for a LUN or for the defaults. Raises BadValue if there is none."""
     row = BY_NAME.get(name)
     if row is not None and row.is_for(per_lun=per_lun):
         return row
     ways = ways_to_set(name.replace("-", "_"))
     hint = f"; set it {ways}" if ways else _meant(name, per_lun=per_lun)
-    raise BadValue(name, value, f"the properties of {'a LUN' if per_lun else 'the defaults'}{hint}")
+    raise BadValue(name, name, f"the properties of {'a LUN' if per_lun else 'the defaults'}{hint}")
 
 
 def ways_to_set(keyword: str) -> str:
