@@ -25,7 +25,7 @@ _LUNS_NAMED: Final = 20
 
 def doubts(san: Snapshot, node: str) -> list[str]:
     """Return why the reports cannot show all that a node lacks."""
-    if san.store_failure:
+    if san.store_lost_at is not None and san.store_failure:  # unreadable windows do not matter here
         return [san.store_failure]
     if node not in san.nodes.columns:
         return [f"no agent reports for {node}"]
