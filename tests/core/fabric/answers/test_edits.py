@@ -182,6 +182,12 @@ def test_a_replacement_covers_all_outages_so_far(connection, start, replaced_at)
     assert edits.replaced(graph, PORT_A, NOW).replaced == {PORT_A: replaced_at}
 
 
+@pytest.mark.parametrize(("start", "replaced_at"), [(NOW - 9, NOW - 9), (NOW - 8, NOW)], ids=["repeat", "new loss"])
+def test_a_second_replacement_changes_something_only_after_a_further_outage(start, replaced_at):
+    graph = build([node("n1", fc(), outages=(Outage((0,), start, start + 1),))], Notes(replaced={PORT_A: NOW - 9}))
+    assert edits.replaced(graph, PORT_A, NOW).replaced == {PORT_A: replaced_at}
+
+
 def test_a_replacement_is_forgotten_in_time_or_on_request():
     graph = build(NODES, Notes(replaced={"fabric:A": NOW - KEPT_SECONDS, PORT_B: NOW - 1}))
     assert edits.replaced(graph, PORT_A, NOW).replaced == {PORT_A: NOW, PORT_B: NOW - 1}

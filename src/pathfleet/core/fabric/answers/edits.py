@@ -227,13 +227,15 @@ def replaced(graph: Graph, component: str, now: int) -> Notes:
     cause = CauseId.parse(name)
     part = _find_one(graph, cause.subject if cause.mode is Mode.UNSTEADY else name)
     replaced_at = {part_id: time for part_id, time in graph.notes.replaced.items() if now - time < KEPT_SECONDS}
-    replaced_at[part.id] = _replacement_time(part, graph, now)
+    outage_starts = [outage.start for outage in graph.outages if outage.over & part.through]
+    if part.id in replaced_at and max(outage_starts, default=0) <= replaced_at[part.id]:
+        return graph.notes  # a repeat changes nothing, which also tells a client that its lost request was done
+    replaced_at[part.id] = _replacement_time(outage_starts, now)
     return replace(graph.notes, replaced=replaced_at)
 
 
-def _replacement_time(part: Part, graph: Graph, now: int) -> int:
+def _replacement_time(outage_starts: list[int], now: int) -> int:
     """Return `now`, or the start of the part's last outage if a clock that is a little ahead has dated that later."""
-    outage_starts = [outage.start for outage in graph.outages if outage.over & part.through]
     plausible_starts = [start for start in outage_starts if start <= now + STALE]
     return max([now, *plausible_starts])
 
