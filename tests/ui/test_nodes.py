@@ -5,7 +5,8 @@ import re
 
 from playwright.async_api import Page, Route, expect
 
-from tests.api.site import Site, answer
+from tests.api.site import Site, answer, site
+from tests.core.fabric.san import Fault, stored
 from tests.patience import until
 from tests.replies import group, map_, path
 from tests.ui import scene
@@ -79,12 +80,15 @@ async def test_it_fits_a_phone_without_sideways_scrolling(here: Site, page: Page
     assert await page.evaluate("document.documentElement.scrollWidth") == 390
 
 
-async def test_a_node_says_why_it_is_not_ready_for_guests(here: Site, page: Page) -> None:
-    await signed_in(page, here, "#/nodes/pve1")
-    await page.get_by_role("navigation").get_by_role("link", name=re.compile("^pve2")).click()
-    readiness = page.get_by_role("region", name="Readiness")
-    await expect(readiness).to_contain_text("Not ready for guests")
-    await expect(readiness).to_contain_text("vm-prod-01")
+async def test_a_node_says_why_it_is_not_ready_for_guests(page: Page) -> None:
+    async with site(name="pve1", memory=await stored(Fault("break", "pve2-hba0"))) as served:
+        await signed_in(page, served, "#/nodes/pve1")
+        readiness = page.get_by_role("region", name="Readiness")
+        for node, verdict in [("pve2", "Not ready for guests"), ("pve1", "Ready for guests")] * 2:
+            await page.get_by_role("navigation").get_by_role("link", name=re.compile(f"^{node}")).click()
+            await expect(readiness).to_contain_text(verdict)
+            await expect(readiness.get_by_role("listitem")).to_have_count(2 if node == "pve2" else 0)
+            await picture(page, f"readiness-{node}")
 
 
 async def test_missing_luns_of_a_node_are_named(here: Site, page: Page) -> None:

@@ -48,6 +48,10 @@ def changes(request: Request) -> bool:
     return is_change(request) and not request.url.endswith(LINT)
 
 
+#: These save nothing. The web UI only previews the removal of a volume, because that needs root.
+_ONLY_READ = (("post", LINT), ("delete", "/nodes/{node}/storage/{storage}/content/{volume}"))
+
+
 def routes_of_the_source() -> set[tuple[str, str]]:
     """Return the operations of the API that change something, and that the source of the UI names."""
     source = "".join(file.read_text() for file in (UI / "src").rglob("*.*") if file.name != "schema.d.ts")
@@ -58,7 +62,7 @@ def routes_of_the_source() -> set[tuple[str, str]]:
         for verb, written in calls
         for path, methods in operations.items()
         for method in methods
-        if method.startswith(verb.lower()) and path != LINT and is_named(path, written)
+        if method.startswith(verb.lower()) and (method, path) not in _ONLY_READ and is_named(path, written)
     }
 
 
