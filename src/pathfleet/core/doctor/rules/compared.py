@@ -15,6 +15,7 @@ from pathfleet.core.fabric.model.graph import Weakness
 from pathfleet.core.facts.failover import Links
 from pathfleet.core.maps.health import Flag
 from pathfleet.core.matrix.causes import OF_UNKNOWN
+from pathfleet.core.matrix.column import Column
 from pathfleet.core.report import examination
 from pathfleet.core.report.fabric import Initiator, portal_of
 from pathfleet.core.report.users import GUEST
@@ -152,18 +153,23 @@ def luns_only_on_peers(examined: Examined) -> Iterator[Match]:
 
 
 def _luns_of_most_nodes(examined: Examined) -> set[str]:
-    """Return the LUNs that most nodes have but not all, unless a file or a plug-in decides where they belong."""
+    """Return the shared LUNs that some nodes lack, unless a file or a plug-in decides where they belong."""
     columns = examined.columns.values()
-    holders = Counter(wwid for column in columns for wwid in column.maps)
-    uneven = {wwid for wwid, nodes in holders.items() if nodes < len(columns)}
-    luns = {wwid for wwid in uneven if holders[wwid] > len(columns) / 2}
-    if len(columns) == 2:  # no majority tells a shared LUN from the boot disk of the other node, but a guest does
-        users = (user for column in columns for user in last_reported(column).users)
-        luns = uneven & {wwid for user in users if user.kind == GUEST for wwid in user.luns}
+    luns = _shared_but_not_by_all(columns)
     luns -= {wwid for wwid, expected in examined.expectations.items() if expected.anywhere}
     # a LUN has the same array on all its nodes, so one of them is enough
     first_holders = {wwid: next(column.node for column in columns if wwid in column.maps) for wwid in luns}
     return {wwid for wwid, node in first_holders.items() if not examined.is_on_demand(node, wwid)}
+
+
+def _shared_but_not_by_all(columns: Collection[Column]) -> set[str]:
+    """Return the LUNs that more than half of the nodes have, but not all."""
+    holders = Counter(wwid for column in columns for wwid in column.maps)
+    uneven = {wwid for wwid, nodes in holders.items() if nodes < len(columns)}
+    if len(columns) == 2:  # no majority tells a shared LUN from the boot disk of the other node, but a guest does
+        users = (user for column in columns for user in last_reported(column).users)
+        return uneven & {wwid for user in users if user.kind == GUEST for wwid in user.luns}
+    return {wwid for wwid in uneven if holders[wwid] > len(columns) / 2}
 
 
 @rule(
