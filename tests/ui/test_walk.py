@@ -92,7 +92,11 @@ async def intercepted(walk: Walk, handle: Callable[[Route], Awaitable[object]]) 
 
 
 async def drop_the_answer(route: Route) -> None:
-    await route.fetch(timeout=2 * SOON_MS)
+    response = await route.fetch(timeout=2 * SOON_MS)
+    if response.status == 409 and (refusal := await response.json())["code"] == "plan-changed":
+        # The rollout of the previous form has moved on since the preview. Only the answer to a success is to be lost.
+        url = re.sub(r"plan-digest=[^&]*", f"plan-digest={refusal['plan-digest']}", route.request.url)
+        await route.fetch(url=url, timeout=2 * SOON_MS)
     await route.abort("connectionreset")
 
 
