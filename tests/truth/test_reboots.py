@@ -90,7 +90,9 @@ async def test_a_reboot_with_early_logouts_and_late_storage_sends_nothing(array,
         assert {severity for severity, _ in await site.shown()} == {"info"}
         await site.boot("pve2")
         assert await site.sent_within(160) == []
-        assert {(severity, title[:8]) for severity, title in await site.shown()} == {("error", "Booting:")}
+        shown = await site.shown()
+        assert {title[:8] for _, title in shown} == {"Booting:"}
+        assert [severity for severity, _ in shown].count("error") == 1
         site.repair(fault, site.cables("pve2"))
         assert await site.sent_within(90) == []
         assert await site.shown() == []
