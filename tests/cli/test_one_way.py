@@ -19,6 +19,7 @@ KEPT = {
     ("cli/doctor/explain.py", "doctor explain"): "it lists the codes for itself",
     ("cli/storage/add_lun.py", "config lun add"): "the scan of `storage add lun` has failed",
     ("cli/view/status.py", "events"): "only it follows changes as JSON",
+    ("cluster/config/loading.py", "config lun add"): "it brings back a retired LUN without a scan or a storage",
     ("cluster/doctor/accept.py", "doctor unmute"): "`doctor mute` has made the mute",
     ("cluster/doctor/diagnosis.py", "doctor explain"): "an error of `doctor mute`",
     ("cluster/doctor/mute_file.py", "doctor unmute"): "an error of `doctor mute`",

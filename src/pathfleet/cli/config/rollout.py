@@ -26,7 +26,7 @@ _RETRY_SECONDS: Final = 30
 def follow_on_terminal(ctx: click.Context, output: str) -> None:
     """Follow the rollout of a written change if a person watches. The change stays, whatever happens here.
 
-    Raises PathfleetError if a node that reports has not applied it.
+    Raises PathfleetError if a node has failed to apply it.
     """
     if output != "table" or not render.terminal_width():
         return
@@ -37,8 +37,8 @@ def follow_on_terminal(ctx: click.Context, output: str) -> None:
     except StoreError as error:
         render.warn(f"the change is written, but its rollout is unknown: {error}")
     else:
-        if behind := [node.node for node in result.nodes if node.state in (Standing.FAILED, Standing.PENDING)]:
-            raise PathfleetError(f"the change is written, but not applied on {listed(behind, 8)}")
+        if failed := [node.node for node in result.nodes if node.state == Standing.FAILED]:
+            raise PathfleetError(f"the change is written, but not applied on {listed(failed, 8)}")
 
 
 def follow(ctx: click.Context) -> ClusterDrift:
