@@ -14,7 +14,6 @@ from msgspec import Struct
 
 from pathfleet.api.client.client import Failure, NoAnswerInTime, QueryValue, read_reply, target_of
 from pathfleet.errors import Malformed, PathfleetError, Unreachable
-from pathfleet.network.handshake import closing_trace
 
 T = TypeVar("T")
 
@@ -73,11 +72,9 @@ class Agent(Struct, frozen=True):
         url = self.base + target_of(path, query)
         firewall, until = self.firewall, asyncio.get_running_loop().time() + deadline_seconds
         first_seconds = min(deadline_seconds, _CONNECT_SECONDS) if firewall else deadline_seconds
-        close_if_canceled = closing_trace()
 
-        async def trace(event: str, info: Mapping[str, Any]) -> None:
+        async def trace(event: str, _info: Mapping[str, Any]) -> None:
             nonlocal firewall
-            await close_if_canceled(event, info)
             if event == "connection.connect_tcp.complete" and not limit.expired():
                 firewall = None
                 limit.reschedule(until)

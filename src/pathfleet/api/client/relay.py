@@ -21,7 +21,6 @@ from pathfleet.api.server.node_proof import Proofs
 from pathfleet.cluster.store.tokens import Principal
 from pathfleet.cluster.view.holders import Holders
 from pathfleet.errors import PathfleetError, Unreachable
-from pathfleet.network.handshake import closing_trace
 
 if TYPE_CHECKING:
     import httpx2
@@ -121,8 +120,7 @@ class Relay:
                     await stack.enter_async_context(session)
                     pairs = [(key.encode(), value) for key, value in headers.items()]
                     url = base + quote(target, safe="/?&=%+")
-                    extensions = {"trace": closing_trace()}
-                    sent = session.stream(method, url, headers=pairs, content=body, extensions=extensions)
+                    sent = session.stream(method, url, headers=pairs, content=body)
                     holder = Agent(name, "", ANSWER_LIMIT, base, tls)
                     # a large update can keep all holders busy, so the last one gets its time
                     async with holder.unless_silent() if reads and name != names[-1] else nullcontext():

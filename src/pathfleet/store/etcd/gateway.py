@@ -21,7 +21,6 @@ from msgspec import Struct
 
 from pathfleet import saved
 from pathfleet.errors import StoreError, StoreUnavailable
-from pathfleet.network.handshake import closing_trace
 from pathfleet.store.etcd.errors import (
     CONNECTION_ERRORS,
     FAILED_PRECONDITION,
@@ -386,8 +385,7 @@ class Gateway:
     ) -> AbstractAsyncContextManager[httpx2.Response]:
         if self._client is None:
             raise StoreError(f"store {self._address.name}: not open")
-        extensions = {"trace": closing_trace()} if self._tls else None
-        return self._client.stream(method, url, content=content, headers=headers, extensions=extensions)
+        return self._client.stream(method, url, content=content, headers=headers)
 
     def _headers(self) -> dict[str, str]:
         return {} if self._token is None else {"Authorization": self._token}

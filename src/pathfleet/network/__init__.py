@@ -1,1 +1,0 @@
-"""What the clients of the API and of etcd share."""
