@@ -66,14 +66,6 @@ async def test_only_an_error_must_reach_a_target() -> None:
         await node.send()
 
 
-async def test_an_error_in_the_queue_of_proxmox_is_not_repeated(tmp_path: Path) -> None:
-    async def enqueue(*_: str, **__: object) -> Ended:
-        return Ended(0, "", "")
-
-    notifications = Notifications("pve1", enqueue, notify.TEMPLATES, queue=tmp_path)
-    assert await deliver_with(notifications.send, Route(PROXMOX), MESSAGE) == ()
-
-
 async def test_a_short_outage_that_reached_no_target_makes_the_route_a_problem() -> None:
     node = Node()
     node.proxmox.severities = ("notice",)

@@ -142,7 +142,7 @@ def test_proxmox_is_notified_from_outside_the_sandbox_of_the_executor(node):
     files = {
         "/etc/perl/JSON.pm": "sub main::decode_json { [@_] } 1;",
         "/etc/perl/PVE/Cluster.pm": "sub PVE::Cluster::cfs_update {} 1;",
-        "/etc/perl/PVE/Notify.pm": f"sub PVE::Notify::notify {{ {notify} }} 1;",
+        "/etc/perl/PVE/Notify.pm": f"sub PVE::Notify::read_config {{ bless [] }} sub send {{ {notify} }} 1;",
         "/etc/perl/send.py": "from pathfleet.system.alerts.proxmox import *\n"
         "print(asyncio.run(Notifications('guest').send(Notify('test', 'info', '$HOME %h', 'text'))))",
         "/run/systemd/system/sandbox.service": unit,
@@ -152,7 +152,7 @@ def test_proxmox_is_notified_from_outside_the_sandbox_of_the_executor(node):
         node.machine.put(text.encode(), path)
     try:
         result = node.run("systemctl start sandbox; cat /run/notified")
-        assert result == "Notified(targets=('ops',), errors=(), is_queued=False)"
+        assert result == "Notified(targets=('ops',), errors=())"
         assert "$HOME %h" in node.run("cat /var/spool/notified")
     finally:
         node.run(f"rm {' '.join(files)}")

@@ -108,14 +108,10 @@ class HandOver(Task[Done], frozen=True, tag="hand-over"):
 
 
 class Notified(Struct, frozen=True):
-    """The `targets` that accepted a message, and the `errors` without secrets. Proxmox VE may report neither.
-
-    `is_queued`: a worker of Proxmox VE delivers the message later, so its targets are unknown.
-    """
+    """The `targets` that accepted a message, and the `errors` without secrets. Proxmox VE may report neither."""
 
     targets: tuple[str, ...] = ()
     errors: tuple[str, ...] = ()
-    is_queued: bool = False
 
 
 class Notify(Task[Notified], frozen=True, tag="notify"):

@@ -190,7 +190,7 @@ async def deliver_with(
         raise PartlyDelivered(reason, targets=result.targets) if result.targets else NotDelivered(reason)
     # matchers can leave out warnings, ends and tests on purpose
     needs_target = message.severity == "error" and event in ("begin", "reminder")
-    if needs_target and not (result.targets or result.is_queued):
+    if needs_target and not result.targets:
         raise NotDelivered(_NO_TARGET)
     return result.targets
 

@@ -19,8 +19,6 @@ from pathfleet.system.process.program import Ended, NotDone
 log = logging.getLogger(__name__)
 
 TEMPLATES: Final = Path("/usr/share/pve-manager/templates/default")
-#: Only versions with a notification worker have this directory.
-_QUEUE: Final = Path("/var/lib/pve-manager/notifications/queue")
 _NAME: Final = "pathfleet"
 #: The library serves one target after the other, and waits up to 10 s for each.
 _SECONDS: Final = 23
@@ -32,7 +30,9 @@ _COMMAND: Final = (
     *("--description=pathfleet: alert for Proxmox VE", "--setenv=PVE_LOG=info", "--setenv=LC_ALL=C"),
     *("--", "timeout", str(_SECONDS), "/usr/bin/perl", "-MJSON", "-MPVE::Cluster", "-MPVE::Notify", "-e"),
     # without its argument, `cfs_update` ignores a stopped pmxcfs
-    "PVE::Cluster::cfs_update(1); eval { PVE::Notify::notify(decode_json(<STDIN>)->@*); 1 } or die encode_json([$@])",
+    "PVE::Cluster::cfs_update(1);"
+    # Before 9.3, `PVE::Notify::notify` made this call. Now it queues, and its worker repeats no failed delivery.
+    " eval { PVE::Notify::read_config()->send(decode_json(<STDIN>)->@*); 1 } or die encode_json([$@])",
 )
 #: The library returns no result, and only logs these lines.
 _RESULT: Final = re.compile(r"(?:INFO: notified|ERROR: could not notify) via target [`']([\w.-]{1,64})[`'](.*)")
@@ -54,13 +54,10 @@ class Notifications:
         node: str,
         run: Callable[..., Awaitable[Ended]] = program.ended,
         templates: Path = TEMPLATES,
-        *,
-        queue: Path = _QUEUE,
     ) -> None:
         self._node = node
         self._run = run
         self._templates = templates
-        self._queue = queue
         #: One for an alert, and one for a test.
         self._places = asyncio.Semaphore(2)
 
@@ -84,7 +81,7 @@ class Notifications:
             errors.append(f"the notifications of Proxmox VE failed; {see_log}")
         if errors:
             log.warning("not-notified code=%d output=%r", done.code, done.complaint[-2000:])
-        return Notified(tuple(sorted(targets)), tuple(sorted(errors)), is_queued=self._queue.is_dir())
+        return Notified(tuple(sorted(targets)), tuple(sorted(errors)))
 
     def _require_templates(self) -> None:
         if not all((self._templates / f"{_NAME}-{part}.txt.hbs").exists() for part in ("subject", "body")):
@@ -94,7 +91,7 @@ class Notifications:
             )
 
     def _arguments(self, task: Notify) -> bytes:
-        """Return the arguments of `PVE::Notify::notify`, as one line."""
+        """Return the arguments of `send`, as one line."""
         fields = {"type": _NAME, "hostname": self._node, "event": task.event, "alert-severity": task.severity}
         # the library copies the subject into the header, where `=?` begins encoded text
         data = {**fields, "title": _printable(task.title).replace("=?", "= ?"), "text": _body(task.text)}
