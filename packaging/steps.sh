@@ -1,6 +1,6 @@
 # The steps that all packages share. The build puts them, and the path of $python, in place of the line #STEPS#.
 
-# The agent first: the executor uses its report to check a new configuration.
+# The agent first: the executor uses its report to check a new configuration, and writes its last one to pmxcfs.
 units='pathfleet-agent.service pathfleet-executor.service'
 
 systemd_runs() {

@@ -170,11 +170,32 @@ def test_the_agent_stops_before_the_store_and_the_sessions_but_does_not_wait_for
     needed = {"corosync.service", "etcd.service", "open-iscsi.service", "blk-availability.service"}
     jobs, after = transaction(tmp_path)
     assert target not in jobs
-    assert needed.isdisjoint(after[agent])
+    assert needed.isdisjoint(outliving(agent, after))
     started = re.findall(r"--no-block (\S+)", (PACKAGING / agent).read_text())
     _, after = transaction(tmp_path, *started)
     assert target in after[agent]
     assert needed <= after[target]
+
+
+def outliving(unit: str, after: dict[str, set[str]]) -> set[str]:
+    """Return the units that a shutdown stops only when this one has stopped."""
+    found, pending = set(), {unit}
+    while pending:
+        pending = {earlier for name in pending for earlier in after.get(name, ())} - found
+        found |= pending
+    return found
+
+
+def test_a_shutdown_keeps_all_that_the_last_report_passes_through(tmp_path: Path) -> None:
+    agent, executor = "pathfleet-agent.service", "pathfleet-executor.service"
+    started = re.findall(r"--no-block (\S+)", (PACKAGING / agent).read_text() + (PACKAGING / executor).read_text())
+    _, after = transaction(tmp_path, *started)
+    # only root can write to pmxcfs, and corosync carries the report to the other nodes
+    assert {executor, "pve-cluster.service", "corosync.service"} <= outliving(agent, after)
+    # the executor finishes its tasks on LUNs before it stops
+    needed = {"pve-cluster", "corosync", "etcd", "multipathd", "open-iscsi", "blk-availability"}
+    assert {f"{name}.service" for name in needed} <= outliving(executor, after)
+    assert all({agent, executor} <= outliving(f"{name}.service", after) for name in GUESTS)
 
 
 def test_the_unit_tells_a_shutdown_from_a_stop_of_the_agent(tmp_path: Path) -> None:

@@ -10,7 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.maps import arrays
-from pathfleet.core.maps.health import Flag
+from pathfleet.core.maps.health import Flag, Health
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.published import Published, read
 from pathfleet.core.report import proxmox
@@ -286,7 +286,7 @@ class Column(Struct, frozen=True, dict=True):
 
 def judge(name: str, online: bool | None, published: Published, now: int, clock: WrongClock | None = None) -> Column:
     """Return the column of a node at `now` (epoch seconds)."""
-    if theirs := _speaks_for(published, now):
+    if theirs := _speaks_for(online, published, now):
         doubt = _unreachable(online) or published.doubt or _age(theirs.report.time, now)
         doubt = doubt or _error(theirs.published.error)
     else:
@@ -354,9 +354,14 @@ def reported_luns(columns: Iterable[Column]) -> tuple[tuple[proxmox.Lun, ...], .
     return tuple(status.luns for status in known if status)
 
 
-def _speaks_for(published: Published, now: int) -> proxmox.Status | None:
+def _speaks_for(online: bool | None, published: Published, now: int) -> proxmox.Status | None:
     """Return Proxmox VE's report if the node has no current one of pathfleet, else None."""
     theirs = published.proxmox
+    if theirs and _is_away(published, now):
+        # pvestatd can stop after the agent and start before it, while paths go and come
+        has_outage = online and any(lun.state == Health.FAILED for lun in theirs.luns)
+        if not has_outage:
+            return None
     own = max((word.time for word in (published.report, published.info) if word), default=None)
     is_overwritten = (
         published.report is None and published.info is not None and published.info.multipathd == Daemon.RUNNING

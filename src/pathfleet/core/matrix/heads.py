@@ -87,7 +87,8 @@ def _of_clock(column: Column) -> tuple[str, ...]:
 def proxmox_warnings(column: Column) -> Iterator[str]:
     """Yield warnings about a node on which Proxmox VE configures multipath."""
     theirs = column.published.proxmox
-    if column.proxmox_reports and column.published.info:
+    # the last report of pvestatd outlasts a node that goes offline
+    if column.proxmox_reports and column.published.info and column.online is not False:
         yield (
             "its agent of pathfleet has stopped reporting; see `systemctl status pathfleet-agent` there, or if it was"
             f" removed, run `pathfleet store forget {argument(column.node, 'NODE')}`"
