@@ -179,7 +179,6 @@ def _flat(condition, status):
     fields |= {name: getattr(problem, name) for name in _OF_PROBLEM}
     fields["further"] = [f"Also: {other.title} ({other.short_id}): {other.action}." for other in sources[1:4]]
     fields["lost"] = next((cause.lost for cause in status.causes if cause.id == problem.cause), "")
-    fields["by_proxmox"] = fields.pop("proxmox_notifies")
     return fields | {"muted": condition.muted}
 
 

@@ -31,10 +31,24 @@ async def told(directory: Path, data: object, *arguments: str) -> Ran:
         return await run_beside("alerts", *arguments, api_socket=f"{directory}/api.sock")
 
 
-async def test_alerts_are_listed_with_their_state_and_routes_that_fail(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("route", "remark"),
+    [
+        (RouteEntry("ops", "json://…", only_errors=False), "reported"),
+        (RouteEntry("ops", "proxmox:", only_errors=False), "handed over to Proxmox VE"),
+        (RouteEntry("pager", "json://…", only_errors=True), "no notification target takes it"),
+        (RouteEntry("ops", "json://…", only_errors=False, lost=1), "delivery not confirmed"),
+        (FAILING, "delivery not confirmed"),
+    ],
+)
+async def test_an_alert_is_listed_as_reported_only_if_its_routes_accepted_it(tmp_path, route, remark):
+    ran = await told(tmp_path, Overview((msgspec.structs.replace(DOWN, to=("ops",)),), (route,)), "list")
+    assert f"warning  1 problem\n  -    Switch 1 is down ({remark}), " in ran.out
+
+
+async def test_alerts_are_listed_with_routes_that_fail(tmp_path: Path) -> None:
     ran = await told(tmp_path, Overview((DOWN,), (FAILING,)), "list")
     assert ran.code == 1
-    assert "warning  1 problem\n  -    Switch 1 is down (reported), " in ran.out
     assert "failing  notification target ops, failing since 2027-01-" in ran.out
 
 

@@ -24,15 +24,12 @@ from pathfleet.core.doctor.rules import BY_CODE, OF_STORE
 from pathfleet.core.maps.health import Flag
 from pathfleet.core.matrix.causes import CauseEntry, Cells, Slowness
 from pathfleet.core.matrix.expectation import Expected
-from pathfleet.core.report import proxmox
-from pathfleet.core.report.cause_users import UsedDisk
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.failed_io import Unchecked
 from tests.core.alerts import harmed
 from tests.core.alerts.harmed import FAILED_IO, MOUNT, OFFLINE, OTHER_VM, VM, alerts, cluster, node, report
 from tests.core.alerts.made_up import made_up, replace
 from tests.core.examined import NOW, WWID, advice, applied, column, disk, facts, healthy, info
-from tests.proxmox import status
 
 SWITCH = CauseEntry("switch:A/1", "switch", "down", True, "warning", "t", "e", "r", NOW, nodes=("a",), luns=(WWID,))
 SILENT = replace(SWITCH, id="report:a", kind="report")
@@ -77,11 +74,6 @@ def test_the_failure_of_a_part_that_comes_and_goes_has_its_normal_delay() -> Non
 def test_mutes_of_findings_mute_the_alert(cause: CauseEntry, mute: Mute) -> None:
     assert [each.muted for each in of_causes([cause], [mute])] == [True]
     assert [each.muted for each in of_causes([cause], [replace(mute, subject="b")])] == [False]
-
-
-def test_nothing_is_left_to_proxmox_without_its_report() -> None:
-    causes = [SWITCH, replace(SWITCH, id="lun:x", kind="lun")]
-    assert [each.proxmox_notifies for each in of_causes(causes, proxmox_configures=True)] == [False, False]
 
 
 def test_a_healthy_cluster_has_no_conditions() -> None:
@@ -427,21 +419,3 @@ def test_what_nodes_find_by_themselves_has_the_evidence_of_each():
     examined = healthy(facts={"a": mounted("a", "sdc"), "b": mounted("b", "sdd")})
     evidence = found(examined)["component-device-in-use:w"].evidence
     assert ("sdc" in evidence, "sdd" in evidence) == (True, True)
-
-
-NOT_SERVED = replace(OUTAGE, id="lun:w", kind="lun")
-
-
-@pytest.mark.parametrize(
-    ("causes", "is_left"),
-    [
-        pytest.param([], True, id="a failed LUN"),
-        pytest.param([NOT_SERVED], True, id="a LUN that is not served"),
-        pytest.param([replace(NOT_SERVED, state="unsteady")], False, id="it comes and goes"),
-        pytest.param([replace(NOT_SERVED, disks=(UsedDisk("a", "sda"),))], False, id="also a disk without a map"),
-        pytest.param([OUTAGE], False, id="a broken part"),
-    ],
-)
-def test_an_alert_is_left_to_proxmox_only_if_it_says_no_more(causes, is_left):
-    theirs = proxmox.read(status.value(NOW, [{"wwid": "w", "state": "failed"}]))
-    assert worst(node(w=0, proxmox=theirs), *causes).proxmox_notifies is is_left

@@ -145,16 +145,16 @@ def test_a_mute_stops_reminders_and_its_end_announces_the_problem_again():
 
 
 def test_routes_get_only_what_they_want() -> None:
-    story = Story({"root": Route(LOCAL_ROOT), "pager": Route("x://y", only_errors=True), "mail": Route("mailto://z")})
-    told_by_proxmox = replace(SWITCH, proxmox_notifies=True, severity="error", delay=0)
-    story.at(0, told_by_proxmox)
-    assert story.messages[-1].to == ("pager", "mail")
-    story.at(0, replace(PORT, delay=0), told_by_proxmox)
-    assert story.messages[-1].to == ("root", "mail")
+    story = Story({"root": Route(LOCAL_ROOT), "pager": Route("x://y", only_errors=True)})
+    error = replace(SWITCH, severity="error", delay=0)
+    story.at(0, error)
+    assert story.messages[-1].to == ("root", "pager")
+    story.at(0, replace(PORT, delay=0), error)
+    assert story.messages[-1].to == ("root",)
     story.at(0)
     story.at(OVER_SECONDS)
     ends = {each.to: [item.id for item in each.alerts] for each in story.messages[2:]}
-    assert ends == {("mail",): [SWITCH.id, PORT.id], ("root",): [PORT.id], ("pager",): [SWITCH.id]}
+    assert ends == {("root",): [SWITCH.id, PORT.id], ("pager",): [SWITCH.id]}
 
 
 def test_two_nodes_give_the_same_message_the_same_id() -> None:
@@ -609,13 +609,12 @@ def test_the_end_answers_the_first_message_of_an_alert():
     assert worse.about == end.about == first.id
 
 
-@pytest.mark.parametrize(
-    ("settled", "titles"), [pytest.param(True, ["LUN"], id="settled"), pytest.param(False, [], id="not settled")]
-)
-def test_an_alert_is_sent_once_when_proxmox_has_not_shown_it_for_25_s(settled, titles):
-    story, unshown = Story({"root": Route(LOCAL_ROOT)}), replace(FAILED_LUN, settled=settled)
-    assert story.at(0, replace(FAILED_LUN, proxmox_notifies=True)) == []
-    assert [story.at(seconds, unshown) for seconds in (100, 24, 1, 100, 100)] == [[], [], titles, [], []]
+def test_an_open_alert_that_no_route_has_got_is_sent_once_to_the_first():
+    routes = {}
+    story = Story(routes)
+    assert story.at(0, FAILED_LUN) == story.at(100, FAILED_LUN) == []
+    routes["mail"] = Route("mailto://z")
+    assert [story.at(5, FAILED_LUN) for _ in range(2)] == [["LUN"], []]
 
 
 def test_a_repair_is_resolved_although_a_flapping_port_ends_with_it() -> None:

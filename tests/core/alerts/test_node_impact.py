@@ -9,7 +9,7 @@ from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.outbox import is_waiting
 from pathfleet.core.alerts.record import Alert, Item, Message, Record, RouteState
-from pathfleet.core.alerts.routes import PROXMOX, Route
+from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.doctor.mutes import FOREVER, Affected, Mute
 from pathfleet.core.view.view import View
@@ -144,12 +144,10 @@ def test_the_cluster_must_have_announced_every_user(announced, counts):
         pytest.param(ALERT, (BEGIN,), {"mail"}, id="one route waits"),
         pytest.param(ALERT, (replace(BEGIN, event="reminder"),), {"mail", "hook"}, id="only a reminder waits"),
         pytest.param(ALERT, (replace(BEGIN, alerts=()),), {"mail", "hook"}, id="another message waits"),
-        pytest.param(replace(ALERT, is_left=True), (), {"mail", "hook", "pve"}, id="left to Proxmox VE"),
     ],
 )
 def test_which_routes_have_the_announcement(alert, waiting, informed):
-    routes = {"pve": Route(PROXMOX)} | dict.fromkeys(("mail", "hook", "new"), Route("json://x"))
-    assert node_impact.informed_routes(Record({ARRAY.id: alert}, waiting), OWN, routes) == informed
+    assert node_impact.informed_routes(Record({ARRAY.id: alert}, waiting), OWN) == informed
 
 
 def test_only_a_route_that_refused_its_last_message_fails():

@@ -446,9 +446,9 @@ def test_a_full_record_with_few_messages_loses_only_one():
     assert record.decode(record.encode(Record(messages=long))).messages == long[1:]
 
 
-def test_an_alert_without_the_newer_fields_is_neither_slow_nor_left_to_proxmox():
+def test_an_alert_without_the_newer_fields_is_not_slow():
     alert = record.decode(b'{"alerts":{"p":{"title":"t","kind":"port","severity":"error","since":1}}}').alerts["p"]
-    assert (alert.is_slow, alert.is_left) == (False, False)
+    assert not alert.is_slow
 
 
 @pytest.mark.parametrize(

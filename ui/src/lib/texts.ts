@@ -707,6 +707,7 @@ export const texts = {
       none: "It has no alert of its own now.",
       partly: "Sent for some of its LUNs.",
       undelivered: "Due, but a notification target has not accepted all messages yet.",
+      handedOver: "Handed over to Proxmox VE.",
       sent: "Sent.",
       route: "Notification target",
     },

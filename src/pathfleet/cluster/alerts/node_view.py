@@ -76,7 +76,7 @@ class Sighting:
         """Return those routes that the cluster is known to have served."""
         if self.is_decided:
             return routes.keys() - node_impact.waiting_routes(self.shared, self.condition)
-        return node_impact.informed_routes(self.shared, self.condition, routes)
+        return node_impact.informed_routes(self.shared, self.condition)
 
     def is_announced(self, routes: Mapping[str, Route]) -> bool:
         """Return whether the cluster has sent it, or holds this node's own alert until a cause has settled."""

@@ -349,7 +349,6 @@ class ClusterSender:
             frozenset(node for node, each in columns.items() if _reports_no_daemon(each, self._wall_clock())),
             lambda node: node not in columns,
             self._live.fabric.is_unmeasured,
-            notifying=frozenset(node for node, column in columns.items() if column.published.proxmox),
             subjects=self.conditions.subjects,
             history_page=self._page("history"),
             queue=self.conditions.queue,

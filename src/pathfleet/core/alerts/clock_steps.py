@@ -23,7 +23,7 @@ NOTED_SECONDS: Final = 60
 _OLD_SECONDS: Final = 3600
 
 _ALERT_TIMES: Final = (
-    *("since", "over", "muted", "spread", "unshown", "marked"),
+    *("since", "over", "muted", "spread", "marked"),
     *("waits", "eased", "provisional", "outlasted"),
 )
 

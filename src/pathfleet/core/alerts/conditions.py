@@ -10,8 +10,6 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.failed_io_condition import details_of, led_by_first, worst_incidents
 from pathfleet.core.alerts.impact import Impact, awaits_use, impact_of
-from pathfleet.core.alerts.proxmox_notifications import KINDS as PROXMOX_KINDS
-from pathfleet.core.alerts.proxmox_notifications import is_notified
 from pathfleet.core.alerts.record import Expected, Item
 from pathfleet.core.doctor.diagnosis import joined_matches
 from pathfleet.core.doctor.findings import PATHS, Examined
@@ -72,8 +70,6 @@ class Condition(Struct, frozen=True, kw_only=True):
     impact: Impact | None = None
     #: One for each failure of I/O, or for each guest without a path.
     marks: tuple[str, ...] = ()
-    #: The notifications of Proxmox VE report each of its cells too.
-    proxmox_notifies: bool = False
 
     # When it is due. Times are epoch seconds.
     #: None if it is older than the agent.
@@ -323,14 +319,11 @@ def of_problems(
 
 
 def _of_cause(problem: Problem, cause: CauseEntry, flapping_delay: int, examined: Examined) -> Condition:
-    is_plain_loss = cause.state == "down" and not cause.disks
-    failures = [(cells.reason, cells) for cells in problem.cells]
     return Condition(
         problem=problem,
         kind=cause.kind,
         luns=cause.luns,
         sources=(problem,),
-        proxmox_notifies=is_plain_loss and cause.kind in PROXMOX_KINDS and is_notified(failures, examined),
         since=cause.since,
         delay=flapping_delay if cause.losses else _delay_in(examined, problem),
         settled=cause.settled,
@@ -365,13 +358,11 @@ def _of_share(share: Problem, whole: Problem, more: ForAlerts, examined: Examine
     luns = share.luns
     if share.code == LAST_REPORT_FAILED:
         luns = tuple(sorted(lost_by_last_report(examined.columns[share.nodes[0]])))
-    failures = [(share.code, cells) for cells in share.cells]
     return Condition(
         problem=share,
         kind=share.code,
         luns=luns,
         sources=(whole,),
-        proxmox_notifies=share.code in PROXMOX_KINDS and is_notified(failures, examined),
         delay=max(delay_of(share), more.delay),
         effect=f"{share.meaning} Reason: {share.detail}.",
         evidence=f"{share.meaning} Reason: {more.reason}.",

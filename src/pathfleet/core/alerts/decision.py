@@ -2,33 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from msgspec.structs import replace
 
 from pathfleet.core.alerts import clock_steps, deadline, ends, news, rows
-from pathfleet.core.alerts.conditions import Condition, is_of_paths
+from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.overflow import fitted
-from pathfleet.core.alerts.record import Alert, Cells, Failover, Item, Message, Record
+from pathfleet.core.alerts.record import Alert, Failover, Message, Record
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.alerts.text import wording
 from pathfleet.core.fabric.model.ids import CauseId, Mode, mode_of
-from pathfleet.core.report.examination import mark, split
 
 _SHARED_KINDS: Final = ("controller", "array-port", "switch", "switch-link", "fabric")
 #: The summary waits this long after the first failover, because that of the other controller tends to follow.
 _GATHER_SECONDS: Final = 3600
 _DAY_SECONDS: Final = 86_400
 _FAILOVERS_KEPT: Final = 50
-#: A node, and the mark of a LUN.
-_Cell = tuple[str, str]
 
 
 def follow(record: Record, now: Now) -> Record:
     """Return the next record, with the messages that are due now."""
     record, now = clock_steps.on_this_clock(record, now)
-    record, now = with_relapses(record, now)
     alerts = record.alerts
     already_paged = deadline.Paged(alerts, now.time)
     now = replace(now, conditions=_with_due_times(now.conditions, alerts, already_paged))
@@ -90,53 +86,3 @@ def _with_failovers(before: Mapping[str, Alert], record: Record, now: Now) -> Re
 def _is_summary_due(first: Failover, summarized: int, now: int) -> bool:
     # a clock that was set back must not hold the summary for longer
     return abs(now - first.end) >= _GATHER_SECONDS and abs(now - summarized) >= _DAY_SECONDS
-
-
-def with_relapses(record: Record, now: Now) -> tuple[Record, Now]:
-    """Return the record with the failed LUNs, and conditions that leave no second failure to Proxmox VE.
-
-    Its version 9.3 does not notify about a LUN that fails again before all its paths were back. The record has what is
-    known of these LUNs, so that all nodes decide alike, also after a restart.
-    """
-    if not (now.notifying and any(route.is_proxmox for route in now.routes.values())):
-        return replace(record, failed={}, recovering={}), now
-    of_paths = [*filter(is_of_paths, now.conditions)]
-    failed = _cells((found for found in of_paths if found.severity == "error"), now)
-    recovering = _unpacked(record.recovering) | (_unpacked(record.failed) - failed)
-    if recovering:  # an alert outlasts a moment of health, and a node that does not report
-        announced = (item for alert in record.alerts.values() for item in alert.items if is_of_paths(item))
-        recovering &= _cells((*of_paths, *announced), now)
-
-    conditions = []
-    for condition in now.conditions:
-        is_relapse = (
-            condition.proxmox_notifies and condition.severity == "error" and _cells([condition], now) & recovering
-        )
-        conditions.append(replace(condition, proxmox_notifies=False) if is_relapse else condition)
-    record = replace(record, failed=_packed(failed - recovering), recovering=_packed(recovering))
-    return record, replace(now, conditions=tuple(conditions))
-
-
-def _cells(problems: Iterable[Condition | Item], now: Now) -> set[_Cell]:
-    return {
-        (node, lun)
-        for problem in problems
-        for lun in map(mark, problem.luns)
-        for node in problem.nodes
-        if node in now.notifying
-    }
-
-
-def _unpacked(cells: Cells) -> set[_Cell]:
-    return {(node, lun) for luns, nodes in cells.items() for lun in split(luns) for node in nodes}
-
-
-def _packed(cells: set[_Cell]) -> Cells:
-    by_node: dict[str, list[str]] = {}
-    for node, lun in sorted(cells):
-        by_node.setdefault(node, []).append(lun)
-    packed: Cells = {}
-    for node, luns in by_node.items():
-        text = "".join(luns)
-        packed[text] = (*packed.get(text, ()), node)
-    return packed

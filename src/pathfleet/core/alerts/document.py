@@ -15,7 +15,7 @@ class AlertEntry(Struct, frozen=True, rename="kebab"):
     """An alert. `since`: epoch seconds, null if unknown.
 
     `waiting`: not reported yet, because it may end soon. `ending`: its end is not reported yet, or not confirmed.
-    `to`: the notification targets for which it was reported.
+    `reported`: its message was due for the notification targets `to`, whose entries show whether they accepted it.
     """
 
     id: str

@@ -6,7 +6,6 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final, NamedTuple
 
-from pathfleet.core.alerts import proxmox_notifications
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert
 from pathfleet.core.alerts.routes import Route
@@ -65,21 +64,7 @@ def pagers(routes: Mapping[str, Route]) -> set[str]:
 
 def routes_for(condition: Condition, routes: Mapping[str, Route]) -> tuple[str, ...]:
     """Return the routes that get the alert of a problem."""
-    return tuple(name for name, route in routes.items() if _takes(route, condition))
-
-
-def _takes(route: Route, condition: Condition) -> bool:
-    if route.is_proxmox and condition.proxmox_notifies:  # Proxmox VE reports it itself
-        return False
-    return condition.severity == "error" or not route.only_errors
-
-
-def owed_routes(condition: Condition, row: Alert, routes: Mapping[str, Route]) -> tuple[str, ...]:
-    """Return the routes that lack an announced alert, because it was left to Proxmox VE, which no longer shows it."""
-    if condition.kind not in proxmox_notifications.KINDS:
-        return ()
-    of_proxmox = (name for name in routes_for(condition, routes) if routes[name].is_proxmox)
-    return tuple(name for name in of_proxmox if row.is_left or name not in row.to)
+    return tuple(name for name, route in routes.items() if condition.severity == "error" or not route.only_errors)
 
 
 def joined(routes: Iterable[str], more: Iterable[str]) -> tuple[str, ...]:

@@ -21,8 +21,6 @@ from pathfleet.core.report.examination import split
 
 #: Nodes find local problems one after the other. Further ones are announced at most this often.
 _SPREAD_SECONDS: Final = 60
-#: Proxmox VE renews its report every 10 s. An alert that was left to it is sent if the report lacks it for this time.
-_UNSHOWN_SECONDS: Final = 25
 #: Another cause that appears later than this after the message is another failure.
 _DIAGNOSED_SECONDS: Final = 120
 #: Even a settled cause can change this long after its start, such as when other nodes turn out to be silent.
@@ -108,7 +106,6 @@ def _after_message(row: Alert, message_id: str, routes: tuple[str, ...]) -> Aler
         message=row.message if has_page else message_id,
         to=grouping.joined(row.to, routes),
         muted=None,
-        unshown=None,
         outlasted=None,
         part_of=None,
     )
@@ -117,16 +114,20 @@ def _after_message(row: Alert, message_id: str, routes: tuple[str, ...]) -> Aler
 def _routes_with_news(conditions: Mapping[str, Condition], rows: Rows, now: Now) -> dict[str, tuple[str, ...]]:
     """Return the routes of each row whose message is due."""
     due_times = {}
-    routes_by_row = {}
     for name, condition in conditions.items():
         row = rows[name]
-        if _is_news(condition, row, now.time) and not _is_announced_as_down(name, rows, now):
+        has_news = _is_news(condition, row, now.time) or _has_first_route(condition, row, now)
+        if has_news and not _is_announced_as_down(name, rows, now):
             due_times[name] = _due_at(condition, row, now.time)
-        elif row.unshown and now.time - row.unshown >= _UNSHOWN_SECONDS:
-            routes_by_row[name] = grouping.owed_routes(condition, row, now.routes)
-    for name in grouping.due(due_times, rows, now.time):
-        routes_by_row[name] = grouping.routes_for(conditions[name], now.routes)
-    return routes_by_row
+    return {
+        name: grouping.routes_for(conditions[name], now.routes) for name in grouping.due(due_times, rows, now.time)
+    }
+
+
+def _has_first_route(condition: Condition, row: Alert, now: Now) -> bool:
+    """Return whether a route takes an open alert that none has got."""
+    is_unsent = not row.to and row.message != wording.UNPAGED and state_of(row) is State.OPEN
+    return is_unsent and bool(grouping.routes_for(condition, now.routes))
 
 
 def _is_news(condition: Condition, row: Alert, now: int) -> bool:
@@ -176,7 +177,6 @@ def _as_sent(row: Alert, condition: Condition, rows: Rows, now: Now) -> Alert:
         expected=now.expected(item),
         impact=deadline.announced_impact(row, condition),
         interruption=outcome.interruption_of(condition, row, now),
-        is_left=condition.proxmox_notifies and any(route.is_proxmox for route in now.routes.values()),
         spread=now.time if is_repeated or _has_spread(condition, row) else row.spread,
         other_lun=condition.other_lun or row.other_lun,
         marks=condition.marks,

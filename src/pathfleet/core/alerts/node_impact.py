@@ -6,7 +6,7 @@ one node cannot tell its own cables from the array.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -15,7 +15,6 @@ from pathfleet.core.alerts.conditions import Condition, harm_of, makes_luns_unus
 from pathfleet.core.alerts.deadline import packed
 from pathfleet.core.alerts.impact import Impact
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Record
-from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.state import CLOSING, State, is_dormant, state_of
 from pathfleet.core.alerts.text.subjects import subjects
 from pathfleet.core.doctor.findings import Examined
@@ -159,12 +158,9 @@ def is_in_cluster_record(shared: Record, own: Condition) -> bool:
     return alert is not None and users_of(own).issubset(split(alert.impact))
 
 
-def informed_routes(shared: Record, own: Condition, routes: Mapping[str, Route]) -> set[str]:
-    """Return the routes that have the cluster's announcements of a node's impact, or those of Proxmox VE."""
-    alerts = announcements(shared, own)
-    addressed = {name for alert in alerts for name in alert.to}
-    if any(alert.is_left for alert in alerts):
-        addressed.update(name for name, route in routes.items() if route.is_proxmox)
+def informed_routes(shared: Record, own: Condition) -> set[str]:
+    """Return the routes that have the cluster's announcements of a node's impact."""
+    addressed = {name for alert in announcements(shared, own) for name in alert.to}
     return addressed - waiting_routes(shared, own)
 
 

@@ -36,8 +36,6 @@ Event = Literal["begin", "end", "reminder", "test"]
 #: For each LUN of an item: how many of its nodes expect it, how many have it, and the paths that these expect in all.
 #: Empty if that is unknown.
 Expected = tuple[tuple[Count, Count, Count], ...]
-#: Nodes by the marks of their LUNs.
-Cells = dict[str, tuple[str, ...]]
 
 
 class Item(Struct, frozen=True):
@@ -84,8 +82,7 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     """A problem. `since`: epoch seconds. `message`: the id of the message that announced it, to the routes `to`.
 
     `over`: when it was first absent. `items`: how it was announced. `muted`: when
-    it was muted after that. `spread`: when further nodes were last announced. `is_left`: its last announcement was
-    left to the notifications of Proxmox VE. `unshown`: since when these do not cover it. `marks`: its failures or
+    it was muted after that. `spread`: when further nodes were last announced. `marks`: its failures or
     guests that were announced, last at `marked`. `waits`: since when further ones are not. `eased`: since when an
     error is none, although its problem goes on. `expected`: what its nodes expected of its LUNs when it was announced.
 
@@ -110,8 +107,6 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     items: tuple[Item, ...] = ()
     muted: Time | None = None
     spread: Time | None = None
-    is_left: bool = False
-    unshown: Time | None = None
     marks: tuple[str, ...] = ()
     marked: Time | None = None
     waits: Time | None = None
@@ -204,8 +199,7 @@ class RouteState(Struct, frozen=True, omit_defaults=True, rename="kebab"):
 class Record(Struct, frozen=True, omit_defaults=True):
     """The file. `reminded`: when each route got its last reminder.
 
-    `outages`: how often the store itself was reported, which names the next message about it. `failed`: LUNs in
-    their first failure. `recovering`: those that had a path since, but not all.
+    `outages`: how often the store itself was reported, which names the next message about it.
     `failovers` wait for their summary, which was last sent at `summarized`.
     """
 
@@ -214,8 +208,6 @@ class Record(Struct, frozen=True, omit_defaults=True):
     routes: dict[str, RouteState] = {}
     reminded: dict[str, Time] = {}
     outages: Count = 0
-    failed: Cells = {}
-    recovering: Cells = {}
     failovers: tuple[Failover, ...] = ()
     summarized: Time = 0
 

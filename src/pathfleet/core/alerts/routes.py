@@ -39,7 +39,7 @@ _FOR_PEOPLE: Final = re.compile(
     re.IGNORECASE,
 )
 _SERVER: Final = re.compile(r"localhost|[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)+|\[[0-9a-f:]+\]", re.IGNORECASE)
-#: The command that passes pathfleet's mail to root on to a target, and the notifications that replace some of it.
+#: The command that passes pathfleet's mail to root on to a target, with Proxmox VE's own about multipath.
 MATCHER: Final = (
     "pvesh create /cluster/notifications/matchers --name pathfleet"
     " --match-field exact:type=system-mail,multipath --target TARGET"

@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import deadline, failed_io_timing, grouping
+from pathfleet.core.alerts import deadline, failed_io_timing
 from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming, makes_luns_unusable
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item
 from pathfleet.core.alerts.situation import OF_COMPARISON, Now, given_up, item_of, unknown_for
@@ -71,7 +71,6 @@ def _while_present(row: Alert | None, condition: Condition, now: Now) -> Alert |
         return _while_muted(row, condition, now)
     if row.message:
         row = replace(row, is_narrowed=False)
-        row = _with_unshown_since(row, condition, now)
         row = failed_io_timing.waiting(condition, row, now.time)  # further guests or failures need a message
         row = deadline.with_places(row, condition)  # further nodes and LUNs need none
     else:
@@ -89,14 +88,6 @@ def _while_muted(row: Alert, condition: Condition, now: Now) -> Alert | None:
     # an acknowledged warning that was an outage for a while must end for the pager
     was_outage = bool(row.message) and row.kind != IO_FAILED and _is_milder(row, condition, now)
     return moved(row, Sighting.MILDER if was_outage else Sighting.MUTED, now.time)
-
-
-def _with_unshown_since(row: Alert, condition: Condition, now: Now) -> Alert:
-    """Return a row with the time since which Proxmox VE has not shown a problem that was left to it."""
-    is_unshown = bool(grouping.owed_routes(condition, row, now.routes))  # its routes then need our own message
-    if not is_unshown:
-        return replace(row, unshown=None)
-    return replace(row, unshown=row.unshown or now.time)
 
 
 def _is_milder(row: Alert, condition: Condition, now: Now) -> bool:

@@ -42,7 +42,6 @@ class Now(Struct, frozen=True):
     `expected` returns what is expected of the LUNs of an alert. `without_daemon`: nodes whose agents report that
     multipathd does not work. `is_removed` returns whether a node is no longer in the cluster. `is_unmeasured`
     returns whether a former condition is a slow part that no I/O has shown to be fast again.
-    `notifying`: nodes on which Proxmox VE reports LUNs.
     `subjects` returns those of some conditions by id, the worst first.
     `history_page`: the address of the incidents in the web UI. `queue` returns what happens to the I/O of some
     conditions, and `aftermath` what is known of the I/O of an interruption. `replaced`: by id, when an admin marked
@@ -63,7 +62,6 @@ class Now(Struct, frozen=True):
     without_daemon: frozenset[str] = frozenset()
     is_removed: Callable[[str], bool] = lambda _: False
     is_unmeasured: Callable[[str], bool] = lambda _: False
-    notifying: frozenset[str] = frozenset()
     subjects: Callable[[Sequence[Condition]], Mapping[str, str]] = _titles
     history_page: str | None = None
     queue: Callable[[Collection[Condition]], ProblemImpact] = lambda _: ProblemImpact("", ())

@@ -49,7 +49,6 @@ WITHOUT_USER: Final = "The node cannot use the LUN, which has no known user ther
 # The groups of rules.
 REBOOT = "reboot"  # it is planned if its node is in maintenance
 PATHS = "paths"  # one loss of paths can turn from one of these into another
-PROXMOX = "proxmox"  # Proxmox VE 9.3 reports it itself
 TOGETHER = "together"  # it often begins on many nodes, which share a message
 SILENCE = "silence"  # it ends when the agent reports again, even if that cannot tell the state of LUNs
 REDUNDANCY = "redundancy"  # the loss of any further path can hide it; others hide only if no path is left

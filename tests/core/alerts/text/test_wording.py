@@ -212,7 +212,6 @@ def test_the_subject_of_several_ends_is_true_of_all(alerts, start):
         pytest.param({"muted": 70}, False, id="unmuted"),
         pytest.param({"spread": 70}, False, id="further nodes"),
         pytest.param({"marked": 70}, False, id="further guests"),
-        pytest.param({"unshown": 70}, False, id="no longer left to Proxmox VE"),
     ],
 )
 def test_news_gets_its_own_id_so_that_no_mail_client_hides_it(news, is_another_end):

@@ -1,6 +1,6 @@
 <!-- Whether the alert of a problem was sent, and the state of the routes that take it. -->
 <script lang="ts">
-  import { alerts, alertsOf, resultOf } from "../../lib/alerts.svelte";
+  import { alerts, alertsOf, PROXMOX, resultOf } from "../../lib/alerts.svelte";
   import { link } from "../../lib/route.svelte";
   import { status, type Problem } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -25,7 +25,8 @@
     if (!routes.length) return t.noRoute;
     if (!states.has("reported")) return states.size ? t.waiting : status.examination?.problems.includes(problem) ? t.unseen : t.none;
     if (states.has("waiting")) return t.partly;
-    return routes.some(({ waiting }) => waiting) ? t.undelivered : t.sent;
+    if (routes.some(({ waiting, lost }) => waiting || lost)) return t.undelivered;
+    return routes.every(({ target }) => target === PROXMOX) ? t.handedOver : t.sent;
   });
 
   alerts.overview.follow({ when: () => !isSilent });

@@ -215,7 +215,6 @@ def _id_parts(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iter
 def _reasons_to_announce_again(rows: Collection[Alert]) -> Iterator[str]:
     yield from (f"unmuted {row.muted}" for row in rows if row.muted)
     yield from (f"spread {row.spread}" for row in rows if row.spread)
-    yield from (f"unshown {row.unshown}" for row in rows if row.unshown)
     yield from (f"marked {row.marked}" for row in rows if row.marked)
     yield from (f"again {row.outlasted}" for row in rows if row.outlasted)
 

@@ -14,7 +14,6 @@ from pathfleet.core.doctor.broken_luns import NOT_MAPPED, READ_ONLY_IN_USE, SUSP
 from pathfleet.core.doctor.findings import (
     ON_DEMAND,
     PATHS,
-    PROXMOX,
     REDUNDANCY,
     RESCAN,
     TOGETHER,
@@ -267,7 +266,7 @@ luns_failed: Rule = _lun_rule(
     title="{luns} {have} no working path on {nodes}",
     action="check ports, cables and array",
     adjust=_adjust_failed,
-    groups=(PATHS, PROXMOX, TOGETHER),
+    groups=(PATHS, TOGETHER),
     for_nvme="Run `pathfleet status NODE --all` to see the controllers and ANA states. Check network and array.",
     without_agent="On NODE, check the ports, cables and switches that the failed paths share, and the array. If the "
     "LUN is gone for good, flush its map with `multipath -f MAP`.",
@@ -475,7 +474,7 @@ luns_degraded: Rule = _lun_rule(
     title="{luns} {have} lost paths on {nodes}",
     action="check ports, cables and switches",
     adjust=lambda examined, match: _if_logged(luns_degraded, examined, match),
-    groups=(PATHS, PROXMOX, TOGETHER, REDUNDANCY),
+    groups=(PATHS, TOGETHER, REDUNDANCY),
     without_agent="On NODE, check the ports, cables and switches that the failed paths share.",
     harm="fewer",
 )
