@@ -10,6 +10,7 @@ from pathfleet.core.report.fabric import USABLE, digest
 from pathfleet.core.report.node import PublishedNodeInfo, Versions
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.report.users import GUEST, User, Users
+from pathfleet.core.view.view import Source, View
 from tests.core.fabric.reports import NOW, fc, node
 
 INFO = PublishedNodeInfo("running", 7, Versions("0.5.0", None), time=NOW)
@@ -37,6 +38,16 @@ def unplugged(name="n1", **options):
 def running(*names, kind=GUEST):
     """Return users of the LUN `lun`."""
     return Users(INFO.start, tuple(User(kind, name, frozenset(["lun"])) for name in names))
+
+
+def view_with(*columns, files=None, source=None):
+    view = View()
+    view.online = {column.node: column.online for column in columns}
+    view.source = source or Source()
+    view.take_files(files or {}, NOW)
+    view._published = {column.node: column.published for column in columns}
+    view.update(NOW)
+    return view
 
 
 def by_name(*columns):

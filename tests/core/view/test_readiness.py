@@ -13,25 +13,15 @@ from pathfleet.core.report.fabric import NO_ROOM, BareDisk, Impaired, Omission, 
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.report.users import MOUNT
 from pathfleet.core.view.readiness import readiness
-from pathfleet.core.view.view import Source, View
+from pathfleet.core.view.view import Source
 from tests.core.fabric.reports import NOW, fc
-from tests.core.fabric.small_cluster import INFO, column, running, unplugged
+from tests.core.fabric.small_cluster import INFO, column, running, unplugged, view_with
 
 PEERS = (column("n2"), column("n3"))
 BOTH = {"lun": "uuuu", "more": "uuuu"}
 PEERS_WITH_MORE = (column("n2", BOTH), column("n3", BOTH))
 ON_DEMAND = {notes.FILE: notes.encode(notes.Notes(on_demand=(notes.CLUSTER,)))}
 A1, A2 = (f"from a to target port array-a{number} of array array" for number in (1, 2))
-
-
-def view_with(*columns, files=None, source=None):
-    view = View()
-    view.online = {column.node: column.online for column in columns}
-    view.source = source or Source()
-    view.take_files(files or {}, NOW)
-    view._published = {column.node: column.published for column in columns}
-    view.update(NOW)
-    return view
 
 
 def setting(wwid, text):

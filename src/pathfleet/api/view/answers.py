@@ -77,9 +77,10 @@ class KnownQuery(Struct, frozen=True):
 
 
 class ReadyQuery(Struct, frozen=True):
-    """The name of a `node`."""
+    """The name of a `node`. `guest`: check only the LUNs of the guest of Proxmox VE with this ID."""
 
     node: str
+    guest: Annotated[str, Meta(max_length=20)] | None = None
 
 
 class CurrentQuery(Struct, frozen=True):
@@ -164,7 +165,10 @@ async def known_node(call: Call, query: KnownQuery) -> NodeKnown:
 )
 async def node_readiness(call: Call, query: ReadyQuery) -> NodeReadiness:
     """Return what `pathfleet ready` prints."""
-    return readiness_of(await _caught_up(call.service.live), query.node, call.asked_node)
+    live = await _caught_up(call.service.live)
+    if query.guest is not None:
+        await live.read_guests()
+    return readiness_of(live, query.node, call.asked_node, query.guest)
 
 
 @operation(

@@ -35,14 +35,17 @@ _STYLES: Final = {"ready": "green", "not-ready": "bold red", "cannot-tell": "mag
 @click.command()
 @click.argument("node", required=False, shell_complete=complete_node)
 @click.option("--wait", type=Duration(), default="0s", help="Wait up to this long for the node to become ready.")
+@click.option("--guest", metavar="VMID", type=int, help="Check only the LUNs of this guest of Proxmox VE.")
 @render.output_option()
 @click.pass_context
-def ready(ctx: click.Context, node: str | None, wait: int, output: str) -> None:
+def ready(ctx: click.Context, node: str | None, wait: int, guest: int | None, output: str) -> None:
     """Check whether a node can take guests.
 
     A node is ready if it has the LUNs and paths that it had, that it needs and that the other nodes have, and if these
     have worked for 30 s. Use it after a reboot, for a new node, and after replacing an HBA. Without NODE, check this
     node.
+
+    With --guest, a node is not ready only if a LUN that the guest needs has no path there. That is for a hook script.
 
     Exit code: 0 ready; 2 not ready; 3 cannot tell, because the node does not report or the cluster store fails; 69 no
     such node.
@@ -54,7 +57,7 @@ def ready(ctx: click.Context, node: str | None, wait: int, output: str) -> None:
     while True:
         started = time.monotonic()
         try:
-            readiness = _asked(current, name)
+            readiness = _asked(current, name) if guest is None else _for_guest(current, name, str(guest))
         except NotFound as error:  # a new node appears with its first report
             if time.monotonic() >= deadline:
                 raise
@@ -83,6 +86,16 @@ def _asked(current: Settings, node: str) -> NodeReadiness:
         readiness = Asker(current).ask("ready", NodeReadiness, of_store, {"node": node}, more_seconds=CURRENT_SECONDS)
     except StoreError as error:  # after a boot, the store can come up later than the shell
         return _unknown(node, str(error))
+    return _if_since_boot(readiness, current)
+
+
+def _for_guest(current: Settings, node: str, guest: str) -> NodeReadiness:
+    """Return the answer of the agent. In the store, the last report of a killed agent counts for minutes."""
+    told = Asker(current).of_agent("ready", NodeReadiness, {"node": node, "guest": guest})
+    return _if_since_boot(told, current) if told else _unknown(node, "the agent does not answer for it")
+
+
+def _if_since_boot(readiness: NodeReadiness, current: Settings) -> NodeReadiness:
     # after a reset, the store still has the last report, which can count as current for minutes
     booted_at = time.time() - time.clock_gettime(time.CLOCK_BOOTTIME)
     if readiness.node == current.node and readiness.reported and readiness.reported < booted_at:

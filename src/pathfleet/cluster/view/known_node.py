@@ -15,6 +15,7 @@ from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.matrix.matrix import Cell
 from pathfleet.core.report.fabric import connections_of
 from pathfleet.core.text import typed_names
+from pathfleet.core.view.guest_start import readiness_for
 from pathfleet.core.view.known_node import NodeKnown, NodeReadiness, ReportedMap
 from pathfleet.core.view.readiness import readiness
 from pathfleet.errors import NotFound
@@ -80,11 +81,13 @@ def known_of(found: Live, name: str, own: str) -> NodeKnown:
     )
 
 
-def readiness_of(live: Live, name: str, own: str) -> NodeReadiness:
-    """Return whether the node whose name a user typed on the node `own` can take guests. Raises NotFound."""
+def readiness_of(live: Live, name: str, own: str, guest: str | None = None) -> NodeReadiness:
+    """Return whether the node whose name a user typed on the node `own` can take guests, or one. Raises NotFound."""
     members = (*live.columns, *live.view.forgotten)
     node = typed_names.node(name, (own, *members))
     # the agent of a new node may not have reported yet
     if node not in members and node != own:
         raise NotFound(f"no node {name!r} in the cluster store{typed_names.hint(name, members)}")
+    if guest is not None:
+        return readiness_for(live.view, node, guest, time.time())
     return readiness(live.view, node, time.time())

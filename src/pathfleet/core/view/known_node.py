@@ -33,7 +33,8 @@ class ReportedMap(Cell, frozen=True, kw_only=True, rename="kebab"):
 class NodeReadiness(Struct, frozen=True):
     """Whether a node can take guests. If not, `lacks` has the reasons, and its `problems` have the remedies.
 
-    `reported`: of a ready node, the time of its report by its own clock (epoch seconds).
+    `reported`: of a node that is ready or refuses a guest, the time of its report by its own clock (epoch seconds).
+    `guest`: the ID of the only guest that the answer is about.
     """
 
     node: str
@@ -41,13 +42,15 @@ class NodeReadiness(Struct, frozen=True):
     lacks: tuple[Lack, ...] = ()
     problems: tuple[Problem, ...] = ()
     reported: int | None = None
+    guest: str | None = None
 
     @property
     def headline(self) -> str:
         """The answer in words."""
+        guests = "guests" if self.guest is None else f"guest {self.guest}"
         if self.answer == "cannot-tell":
-            return f"cannot tell whether {self.node} is ready"
-        return f"{self.node} is {'ready' if self.answer == 'ready' else 'not ready'} for guests"
+            return f"cannot tell whether {self.node} is ready" + (f" for {guests}" if self.guest else "")
+        return f"{self.node} is {'ready' if self.answer == 'ready' else 'not ready'} for {guests}"
 
 
 class NodeKnown(Struct, frozen=True, rename="kebab"):

@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.cause_users import GuestState
@@ -87,6 +88,31 @@ class Whereabouts:
             if key not in own and (is_current or key not in self._configurations)
         )
         return sorted(found, key=lambda guest: natural(guest.name))
+
+    def arriving(self, number: str, node: str) -> tuple[Located, list[frozenset[str]]] | None:
+        """Return a guest as it would start on a node, and sets of LUNs of which it certainly needs at least one each.
+
+        Its configuration can belong to another node, as in a migration. Return None without a configuration.
+        """
+        if (guest := self._configurations.get(number)) is None:
+            return None
+        luns = self._luns_by_mark(node)
+        users = self._now[guest.node].users if guest.node in self._now else ()
+        in_use = {wwid for user in users if user.kind == GUEST and user.name == guest.title for wwid in user.luns}
+        needs = []
+        for disk in guest.disks:
+            if not (disk.is_needed and disk.is_attached) or is_of_plugin(disk, self._storages):
+                continue  # a plug-in attaches its LUN after the hook
+            own = {*marks(disk, self._storages)}
+            kinds = {kind for kind, _ in own}
+            storage = self._storages.get(_storage_of(disk))
+            if storage and not storage.shared and kinds & {GROUP, POOL, MOUNT}:
+                continue  # a migration can copy the disk to another storage
+            below = frozenset(wwid for mark in own for wwid in luns.get(mark, ()))
+            needs.append(below)
+            if GROUP in kinds:  # only a running guest shows which LUNs of the group have its volumes
+                needs += (frozenset([wwid]) for wwid in below & in_use)
+        return self._configured(replace(guest, node=node), None, luns), [need for need in needs if need]
 
     def _configured(self, guest: Guest, seen: User | None, luns: Mapping[Mark, set[str]]) -> Located:
         disks = {disk: {*marks(disk, self._storages)} for disk in guest.disks if disk.is_needed}
