@@ -188,6 +188,26 @@ async def test_a_mode_that_an_admin_requested_stays_on(site):
 
 
 @with_ha
+async def test_status_shows_the_mode_and_judges_as_without_it(site):
+    verdict = await site.shell.types("status", "--one-line")
+
+    async def shown():
+        await site.settled()
+        texts = [(await site.shell.types(*line.split()))[1] for line in ("status", "node pve3", "node pve2")]
+        nodes = json.loads((await site.shell.types("status", "-o", "json"))[1])["nodes"]
+        assert await site.shell.types("status", "--one-line") == verdict
+        return ["HA's maintenance mode" in text for text in texts], [node["ha-maintenance"] for node in nodes]
+
+    await ha.queue(site.store, "crm-command", "node-maintenance", "enable", "pve3")
+    assert await shown() == ([True, True, False], [False, False, True])
+    await site.changes(inflict, "pve3-hba0")
+    assert "on pve3" in (await site.shell.types("status", "--one-line"))[1]
+    await site.changes(relieve, "pve3-hba0")
+    await ha.queue(site.store, "crm-command", "node-maintenance", "disable", "pve3")
+    assert await shown() == ([False] * 3, [False] * 3)
+
+
+@with_ha
 async def test_a_request_in_the_hands_of_the_master_keeps_a_second_node_out(site):
     site.has_master = False
     await site.runs(f"{START} --timeout 0", 3, "has not confirmed", "`pathfleet maintenance end 1 --no-outage`")

@@ -316,7 +316,7 @@ def test_the_document_has_the_documented_names() -> None:
     assert {*found["nodes"][0]} == {
         "unread",
         "node", "online", "daemon", "reason", "age", "apply", "versions", "warnings", "maps-known",
-        "by-proxmox", "state",
+        "by-proxmox", "state", "ha-maintenance",
     }  # fmt: skip
 
 

@@ -237,6 +237,8 @@ def _print_head(name: str, found: NodeAnswer) -> None:
     versions = row.versions
     known = f"pathfleet {versions.pathfleet or '?'}, multipath-tools {versions.multipath_tools or '?'}"
     lines = [] if row.by_proxmox else [known]
+    if row.ha_maintenance:
+        lines.append("Proxmox VE has it in HA's maintenance mode")
     if applied := row.apply:
         lines.append(f"applied configuration: {short(applied.digest)}")
         lines += [f"configuration not applied: {applied.error}"] if applied.error else []

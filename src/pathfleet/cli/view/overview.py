@@ -20,7 +20,7 @@ from pathfleet.cli.terminal.render import STYLES, Line
 from pathfleet.cli.view.grid import grid, in_shown_order, with_io_errors, with_other_sizes
 from pathfleet.cli.view.words import ONLINE, daemon_of, needs_attention, short, tally
 from pathfleet.core.matrix.matrix import Lun, NodeRow, is_calm
-from pathfleet.core.text.words import count
+from pathfleet.core.text.words import count, listed
 from pathfleet.core.view.status import Status
 
 #: With more LUNs or nodes than this, only those with problems are shown, in at most this many rows.
@@ -164,6 +164,8 @@ def _nodes(document: Status, choice: Choice, width: int | None) -> Iterator[Line
         yield _plain(f"{more} with problems; to show them: `pathfleet status --problems`", "dim")
     if rest := len(nodes) - len(shown):
         yield _plain(f"{count(rest, 'more node' if shown else 'node')} online and reporting", "dim")
+    if held := [node.node for node in nodes if node.ha_maintenance]:
+        yield from render.paragraph(f"Proxmox VE has {listed(held)} in HA's maintenance mode", "", width)
 
 
 def _node_row(node: NodeRow) -> Line:

@@ -15,6 +15,7 @@ from pathfleet.cluster.store import losses, store_files
 from pathfleet.cluster.store.copies import Copies
 from pathfleet.cluster.view.recent_changes import Journal
 from pathfleet.core.alerts import record, routes
+from pathfleet.core.fabric.ha import manager
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expectations
@@ -152,6 +153,7 @@ class Live:
         self._damaged: tuple[str, ...] = ()
         self._failing_routes: tuple[tuple[str, str], ...] = ()
         self._lacks_routes = False
+        self._in_ha_maintenance = frozenset[str]()
         self._platform = platform_of(store)
         self._guests_read_for: tuple[str | None, set[str]] | None = None
         # keeps the order of readings
@@ -274,6 +276,7 @@ class Live:
         with suppress(StoreError):  # on Proxmox VE, only root reads private files
             await self._find_damage()
         await self._follow_guests()
+        await self._follow_ha()
 
     async def read_files(self, names: Collection[str]) -> dict[str, bytes]:
         """Return those of these files that exist, or of which this node has a copy. Raises StoreError."""
@@ -314,6 +317,13 @@ class Live:
         is_needed = rules_need_guests or any(window.ended is None for window in self.fabric.windows)
         if self._platform.has_guests and (is_needed or self.view.has_lost_luns(self._wall_clock())):
             await self.read_guests()
+
+    async def _follow_ha(self) -> None:
+        with suppress(StoreError):
+            # the file is absent for a moment while the master replaces it
+            if self._platform.has_ha and (file := await self._store.read(manager.STATUS)):
+                states = manager.Manager({manager.STATUS: file.content}).nodes
+                self._in_ha_maintenance = frozenset(node for node in states if states[node] == "maintenance")
 
     async def refresh(self) -> None:
         """Read files and members now, because news of a change may still be on its way. Raises StoreError."""
@@ -395,6 +405,7 @@ class Live:
         checked = None
         while True:
             await self._follow_guests()
+            await self._follow_ha()
             if (changes := self.file_changes) != checked or self._damaged:
                 with suppress(StoreError):
                     await self._find_damage()
@@ -475,6 +486,7 @@ class Live:
             own_values=self.own_values,
             has_guests=self._platform.has_guests,
             lacks_routes=self._lacks_routes,
+            in_ha_maintenance=self._in_ha_maintenance,
         )
 
     def _tell(self, changes: list[ViewChange]) -> None:

@@ -121,9 +121,13 @@ class NodeHead(_Judged, frozen=True, rename="kebab"):
 
 
 class NodeRow(NodeHead, frozen=True, rename="kebab"):
-    """A node with the `age` of its report in seconds. It is negative if the node's clock is ahead."""
+    """A node with the `age` of its report in seconds. It is negative if the node's clock is ahead.
+
+    `ha-maintenance`: the HA manager of Proxmox VE has it in maintenance mode. That excuses nothing, and has no event.
+    """
 
     age: int | None = None
+    ha_maintenance: bool = False
 
 
 class Document(Struct, frozen=True, rename="kebab"):

@@ -94,6 +94,8 @@ class Source(Struct, frozen=True):
     lacks_routes: bool = False
     #: It is not read at all, so the view has only `own_values` and the last known files.
     is_unread: bool = False
+    #: The nodes in the maintenance mode of Proxmox VE's HA manager.
+    in_ha_maintenance: frozenset[str] = frozenset()
 
 
 class View:
@@ -418,8 +420,9 @@ class View:
         """Return matrix, causes and problems as of the last `update`."""
         found, examined = self.matrix.document(int(now)), self.examined(now)
         name = self.fabric.own_names.get(notes.CLUSTER)
+        nodes = [replace(row, ha_maintenance=row.node in self.source.in_ha_maintenance) for row in found.nodes]
         return Status(
-            found.luns, found.nodes, self._warnings, examined.causes, name=name, **asdict(self._problems_of(examined))
+            found.luns, nodes, self._warnings, examined.causes, name=name, **asdict(self._problems_of(examined))
         )
 
 

@@ -15,12 +15,12 @@ from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.wire import sections
 
 _QUEUE: Final = "ha/crm_commands"
-_STATUS: Final = "ha/manager_status"
+STATUS: Final = "ha/manager_status"
 _RESOURCES: Final = "ha/resources.cfg"
 _GROUPS: Final = "ha/groups.cfg"
 _RULES: Final = "ha/rules.cfg"
 #: In the order of reading, because a request moves from the queue to the status.
-FILES: Final = (_QUEUE, _STATUS, _RESOURCES, _GROUPS, _RULES)
+FILES: Final = (_QUEUE, STATUS, _RESOURCES, _GROUPS, _RULES)
 
 #: The master writes its status every 10 s.
 _STALE_SECONDS: Final = 60
@@ -64,7 +64,7 @@ class Manager:
 
     def __init__(self, files: Mapping[str, bytes]) -> None:
         try:
-            status, self.is_readable = msgspec.json.decode(files.get(_STATUS, b""), type=_Status, strict=False), True
+            status, self.is_readable = msgspec.json.decode(files.get(STATUS, b""), type=_Status, strict=False), True
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             status, self.is_readable = _Status(), False
         self._status, self.timestamp, self.nodes = status, status.timestamp, status.node_status
@@ -86,7 +86,7 @@ class Manager:
     def trouble(self, now: float) -> str | None:
         """Return why HA would not move guests now."""
         if not self.is_readable:
-            return f"/etc/pve/{_STATUS} is missing or invalid"
+            return f"/etc/pve/{STATUS} is missing or invalid"
         if self._status.disarm:
             return "HA is disarmed"
         return "HA has no active master" if abs(now - self.timestamp) > _STALE_SECONDS else None
