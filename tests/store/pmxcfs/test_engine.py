@@ -551,6 +551,15 @@ class TestMembers:
         (pve.mount / "corosync.conf").write_text("totem {\n}\n")
         assert not (await a.members()).quorate
 
+    async def test_the_status_of_ha_is_no_change_even_after_a_reading(self, opened, a):
+        b = await opened("b")
+        await a.read("ha/manager_status")
+        changes = a.changes()
+        await anext(changes)
+        await b.swap("ha/manager_status", b"{}", None)
+        await b.swap("multipath.cfg", b"x", None)
+        assert (await anext(changes)).files == {"multipath.cfg"}
+
     async def test_nodes_are_removed_only_by_proxmox_ve(self, opened: Opener, a: PmxcfsStore) -> None:
         await opened("b")
         for node in ("a", "b", "nobody"):

@@ -165,7 +165,8 @@ class PmxcfsStore:
         checked_file(name)
         content = await self._in_files(lambda: self._files.read(name))
         revision = digest(content)
-        self._watched.setdefault(name, revision)
+        if not name.startswith("ha/"):  # HA rewrites its status every 10 s, which must not wake the readers of changes
+            self._watched.setdefault(name, revision)
         return None if content is None or revision is None else File(content, revision)
 
     async def guests_revision(self) -> str | None:
