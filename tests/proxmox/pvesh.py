@@ -28,7 +28,7 @@ _STORAGE_TYPES = {
     "lvm": {
         **_OF_STORAGES,
         **dict.fromkeys(("shared", "saferemove", "tagged_only", "snapshot-as-volume-chain"), _BOOLEAN),
-        "content": r".*\b(images|rootdir)\b.*",
+        "content": r".*\b(images|rootdir|vm-vol|vm-state|ct-vol)\b.*",
         "vgname": r"[a-zA-Z0-9][a-zA-Z0-9_.-]*[a-zA-Z0-9]",
         "base": ".+:.+",
     },
@@ -39,12 +39,13 @@ _STORAGE_TYPES = {
 }
 #: The types of which only the reader and the writer are imitated.
 _KEPT = ("btrfs", "cephfs", "cifs", "esxi", "iscsidirect", "lvmthin", "pbs", "rbd", "zfs", "zfspool")
-_FILES = ("backup", "images", "import", "iso", "rootdir", "snippets", "vztmpl")
+_GENERIC = {"vm-vol": "images", "vm-state": "images", "ct-vol": "rootdir"}
+_FILES = ("backup", "images", "import", "iso", "rootdir", "snippets", "vztmpl", *_GENERIC)
 #: The content that each type supports, and its default.
 _CONTENT = {
-    "lvm": (("images", "rootdir"), "images"),
-    "iscsi": (("images", "none"), "images"),
-    "nvmeof": (("images", "none"), "images"),
+    "lvm": (("images", "rootdir", *_GENERIC), "images"),
+    "iscsi": (("images", "vm-vol", "none"), "images"),
+    "nvmeof": (("images", "vm-vol", "none"), "images"),
     "dir": ((*_FILES, "none"), "images,rootdir"),
     "nfs": (_FILES, "images"),
 }
@@ -233,7 +234,8 @@ def storages_in(text: str) -> sections.Sections:
 
 
 def _supported(kind: str, content: str | None) -> str:
-    return ",".join(each for each in sections.names(content) if each in _CONTENT[kind][0])
+    types = [each for each in sections.names(content) if each in _CONTENT[kind][0]]
+    return ",".join(each for each in types if _GENERIC.get(each) not in types)
 
 
 def storage(text: str, action: str, name: str, given: Mapping[str, str]) -> str:

@@ -124,6 +124,17 @@ async def test_the_writer_changes_the_form_of_all_storages_but_not_their_meaning
         assert storagecfg.meaning(each.kind, each.properties) == storagecfg.meaning(now.kind, now.properties)
 
 
+async def test_a_type_of_volumes_is_dropped_beside_the_content_that_includes_it(store: MemoryStore) -> None:
+    given = "vm-vol,ct-vol,images"
+    await call(store, f"set /storage/plain --content {given}")
+    plain = storagecfg.parse(store.memory.files[STORAGES].content.decode()).storages["plain"]
+    assert plain.content == {"ct-vol", "images"}
+    assert storagecfg.meaning("lvm", plain.properties) == storagecfg.meaning(
+        "lvm", plain.properties | {"content": given}
+    )
+    assert storagecfg.meaning("lvm", {"content": "vm-vol"}) != storagecfg.meaning("lvm", {"content": "ct-vol"})
+
+
 async def test_get_prints_numbers_and_a_digest(store: MemoryStore) -> None:
     found = json.loads((await call(store, "get /storage/plain --output-format json")).out)
     assert (found["shared"], len(found["digest"])) == (1, 40)

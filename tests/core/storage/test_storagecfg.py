@@ -363,8 +363,15 @@ def test_a_storage_serves_its_nodes_unless_it_is_disabled(line, serves):
         "a group with a plus": ({"vgname": "a+b"}, "san", False),
         "nozero": ({"nozero": "1"}, "san", False),
         "ISO images": ({"content": "images,iso"}, "san", False),
+        "a type of volumes before 9.3": ({"content": "vm-vol"}, "san", False),
     },
 )
 def test_proxmox_is_stricter_about_an_lvm_storage(values, name, is_valid):
     with nullcontext() if is_valid else pytest.raises(BadValue):
         storagecfg.check_for_proxmox(values, name)
+
+
+def test_proxmox_9_3_accepts_the_types_of_volumes():
+    values = {"vgname": "vms", "content": "vm-vol,vm-state,ct-vol"}
+    storagecfg.check_for_proxmox(values, "san", is_9_3=True)
+    assert storagecfg.parse(storagecfg.add("", "lvm", "san", values)).storages["san"].allows("ct-vol")

@@ -1483,7 +1483,7 @@ export const texts = {
       verb: "Save settings",
       nodesHint: "Names separated by commas. Empty means all nodes.",
       content: "Content",
-      contentHint: "images, rootdir or none, separated by commas.",
+      contentHint: "images, rootdir or none, separated by commas. Proxmox VE 9.3 also has vm-vol, vm-state and ct-vol.",
       disable: "Disabled",
       saferemove: "Overwrite volumes with zeros before removal",
     },

@@ -19,6 +19,7 @@ from pathfleet.cluster.storage.volume_allocation import Wanted
 from pathfleet.cluster.storage.volumes import StorageStatus, Volume, Volumes
 from pathfleet.cluster.store.tokens import Role
 from pathfleet.cluster.view.live import NoView
+from pathfleet.core.config.proxmox_rules import content_allows
 from pathfleet.core.maps.listing import MapRow
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage, Unfit
@@ -101,7 +102,7 @@ class FreeQuery(Struct, frozen=True, rename="kebab"):
 async def content(call: Call, node: str, storage: str, query: ContentQuery) -> list[UsedVolume]:
     """Return the volumes. Fails with 503 if they are unknown."""
     found = await _on(call, node, storage)
-    if query.content not in (None, "images"):
+    if query.content is not None and not content_allows([query.content], "vm-vol"):
         return []
     rows = await _content_on(call, node, found)
     try:

@@ -12,7 +12,7 @@ from pathfleet.cluster.client.node_tasks import Step, together
 #: For commands that need a response of every node.
 without_option = click.option("--without", multiple=True, metavar="NODE", help="Leave out a node that is off.")
 nodes_option = click.option("--nodes", help="Make it available only on these nodes, separated by commas.")
-content_option = click.option("--content", help="Kinds of content: images, rootdir, none, separated by commas.")
+content_option = click.option("--content", help="Content types, separated by commas, such as images,rootdir.")
 digest_option = click.option("--digest", help="Change nothing if storage.cfg has another digest.")
 
 

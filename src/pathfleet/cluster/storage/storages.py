@@ -94,7 +94,7 @@ def edited(store: Store, before: Current, edit: Callable[[str], str]) -> str:
     text = edit(before.text)
     if platform_of(store).owns_storages:
         for each in _changes(before, text):
-            storagecfg.check_for_proxmox(each.values, each.id)
+            storagecfg.check_for_proxmox(each.values, each.id, is_9_3=store.has_proxmox_multipath)
     return text
 
 

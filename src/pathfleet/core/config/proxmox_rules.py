@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
 from pathfleet.errors import BadRequest, BadValue
@@ -13,8 +13,10 @@ NODE: Final = r"[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?"
 STORAGE: Final = r"[a-zA-Z][a-zA-Z0-9._-]*[a-zA-Z0-9]"
 #: Proxmox VE always has this storage, even if storage.cfg lacks it.
 LOCAL: Final = "local"
+#: The types of volumes since Proxmox VE 9.3, each with the content type that includes it.
+VOLUME_TYPES: Final = {"vm-vol": "images", "vm-state": "images", "ct-vol": "rootdir"}
 #: The content of an lvm storage.
-OF_LVM: Final = frozenset(("images", "rootdir"))
+OF_LVM: Final = frozenset((*VOLUME_TYPES, *VOLUME_TYPES.values()))
 #: Longer settings do not fit into a task.
 TEXT_LIMIT: Final = 48 * 1024
 #: A line of multipath.conf up to its comment.
@@ -55,6 +57,11 @@ def check(name: str, value: str) -> None:
     """Raise BadValue unless `accepts` does."""
     if not accepts(name, value):
         raise BadValue(name, value, f"on Proxmox VE, {_FORMS[name][1]}")
+
+
+def content_allows(content: Collection[str], volume_type: str) -> bool:
+    """Return whether a storage with these content types can hold one of the `VOLUME_TYPES`."""
+    return volume_type in content or VOLUME_TYPES[volume_type] in content
 
 
 def check_new_wwid(wwid: str) -> None:

@@ -59,11 +59,13 @@ _BASES: Final = {
 # what a new value must look like; `(?!\n)`: a plain `$` also matches before a final line end
 _NEW_ID: Final = r"^[A-Za-z][A-Za-z0-9_.-]{0,61}[A-Za-z0-9]$(?!\n)"
 _NODES: Final = r"^[A-Za-z0-9-]{1,63}(,[A-Za-z0-9-]{1,63})*$(?!\n)"
-_CONTENT: Final = r"^(images|rootdir|none)(,(images|rootdir|none))*$(?!\n)"
+_CONTENT_TYPE: Final = "|".join((*sorted(proxmox_rules.OF_LVM), "none"))
+_CONTENT: Final = rf"^({_CONTENT_TYPE})(,({_CONTENT_TYPE}))*$(?!\n)"
+_CONTENT_WORDS: Final = "images, rootdir, vm-vol, vm-state, ct-vol or none, separated by commas"
 _BOOLEAN: Final = (r"^[01]$(?!\n)", "`0`, `1`")
 _NEW_VALUES: Final[Mapping[str, tuple[str, str]]] = {
     "nodes": (_NODES, "node names separated by commas"),
-    "content": (_CONTENT, "`images`, `rootdir`, `none`, separated by commas"),
+    "content": (_CONTENT, _CONTENT_WORDS),
     "disable": _BOOLEAN,
     "nozero": _BOOLEAN,
     "saferemove": _BOOLEAN,
@@ -74,13 +76,10 @@ _NEW_VALUES: Final[Mapping[str, tuple[str, str]]] = {
 
 _AS_ID: Final = {"allowed": "2 to 63 letters, digits and _ . - with a letter first, and a letter or digit last"}
 _AS_NODES: Final = {"allowed": "node names separated by commas"}
-_AS_CONTENT: Final = {"allowed": "images, rootdir or none, separated by commas"}
 
 Id = Annotated[str, Meta(pattern=_NEW_ID, description="A storage's name.", extra=_AS_ID)]
 NodeNames = Annotated[str, Meta(pattern=_NODES, description="Node names, separated by commas.", extra=_AS_NODES)]
-Content = Annotated[
-    str, Meta(pattern=_CONTENT, description="`images`, `rootdir`, `none`, separated by commas.", extra=_AS_CONTENT)
-]
+Content = Annotated[str, Meta(pattern=_CONTENT, description=f"{_CONTENT_WORDS}.", extra={"allowed": _CONTENT_WORDS})]
 
 
 class Unfit(BadRequest, code="unfit", status=409):
@@ -121,6 +120,10 @@ class Storage(Struct, frozen=True):
     def serves(self, node: str) -> bool:
         """Return whether it is enabled for a node."""
         return not self.disabled and (self.nodes is None or node in self.nodes)
+
+    def allows(self, volume_type: str) -> bool:
+        """Return whether it can hold volumes of a type, such as `vm-vol`."""
+        return proxmox_rules.content_allows(_content(self.kind, self.properties), volume_type)
 
 
 class Storages(Struct, frozen=True):
@@ -187,17 +190,23 @@ def _check(key: str, value: str | None) -> str:
 def meaning(kind: str, values: Mapping[str, str]) -> dict[str, object]:
     """Return properties in a form that stays the same when Proxmox VE rewrites the file.
 
-    It shuffles lists, adds the default content, and drops `disable 0` and content that the type does not support.
+    It shuffles lists, adds the default content, and drops `disable 0` and content that is unsupported or redundant.
     """
     found: dict[str, object] = {"type": kind}
-    for key, value in {"content": _USUAL_CONTENT.get(kind, "images"), **values}.items():
+    for key, value in values.items():
         if key in _SETS:
-            parts = frozenset(sections.listed(value))
-            is_limited = key == "content" and kind in ("lvm", "lvmthin")
-            found[key] = parts & {*proxmox_rules.OF_LVM, "none"} if is_limited else parts
+            found[key] = frozenset(sections.listed(value))
         elif (key, value) != ("disable", "0"):
             found[key] = value
-    return found
+    return found | {"content": _content(kind, values)}
+
+
+def _content(kind: str, values: Mapping[str, str]) -> frozenset[str]:
+    """Return the content types of a storage as Proxmox VE reads them."""
+    types = frozenset(sections.listed(values.get("content", _USUAL_CONTENT.get(kind, "images"))))
+    if kind in ("lvm", "lvmthin"):
+        types &= {*proxmox_rules.OF_LVM, "none"}
+    return types - {specific for specific, generic in proxmox_rules.VOLUME_TYPES.items() if generic in types}
 
 
 def _storage(section: Section, values: dict[str, str]) -> Storage:
@@ -240,7 +249,7 @@ def add(text: str, kind: str, name: str, properties: Mapping[str, str]) -> str:
     return sections.parse(text, fold=True).add(kind, name, dict(properties), required=_REQUIRED[kind]).render()
 
 
-def check_for_proxmox(values: Mapping[str, str], name: str | None = None) -> None:
+def check_for_proxmox(values: Mapping[str, str], name: str | None = None, *, is_9_3: bool = False) -> None:
     """Raise BadValue for a name or properties of an lvm storage that are valid elsewhere, but not on Proxmox VE."""
     if name == proxmox_rules.LOCAL and "vgname" in values:
         raise BadValue("storage", name, "on Proxmox VE, another name, because it always has this storage")
@@ -248,8 +257,10 @@ def check_for_proxmox(values: Mapping[str, str], name: str | None = None) -> Non
         raise BadValue("nozero", values["nozero"], "on Proxmox VE, no such property; `pvesm alloc` writes no zeros")
     if "vgname" in values:
         proxmox_rules.check("vgname", values["vgname"])
-    if not proxmox_rules.OF_LVM.issuperset(sections.listed(values.get("content", ""))):
-        raise BadValue("content", values["content"], "on Proxmox VE, `images` and `rootdir`")
+    # Older releases cannot read the types of volumes. 9.3 itself rejects them while the cluster has such a node.
+    allowed = proxmox_rules.OF_LVM if is_9_3 else proxmox_rules.OF_LVM.difference(proxmox_rules.VOLUME_TYPES)
+    if not allowed.issuperset(sections.listed(values.get("content", ""))):
+        raise BadValue("content", values["content"], f"on this release of Proxmox VE, {', '.join(sorted(allowed))}")
 
 
 def change(text: str, name: str, values: Mapping[str, str], delete: Collection[str] = ()) -> str:

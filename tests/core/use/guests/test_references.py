@@ -3,6 +3,7 @@
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.users import MOUNT, POOL, User
 from pathfleet.core.storage import storagecfg
+from pathfleet.core.use.guests import configs
 from pathfleet.core.use.guests.references import Reported, by_map_name, references, serving_images, stranded, unplaced
 from tests.core.tables import table
 from tests.core.use.guests.cluster import ON_PURE, ON_SAN, PURE_DISK, SAN, STORAGES, configured
@@ -121,10 +122,35 @@ def test_whether_a_change_of_a_storage_keeps_a_guest_from_starting(guests, befor
 
 
 @table(
+    ("before", "after", "lost"),
+    {
+        "other nodes": (
+            "content vm-vol,vm-state,ct-vol",
+            "content vm-vol,vm-state,ct-vol\n\tnodes b",
+            "disk state root",
+        ),
+        "the same in other words": ("content images,rootdir", "content vm-vol,vm-state,ct-vol", ""),
+        "no saved states": ("content images,rootdir", "content vm-vol,rootdir", "state"),
+        "only saved states": ("content images,ct-vol", "content vm-state", "disk root"),
+    },
+)
+def test_each_volume_needs_the_content_type_of_its_kind(before, after, lost):
+    volumes = {"disk": "san:vm-100-disk-0", "state": "san:vm-100-state-suspend", "root": "san:vm-101-disk-0"}
+    guests = configs.parse({
+        "nodes/a/qemu-server/100.conf": f"scsi0: {volumes['disk']}\nvmstate: {volumes['state']}\n".encode(),
+        "nodes/a/lxc/101.conf": f"rootfs: {volumes['root']}\n".encode(),
+    })  # fmt: skip
+    old, new = (storagecfg.parse(f"lvm: san\n\tvgname vg\n\t{lines}\n").storages["san"] for lines in (before, after))
+    sources = {disk.source for reference in stranded(guests, old, new) for disk in reference.disks}
+    assert sources == {volumes[word] for word in lost.split()}
+
+
+@table(
     ("lines", "providers", "offers"),
     {
         "the default of iSCSI": ("target iqn.x", [], True),
         "images": ("target iqn.x\n\tcontent images", [], True),
+        "only the disks of VMs": ("target iqn.x\n\tcontent vm-vol", [], True),
         "no content": ("target iqn.x\n\tcontent none", [], False),
         "another target": ("target iqn.y", [], False),
         "another target that is known to have the LUN": ("target iqn.y", ["luns"], True),

@@ -41,8 +41,8 @@ _BY_ADDRESS: Final = re.compile(r"/dev/disk/by-path/.*-iscsi-(.+)-lun-([0-9]+)")
 _IN_GROUP: Final = re.compile(r"/dev/(?!disk/|mapper/|zvol/)([^/]+)/([^/]+)")
 _PARTITION: Final = re.compile(r"(.+)-part[0-9]+|(/dev/sd[a-z]+)[0-9]+|(.+[0-9])p[0-9]+")
 _ISCSI: Final = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+\.([^/\s]+)")
-#: The types of storages whose volumes are whole LUNs. Their default content is `images`.
-_OF_LUNS: Final = ("iscsi", "iscsidirect", "nvmeof")
+#: Proxmox VE recognizes the saved state of a VM by the name of its volume.
+_VM_STATE: Final = re.compile(r"[:/]vm-[0-9]+-state-")
 #: The names of devices that only their node can resolve.
 _OF_KERNEL: Final = re.compile(r"/dev/(?:sd[a-z]+[0-9]*|dm-[0-9]+|nvme[0-9]+n[0-9p]+)")
 
@@ -188,17 +188,17 @@ def stranded(guests: Guests, before: Storage, after: Storage | None) -> list[Ref
     """Return the guests that lose disks if a storage changes like this, or is removed."""
     found = []
     for guest in guests.guests:
-        if after is None or (_serves(before, guest) and not _serves(after, guest)):
-            named = ((disk, storagecfg.volume(disk.source)) for disk in guest.disks)
-            if disks := tuple(disk for disk, volume in named if volume and volume.storage == before.id):
-                found.append(Reference(guest, disks))
+        disks = [disk for disk in guest.disks if disk.source.startswith(f"{before.id}:")]
+        if after is not None:
+            disks = [disk for disk in disks if _serves(before, guest, disk) and not _serves(after, guest, disk)]
+        if disks:
+            found.append(Reference(guest, tuple(disks)))
     return found
 
 
-def _serves(storage: Storage, guest: Guest) -> bool:
-    is_there = not storage.disabled and (storage.nodes is None or guest.node in storage.nodes)
-    content = storage.content if "content" in storage.properties else {"images"}
-    return is_there and ("images" if guest.kind == "VM" else "rootdir") in content
+def _serves(storage: Storage, guest: Guest, disk: Disk) -> bool:
+    of_vm = "vm-state" if _VM_STATE.search(disk.source) else "vm-vol"
+    return storage.serves(guest.node) and storage.allows(of_vm if guest.kind == "VM" else "ct-vol")
 
 
 def marks(disk: Disk, storages: Mapping[str, Storage]) -> Iterator[Mark]:
@@ -272,5 +272,5 @@ def serving_images(storages: Mapping[str, Storage], targets: Collection[str], pr
         each.id
         for each in storages.values()
         if each.id in named or (each.properties.get("target") or each.properties.get("subsysnqn")) in targets
-        if "images" in each.content or (not each.content and each.kind in _OF_LUNS)
+        if each.allows("vm-vol")
     ]
