@@ -52,6 +52,7 @@ class Cluster:
                 watch=Watch(host.multipathd, FAST),
                 pvesh=Pvesh(self.pvesh),
                 reporter=installed,
+                pending=self.services[name].pending,
                 applied_seconds=BUSY_SECONDS,
             )
             for name, host in hosts.items()

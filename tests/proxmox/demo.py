@@ -38,7 +38,7 @@ from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.process.program import Ended
 from pathfleet.system.services.pvesh import Pvesh
 from tests.proxmox import CYCLE_SECONDS, ha, notify, pvesh
-from tests.proxmox.node import Pvestatd
+from tests.proxmox.node import PENDING, Pvestatd
 from tests.proxmox.pveproxy import Proxy
 
 DIRECTORY = Path(tempfile.gettempdir(), f"pathfleet-proxmox-{os.getuid()}")
@@ -159,6 +159,7 @@ class Cluster(Demo):
             pvesh=Pvesh(pvesh.Pvesh(store)),
             run=partial(_forget, node.directory / "wwids"),
             reporter=reporter(node.name),
+            pending=node.directory / PENDING,
             handed_over=follower.wake,
             notifications=Notifications(node.name, _notify, notify.TEMPLATES),
         )

@@ -17,6 +17,7 @@ from tests.proxmox.sections import Sections
 from tests.proxmox.status import Reporter, Seen
 
 _HEADER = "# Managed by Proxmox VE.\n"
+PENDING = "pve-multipath.reconfigure-pending"
 _USABLE = ("ready", "ghost")
 
 
@@ -24,6 +25,7 @@ class Pvestatd:
     """The service on the node of `store`, with the multipath files in `directory`.
 
     It does nothing unless `is_active`. `look` returns more fields of `Seen` for the map of a WWID, such as its size.
+    The file `pending` exists from a change of the files until multipathd has accepted `reconfigure`.
     """
 
     def __init__(
@@ -42,14 +44,16 @@ class Pvestatd:
         self._reporter = Reporter(store, now, lambda: self._seen)
         self._look = look
         self.is_active = True
+        self.pending = directory / PENDING
 
     async def cycle(self) -> None:
         """Apply the configuration if it changed, then report."""
         if not self.is_active:
             return
         entries, storages = entries_in(await self._read(ENTRIES)), sections.read(await self._read(STORAGES))
-        if self._apply(entries, await self._read(OVERRIDES)):
-            await self._reconfigured()
+        self._apply(entries, await self._read(OVERRIDES))
+        if self.pending.exists():
+            await self._reconfigure()
         self._seen = await self._status(entries, storages)
         await self._reporter.cycle()
 
@@ -63,8 +67,8 @@ class Pvestatd:
         file = await self._store.read(name)
         return file.content.decode(errors="replace") if file else ""
 
-    def _apply(self, entries: Sections, overrides: str) -> bool:
-        """Write the drop-ins and add WWIDs. Return whether anything changed. No WWID is ever removed."""
+    def _apply(self, entries: Sections, overrides: str) -> None:
+        """Write the drop-ins and add WWIDs. No WWID is ever removed."""
         here = {
             wwid: values
             for wwid, (kind, values) in entries.items()
@@ -77,26 +81,30 @@ class Pvestatd:
             "pve-overrides.conf": overrides,
         }
         (self._directory / "conf.d").mkdir(parents=True, exist_ok=True)
-        changed = [self._write(self._directory / "conf.d" / name, text) for name, text in wanted.items()]
+        for name, text in wanted.items():
+            self._write(self._directory / "conf.d" / name, text)
         file = self._directory / "wwids"
         listed = file.read_text() if file.exists() else ""
         new = [wwid for wwid in here if f"/{wwid}/\n" not in listed]
         if new:
             file.write_text(listed + "".join(f"/{wwid}/\n" for wwid in new))
-        return any(changed) or bool(new)
+            self.pending.touch()
 
-    def _write(self, file: Path, text: str) -> bool:
+    def _write(self, file: Path, text: str) -> None:
         before = file.read_text() if file.exists() else None
         after = _HEADER + text if text else None
+        if after == before:
+            return
+        self.pending.touch()
         if after is None:
-            file.unlink(missing_ok=True)
-        elif after != before:
+            file.unlink()
+        else:
             file.write_text(after)
-        return after != before
 
-    async def _reconfigured(self) -> None:
+    async def _reconfigure(self) -> None:
         with contextlib.suppress(NotRunning, CannotTell):
             await self._multipathd.reconfigure()
+            self.pending.unlink(missing_ok=True)
 
     async def _status(self, entries: Sections, storages: Sections) -> dict[str, Any]:
         try:

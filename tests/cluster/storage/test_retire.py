@@ -281,6 +281,15 @@ async def test_on_proxmox_ve_the_entry_goes_first_and_the_allowlist_last() -> No
         assert (await planned(store, san)).no_change
 
 
+async def test_on_proxmox_ve_a_single_node_applies_its_loss_of_the_entry_before_the_flush() -> None:
+    san = San()
+    async with opened(san, storages="") as store:
+        store.is_proxmox = store.has_proxmox_multipath = True
+        san.pvesh = Pvesh(store)
+        await retire(store, san, WWID, Consent(), Told(), only=("b",))
+    assert [task for node, task in san.told if node == "b" and task in ("Unlist", "Flush")] == ["Unlist", "Flush"]
+
+
 async def test_on_proxmox_ve_an_interrupted_run_continues() -> None:
     san = San()
     san.fails["b", "Flush"] = Unreachable("no response")

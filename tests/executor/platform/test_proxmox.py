@@ -21,6 +21,7 @@ from pathfleet.system.process.program import Ended as Exited
 from pathfleet.system.services.pvesh import Pvesh
 from tests.executor.apply_bench import FAST, Host, lab, wanted, wwid
 from tests.patience import BUSY_SECONDS, until
+from tests.proxmox.node import PENDING
 
 RETRY = "defaults {\n\tno_path_retry 9\n}\n"
 
@@ -45,6 +46,7 @@ class Node:
             pvesh=Pvesh(self._run),
             run=self._run,
             reporter=self.reporter,
+            pending=self.host.etc / PENDING,
             applied_seconds=0.05,
             trial_seconds=trial,
             sysfs=self.host.node.sysfs,
@@ -125,7 +127,11 @@ async def test_a_lun_leaves_the_allowlist_after_its_entry_is_gone(node: Node) ->
     entry.write_text(f"# Managed by Proxmox VE.\nmultipaths {{\n\tmultipath {{\n\t\twwid {lun}\n\t}}\n}}\n")
     with pytest.raises(CannotTell, match="still configures"):
         await node.work().do(Unlist(lun, forget=True))
+    (node.host.etc / PENDING).touch()
     entry.unlink()
+    with pytest.raises(CannotTell, match="still configures"):  # the reconfigure would rename the map
+        await node.work().do(Unlist(lun))
+    (node.host.etc / PENDING).unlink()
     (node.host.etc / "wwids").write_text(f"/{lun}/\n")
     await node.work().do(Unlist(lun))
     assert node.ran == []

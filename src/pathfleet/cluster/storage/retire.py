@@ -178,7 +178,7 @@ async def _delete(nodes: Nodes, wwid: str, where: list[str], flushed: Mapping[st
 
 
 async def _unlist(store: Store, nodes: Nodes, wwid: str, scope: Scope, tell: Tell) -> None:
-    """Change the entry of Proxmox VE. If it goes, wait until no node has it."""
+    """Change the entry of Proxmox VE, and wait until the nodes that lose it have applied that, which renames maps."""
     current = await config_files.read(store)
     if wwid not in current.configuration.wwids:
         return
@@ -188,7 +188,7 @@ async def _unlist(store: Store, nodes: Nodes, wwid: str, scope: Scope, tell: Tel
     async with recorded(store, current.files, (await entry_change(store, wwid, scope)).after.files):
         await nodes.do(await proxmox.able_node(store), change)
     tell(Step(None, f"{_narrowed(scope)} in Proxmox VE" if scope.keeping else "removed the entry of Proxmox VE"))
-    _, errors = await ask(nodes, () if scope.keeping else scope.where, Unlist(wwid))
+    _, errors = await ask(nodes, scope.where, Unlist(wwid))
     if errors:
         raise stop("waiting for Proxmox VE", errors, tell)
 

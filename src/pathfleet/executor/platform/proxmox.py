@@ -53,6 +53,8 @@ log = logging.getLogger(__name__)
 
 #: Proxmox VE applies its configuration every 10 s, and tries again after 60 s if multipathd failed.
 _APPLIED_SECONDS: Final = 45.0
+#: pvestatd creates it before it writes a drop-in, and removes it when multipathd has accepted `reconfigure`.
+_PENDING: Final = Path("/run/pve-multipath.reconfigure-pending")
 _AGAIN_SECONDS: Final = 0.5
 _TRIAL_SECONDS: Final = 300.0
 _FORGET_SECONDS: Final = 10.0
@@ -89,6 +91,7 @@ class ProxmoxWork:
         pvesh: Pvesh | None = None,
         run: Runner = program.ended,
         reporter: Path = PROXMOX_REPORTER,
+        pending: Path = _PENDING,
         applied_seconds: float = _APPLIED_SECONDS,
         trial_seconds: float = _TRIAL_SECONDS,
         handed_over: Callable[[], None] = lambda: None,
@@ -105,6 +108,7 @@ class ProxmoxWork:
         self._pvesh = pvesh or Pvesh()
         self._run = run
         self._reporter = reporter
+        self._pending = pending
         self._applied_seconds = applied_seconds
         self._trial_seconds = trial_seconds
         self._handed_over = handed_over
@@ -295,13 +299,23 @@ class ProxmoxWork:
         return await self._becomes(lambda: wanted <= merged(self._files.of_proxmox()).items(), seconds)
 
     async def _becomes(self, holds: Callable[[], bool], seconds: float) -> bool:
-        """Return whether a condition on Proxmox VE's files holds within some seconds."""
+        """Return whether a condition on Proxmox VE's files holds within some seconds, and multipathd has read them."""
         end = time.monotonic() + seconds
-        while not await asyncio.to_thread(holds):
+        while not await asyncio.to_thread(holds) or await self._is_reconfiguring():
             if time.monotonic() >= end:
                 return False
             await asyncio.sleep(_AGAIN_SECONDS)
         return True
+
+    async def _is_reconfiguring(self) -> bool:
+        """Return whether maps can still get other names from the files that Proxmox VE has written."""
+        is_pending = self._pending.exists()  # first, because multipathd replies before it reconfigures
+        try:
+            return not (await self._multipathd.state()).configured or is_pending
+        except NotRunning:
+            return False
+        except CannotTell:
+            return True
 
     async def _remove(self) -> None:
         async with self._verifying:
