@@ -44,7 +44,7 @@ _COUNT = re.compile(r"[0-9]{1,9}")
 _PATH_ACTIONS = ("PATH_FAILED", "PATH_REINSTATED")
 _SCSI_DEVICE = re.compile(r"([0-9]{1,10}:[0-9]{1,10}:[0-9]{1,10}):[0-9]{1,20}")
 #: The unit attentions that can follow a new mapping (`scsi_evt_emit` in drivers/scsi/scsi_lib.c). The kernel reports
-#: the first one for only one disk of a target (`expecting_lun_change` in scsi_error.c).
+#: one for each disk that gets it. An array may send the first to only one disk, so an event stands for its target.
 _NEW_MAPPING = (
     "REPORTED_LUNS_DATA_HAS_CHANGED",
     "INQUIRY_DATA_HAS_CHANGED",
