@@ -24,6 +24,7 @@ from pathfleet.cluster.config import config_files, namespaces
 from pathfleet.cluster.config.allowlist import Unseen, plan_addition
 from pathfleet.cluster.config.drift import ClusterDrift, Standing
 from pathfleet.cluster.config.effects import Changed
+from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.storage import discover, lun_names, storages
 from pathfleet.cluster.storage.discover import Found
 from pathfleet.cluster.storage.new_lvm import NewLvm, add_lvm
@@ -349,8 +350,14 @@ def give_storage(ctx: click.Context, new: NewLvm, how: How, without: tuple[str, 
             render.warn(warning)
     if how.output == "table" and not consent.plan.no_change:
         word = "found" if made.adopted else "created"
+        advice = this_node.in_store(ctx, partial(_how_to_allocate, name=new.name), writing=False)
         render.say(
-            f"{word} group {made.group.name} of {render.size(made.group.size)}, added"
-            f" storage {new.name}; create a volume with `pathfleet storage allocate {quote(new.name)} SIZE --vmid ID`"
+            f"{word} group {made.group.name} of {render.size(made.group.size)}, added storage {new.name}; {advice}"
         )
     return made
+
+
+async def _how_to_allocate(store: Store, name: str) -> str:
+    if platform_of(store).owns_storages:
+        return "choose it for the disks of guests in Proxmox VE"
+    return f"create a volume with `pathfleet storage allocate {quote(name)} SIZE --vmid ID`"
