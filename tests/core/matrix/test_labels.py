@@ -3,12 +3,15 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core.matrix.change import Matrix
+from pathfleet.core.matrix.column import judge
 from pathfleet.core.matrix.labels import Clues, clues_of, labels
 from pathfleet.core.matrix.matrix import LunHead, State
 from pathfleet.core.report.notes import NO_NOTES, Notes
+from pathfleet.core.report.plugin_disks import PluginDisk
 from pathfleet.core.report.report import Report
 from pathfleet.core.report.users import GROUP, GUEST, MOUNT, POOL, User, Users
-from tests.core.matrix.columns import NOW, OPTIMAL
+from tests.core.matrix.columns import NOW, OPTIMAL, said
 from tests.core.matrix.reports import MAP, cabled, host
 
 THREE = frozenset({3})
@@ -122,3 +125,16 @@ def test_luns_behind_the_same_ports_share_the_name_or_vendor_of_their_array(name
 )
 def test_earlier_clues_fill_in_only_what_is_unknown_now(now, found):
     assert now.or_else(replace(WHOLE, array="PURE")) == found
+
+
+def test_the_disk_of_a_plugin_has_its_storage_until_its_volume_is_deleted():
+    matrix = Matrix()
+    for volumes, storages, label in (
+        (("pure:vm-104-disk-1",), ("pure",), "pure:vm-104-disk-1"),
+        (("pure:vm-104-disk-1", "pure:vm-104-disk-2"), ("pure",), "w"),
+        ((), (), "w"),
+    ):
+        users = Users(plugin_disks=(PluginDisk("w", volumes, 1),))
+        matrix.place(judge("a", True, replace(said({"w": OPTIMAL}), users=users), NOW))
+        row = matrix.lun("w", NOW)
+        assert (row.storages, row.label) == (storages, label)

@@ -13,9 +13,10 @@ from msgspec.structs import replace
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.disagreement import LunFacts, lun_facts, meeting
-from pathfleet.core.matrix.expectation import Expectations
+from pathfleet.core.matrix.expectation import Expectations, Expected
 from pathfleet.core.matrix.heads import age, document, head, lun, node_head
 from pathfleet.core.matrix.labels import Clues, basis, clues_of, labels, map_names
+from pathfleet.core.matrix.leaving import plugin_luns
 from pathfleet.core.matrix.matrix import Cell, Document, Lun, LunHead, NodeHead, State, worst_state
 from pathfleet.core.report.notes import NO_NOTES, Notes
 
@@ -300,10 +301,15 @@ class Matrix:
         self.labels, former = labels(heads, clues, self._columns.values()), {}
         notes, _ = self._described
         array_names = {name for part, name in notes.names.items() if part.startswith("array:")}
+        disks = plugin_luns(self._columns.values())
         for old in heads:
             clue = clues[old.wwid]
+            storages = self._expectations.get(old.wwid, Expected()).storages
+            if not storages and old.wwid in disks:
+                storages = disks[old.wwid].storages
             array_label = clue.array if clue.array in array_names else None
-            new = replace(old, label=self.labels[old.wwid], number=clue.number, array_label=array_label)
+            label = self.labels[old.wwid]
+            new = replace(old, label=label, number=clue.number, array_label=array_label, storages=storages)
             if new != old:
                 former[old.wwid], self._rows[old.wwid].head = old, new
         return former

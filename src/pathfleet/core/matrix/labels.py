@@ -127,8 +127,9 @@ def clues_of(
                 numbers[wwid].add(number)
             arrays |= _arrays(report, wwids, notes, vendors)
     users = {user for column in columns if column.published.users for user in column.published.users.users}
-    uses = _uses(luns, users, storage_of)
-    uses |= {wwid: (disk.volumes[0], True) for wwid, disk in plugin_luns(columns).items() if len(disk.volumes) == 1}
+    disks = plugin_luns(columns)
+    uses = _uses((lun for lun in luns if lun.wwid not in disks), users, storage_of)
+    uses |= {wwid: (disk.volumes[0], True) for wwid, disk in disks.items() if len(disk.volumes) == 1}
     return {
         lun.wwid: Clues(
             *uses.get(lun.wwid, ("", False)),

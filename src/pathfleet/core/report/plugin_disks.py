@@ -21,6 +21,11 @@ class PluginDisk(Struct, frozen=True, array_like=True):
     volumes: tuple[str, ...]
     time: Time
 
+    @property
+    def storages(self) -> tuple[str, ...]:
+        """The storages of its volumes."""
+        return tuple(sorted({volume.partition(":")[0] for volume in self.volumes}))
+
 
 def latest(disks: Iterable[PluginDisk]) -> dict[str, PluginDisk]:
     """Return the newest record of each LUN by WWID.

@@ -98,7 +98,7 @@ def _own_luns(view: View, storage: Storage, node: str) -> set[str]:
 def _plugin_luns(view: View, storage: Storage) -> set[str]:
     """Return the LUNs of a plug-in's storage that a node has or misses."""
     disks = plugin_luns(view.matrix.columns.values()).values()
-    own = {disk.wwid for disk in disks if any(volume.startswith(f"{storage.id}:") for volume in disk.volumes)}
+    own = {disk.wwid for disk in disks if storage.id in disk.storages}
     return own & view.matrix.labels.keys()
 
 
