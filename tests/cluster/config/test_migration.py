@@ -40,6 +40,7 @@ async def test_the_configuration_moves_without_renaming_a_map(tmp_path: Path, mo
         await migration.migrate(cluster.store, cluster, planned, Told())
         assert [await host.names() for host in cluster.hosts.values()] == before
         assert all(await cluster.effective("no_path_retry 7"))
+        assert "\trecheck_wwid yes\n" in cluster.file("multipath-overrides.conf")
         for host in cluster.hosts.values():
             assert not [name for name in OUR_FILES if (host.etc / "conf.d" / name).exists()]
             assert {db, backup} <= Wwids(host.etc, host.state).listed()

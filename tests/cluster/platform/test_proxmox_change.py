@@ -13,8 +13,9 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.cluster.client.node_tasks import Step, Stopped
-from pathfleet.cluster.config import config_files, effects, progress
+from pathfleet.cluster.config import config_files, drift, effects, progress
 from pathfleet.cluster.config.plan import Plan
+from pathfleet.cluster.config.record import recorded
 from pathfleet.cluster.config.writers import writer_of
 from pathfleet.cluster.platform.proxmox_change import Timing, Unwatched, write
 from pathfleet.cluster.view import live
@@ -33,6 +34,7 @@ from tests.core.fabric.san import San as Wired
 from tests.executor import apply_bench
 from tests.executor.simulated import simulated
 from tests.fakes import MemoryStore
+from tests.patience import until
 from tests.proxmox import status
 from tests.proxmox.pvesh import Pvesh
 
@@ -52,7 +54,7 @@ async def test_a_good_change_reaches_all_nodes_through_proxmox_ve(cluster: Clust
     await write(cluster.store, cluster, plan, told, timing=QUICK)
     plan = await config_files.plan(cluster.store, lambda text: configuration.add_wwid(text, lun, {"alias": "db"}))
     await write(cluster.store, cluster, plan, told, timing=QUICK)
-    assert cluster.file("multipath-overrides.conf") == "defaults {\n\tno_path_retry 7\n}\n"
+    assert cluster.file("multipath-overrides.conf") == "defaults {\n\trecheck_wwid yes\n\tno_path_retry 7\n}\n"
     assert cluster.file("multipath.cfg") == f"wwid: {lun}\n\talias db\n\n"
     assert cluster.pvesh.calls == ["set /cluster/multipath/overrides", "create /cluster/multipath/wwid"]
     assert all(await cluster.effective("no_path_retry 7"))
@@ -164,7 +166,7 @@ async def test_a_preview_names_an_older_node_because_it_does_not_get_the_change(
         await store.alive()
         plan = await config_files.plan_overrides(cluster.store, FORMER)
         seen = (await effects.preview(cluster.store, cluster, plan)).review
-    assert [effect.nodes for effect in seen.effects] == [[*cluster.hosts]]
+    assert {tuple(effect.nodes) for effect in seen.effects} == {(*cluster.hosts,)}
     assert "needs version 9.3 or later" in seen.unknown["old"]
 
 
@@ -397,3 +399,24 @@ async def test_an_undo_writes_overrides_in_ascii_and_only_if_they_changed(site, 
         await site.change({1: "path fails"}, of_entry if changed == "entry" else None)
     assert (await config_files.read(site.store)).overrides == comment
     assert len(site.pvesh.calls) == 2
+
+
+async def test_a_report_from_before_a_change_counts_once_multipathd_has_the_new_values(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def states() -> set[str]:
+        found = await drift.look(cluster.store, lambda n: drift.effective(cluster.hosts[n].multipathd), briefly=True)
+        return {node.state for node in found.nodes}
+
+    for service in cluster.services.values():
+        service.is_active = False
+    later = time.time() + 20
+    monkeypatch.setattr(time, "time", lambda: later)
+    plan = await config_files.plan_overrides(cluster.store, FORMER)
+    async with recorded(cluster.store, plan.before.files, plan.after.files):
+        await cluster.store.swap("multipath-overrides.conf", plan.after.overrides_content, None)
+    assert await states() == {"pending"}
+    for service in cluster.services.values():
+        service.is_active = True
+    await until(states, lambda found: found == {"applied"})
+    assert {node.state for node in (await drift.look(cluster.store)).nodes} == {"pending"}

@@ -187,7 +187,7 @@ async def test_proxmox_ve_writes_its_configuration_itself(tmp_path, store, monke
         await restored(store, await backup.take(cluster.store, 0))
     back = await config_files.read(store)
     assert (back.defaults, back.configuration.wwids[lun], back.overrides) == (
-        {"no-path-retry": "7"},
+        {"no-path-retry": "7", "recheck-wwid": "yes"},
         {"paths-expected": "4"},
         "",
     )

@@ -104,8 +104,7 @@ async def look(store: Store, ask: Ask | None = None, *, briefly: bool = False) -
     reports = {name: (members.get(name, Member(online=False)), values.get(name, {})) for name in names}
     now, digest = int(time.time()), current.wanted_digest
     if current.proxmox_configures:
-        changed = await _changed_at(store)
-        rows = {name: _row_by_proxmox(name, *report, now, changed) for name, report in reports.items()}
+        rows = {name: _row_by_proxmox(name, *report, now) for name, report in reports.items()}
     else:
         rows = _with_waits({name: _row(name, *report, digest, now) for name, report in reports.items()}, known, digest)
     is_worth_asking = len(rows) <= _BRIEFLY and (digest or current.proxmox_configures)
@@ -116,6 +115,9 @@ async def look(store: Store, ask: Ask | None = None, *, briefly: bool = False) -
             rows[name] = found = _with_differences(rows[name], compared[name])
             if briefly and found.state is Standing.DRIFTED:
                 rows[name] = replace(found, state=Standing.APPLIED, reason=_DIFFERS)
+    if current.proxmox_configures:
+        change_age = now - await _changed_at(store)
+        rows = {name: _unless_outdated(row, change_age) for name, row in rows.items()}
     return ClusterDrift(digest, list(rows.values()), current.proxmox_configures)
 
 
@@ -175,11 +177,8 @@ async def _changed_at(store: Store) -> int:
     return next((each.time for each in reversed(changes) if not each.is_action and (each.summary or each.author)), 0)
 
 
-def _row_by_proxmox(name: str, member: Member, values: Mapping[str, bytes], now: int, changed: int) -> NodeDrift:
-    """Return the state by the report of Proxmox VE. It does not contain the configuration of the node.
-
-    `changed` is the time of the last change.
-    """
+def _row_by_proxmox(name: str, member: Member, values: Mapping[str, bytes], now: int) -> NodeDrift:
+    """Return the state by the report of Proxmox VE. It does not contain the configuration of the node."""
     from pathfleet.core.matrix import published  # noqa: PLC0415 - it loads all kinds of reports
 
     ours, theirs = _row(name, member, values, None, now), published.read(values).proxmox
@@ -190,11 +189,18 @@ def _row_by_proxmox(name: str, member: Member, values: Mapping[str, bytes], now:
     age, error = now - theirs.report.time, theirs.published.apply_error
     if doubt := _doubt(member, age, "pvestatd"):
         return NodeDrift(name, Standing.UNKNOWN, age=age, reason=doubt)
-    if theirs.report.time < changed:
-        return NodeDrift(name, Standing.PENDING, age=age, reason=_NOT_SINCE)
     if ours.state is Standing.DRIFTED and not error:
         return NodeDrift(name, Standing.DRIFTED, age=age, reason=ours.reason)
     return NodeDrift(name, Standing.FAILED if error else Standing.APPLIED, None, error and error.strip(), age)
+
+
+def _unless_outdated(row: NodeDrift, change_age: int) -> NodeDrift:
+    """Return a node as pending if its report precedes the last change, unless multipathd has the new values."""
+    if row.state in (Standing.PENDING, Standing.UNKNOWN) or (row.age or 0) <= change_age:
+        return row
+    if row.differences == [] and row.error is None:  # pvestatd repeats an unchanged report only once a minute
+        return row
+    return replace(row, state=Standing.PENDING, error=None, reason=_NOT_SINCE)
 
 
 def _state(said: Applied, digest: str | None) -> Standing:

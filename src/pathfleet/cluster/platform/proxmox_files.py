@@ -10,7 +10,7 @@ from pathfleet.cluster.config.plan import BadOverrides, Current, Edit, encoded_o
 from pathfleet.core.config import configuration, proxmox, proxmox_rules
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE, Configuration
 from pathfleet.core.config.language.syntax import Diagnostic
-from pathfleet.core.config.node_setup import DropIns
+from pathfleet.core.config.node_setup import RECHECK, DropIns
 from pathfleet.core.config.proxmox_rules import TEXT_LIMIT, writable
 from pathfleet.core.config.record import Files
 from pathfleet.errors import BadRequest
@@ -88,9 +88,10 @@ class ProxmoxFiles(Current, frozen=True):
 
     def as_stored(self, before: Current) -> tuple[Self, list[str]]:
         """Return the files with changed overrides in ASCII. Raises BadRequest if Proxmox VE cannot store them."""
-        if self.overrides_content == before.overrides_content:
-            return self, []
-        text = writable(self.overrides)
+        overrides = self._with_safe_default(before)
+        if overrides == before.overrides:
+            return replace(self, overrides_content=before.overrides_content), []
+        text = writable(overrides)
         if len(text) > TEXT_LIMIT:
             why = f"pathfleet passes at most {TEXT_LIMIT} characters to Proxmox VE; shorten the custom configuration"
             raise BadRequest({"content": why})
@@ -98,6 +99,15 @@ class ProxmoxFiles(Current, frozen=True):
         if rejections := stored.rejections():
             raise BadOverrides(rejections)
         return stored, [] if self.overrides.isascii() else [f"custom configuration: {_ONLY_ASCII}"]
+
+    def _with_safe_default(self, before: Current) -> str:
+        """Return the overrides with the default that a first configuration gets, and that later ones keep."""
+        is_due = before.wanted_digest is None or RECHECK.name in before.defaults
+        if not is_due or self.wanted_digest is None or RECHECK.name in self.defaults:
+            return self.overrides
+        overrides = proxmox.with_safe_default(self.overrides)
+        is_as_before = (proxmox.defaults_in(overrides), self.custom) == (before.defaults, before.custom)
+        return before.overrides if is_as_before else overrides  # the line must not just move
 
     def rejections(self) -> tuple[Diagnostic, ...]:
         """Return the lines of the overrides that Proxmox VE rejects."""

@@ -16,7 +16,7 @@ from pathfleet.core.config import configuration, properties, proxmox_rules
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.config.language import syntax
 from pathfleet.core.config.language.syntax import Assignment, Section, Tree
-from pathfleet.core.config.node_setup import Seen
+from pathfleet.core.config.node_setup import RECHECK, Seen
 from pathfleet.core.config.properties import BY_NAME
 from pathfleet.core.config.rollout.map_changes import some
 from pathfleet.core.wire import sections
@@ -202,6 +202,11 @@ def _defaults(overrides: str) -> Iterator[Assignment]:
     for section in syntax.parse(overrides).sections:
         if section.name == _DEFAULTS:
             yield from section.assignments
+
+
+def with_safe_default(overrides: str) -> str:
+    """Return the overrides with the `SAFE_DEFAULT` of pathfleet's own drop-ins, unless they have that setting."""
+    return overrides if RECHECK.name in defaults_in(overrides) else with_defaults(overrides, {RECHECK.name: "yes"})
 
 
 def with_defaults(overrides: str, changes: Mapping[str, str], delete: Collection[str] = ()) -> str:

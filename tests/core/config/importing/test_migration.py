@@ -1,7 +1,7 @@
 from __future__ import annotations
 
 from pathfleet.core.config.importing.migration import migration
-from pathfleet.core.config.node_setup import Seen, Setup
+from pathfleet.core.config.node_setup import DropIns, Seen, Setup
 
 FRIENDLY = "defaults {\n\tuser_friendly_names yes\n}\n"
 
@@ -36,3 +36,10 @@ def test_different_names_of_one_lun_are_listed() -> None:
     assert {node: [(each.name, each.wanted) for each in renames] for node, renames in found.renames.items()} == {
         "b": [("old", "db")]
     }
+
+
+def test_the_safe_default_of_the_drop_ins_moves_unless_it_is_turned_off() -> None:
+    nodes = {"a": Setup(Seen({}, ours=DropIns("defaults {\n}\n")))}
+    assert migration("wwid: 3600a\n", "", nodes).overrides == "defaults {\n\trecheck_wwid yes\n}\n"
+    turned_off = "defaults: defaults\n\trecheck-wwid no\n\nwwid: 3600a\n"
+    assert migration(turned_off, "", nodes).overrides == "defaults {\n\trecheck_wwid no\n}\n"

@@ -52,6 +52,8 @@ def migration(text: str, overrides: str, setups: Mapping[str, Setup], fit: _Fitt
     before, ending = text, [*proxmox.ignored(configuration.parse(text).wwids)]
     text = proxmox.without(text, ending)
     text, overrides = proxmox.edited(text, overrides, lambda shown: shown)
+    if any(setup.names.ours.baseline for setup in setups.values()):
+        overrides = proxmox.with_safe_default(overrides)
     for _ in range(2):  # without the configured alias, a local file can name the map
         for wwid, name in [*_needed(text, overrides, setups)]:
             text = _named(text, wwid, name)
