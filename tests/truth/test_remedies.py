@@ -36,6 +36,7 @@ UNTESTED = {
     ("luns-failed", "storage retire"): "in the lab, `lun-not-served` explains it, and prints the same command",
     ("no-notification-target", "accept"): "an acknowledgment is no remedy; test_first_day.py runs it",
     ("version-defects", "accept"): "an acknowledgment is no remedy; a test below runs it",
+    ("plugin-lun-configured", "config lun remove"): "the lab has no storage plug-in; tests/cli/config has it",
     ("path-of-another-lun", "storage rescan"): "no disk of the lab answers an INQUIRY",
     ("too-many-voters", "cluster demote"): "it needs eight members of etcd, each on a machine with systemd",
     ("too-many-voters", "cluster settings"): "it needs eight members of etcd, each on a machine with systemd",

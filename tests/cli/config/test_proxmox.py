@@ -13,6 +13,8 @@ import pytest
 from pathfleet.cluster.platform import proxmox_change
 from pathfleet.cluster.platform.proxmox_change import Timing
 from pathfleet.core.config import configuration
+from pathfleet.core.report import node, users
+from pathfleet.core.report.plugin_disks import PluginDisk
 from pathfleet.core.storage import storagecfg
 from pathfleet.executor.server.service import TaskSocket
 from pathfleet.store import Store, open_store
@@ -235,3 +237,37 @@ async def test_a_file_is_loaded_through_proxmox_ve_and_keeps_its_key(cluster: Cl
     expected = "defaults {\n\tfailback immediate\n\treservation_key 0xc0ffee\n}\n# new\n"
     assert (await cluster.files())[configuration.OVERRIDES_FILE] == expected
     assert json.loads((await loads(text, "--dry-run -o json")).out)["differs"] is False
+
+
+async def test_a_first_configuration_gets_the_safe_default_and_keeps_it_until_it_is_set(cluster: Cluster) -> None:
+    async def overrides_after(command: str) -> str:
+        ran = await cluster.run(f"{command} --yes")
+        assert ran.code == 0, ran
+        return (await cluster.files())[configuration.OVERRIDES_FILE]
+
+    await cluster.write(configuration.FILE, "")
+    assert await overrides_after(f"config lun add {WWID}") == "defaults {\n\trecheck_wwid yes\n}\n"
+    both = await overrides_after("config overrides set FILE")
+    assert {"\trecheck_wwid yes", "\tno_path_retry 9"} <= {*both.split("\n")}
+    (cluster.directory / "overrides").write_text("version: 1\ndefaults:\n  no-path-retry: 9\nend: true\n")
+    assert await overrides_after("config load FILE") == both
+    assert "\trecheck_wwid no\n" in await overrides_after("config set recheck-wwid=no")
+    assert await overrides_after("config unset recheck-wwid") == both
+
+
+async def test_the_disk_of_a_plugin_gets_an_entry_only_by_force_and_the_advice_removes_it(cluster: Cluster) -> None:
+    disk = PluginDisk(WWID, ("pure:vm-104-disk-1",), int(time.time()))
+    info = node.content(node.NodeInfo("running", 1, node.Versions()))
+    await cluster.store.put(node.KEY, json.dumps({**info, "time": int(time.time())}).encode())
+    await cluster.store.put(users.KEY, users.encode_report(users.Users(1, plugin_disks=(disk,))))
+    await cluster.write(storagecfg.FILE, "purestorage: pure\n")
+    await cluster.write(configuration.FILE, "wwid: 3600b\n\n")
+    (cluster.directory / "overrides").write_text(f"version: 1\nluns:\n  3600b:\n  {WWID}:\nend: true\n")
+    for command in ("config lun add LUN --yes", "config load FILE --yes"):
+        refused = await cluster.run(command)
+        assert (refused.code, "is a disk of a storage plug-in" in refused.err) == (69, True), refused
+    assert "lun-not-configured" not in (await cluster.run("doctor -o json")).out
+    assert (await cluster.run("config lun add LUN --yes --force")).code == 0
+    assert f"pathfleet config lun remove {WWID}" in (await cluster.run("doctor -o json")).out
+    assert (await cluster.run("config lun remove LUN --yes")).code == 0
+    assert "plugin-lun-configured" not in (await cluster.run("doctor -o json")).out

@@ -41,6 +41,8 @@ def entry(columns, values=None, setups=None, *, is_final=True, guests=None, **mo
         ([HAS, LACKS], {"storages": storagecfg.parse("drbd: linstor\n")}, "a"),
         ([HAS, LACKS], {"storages": PLUGIN, "values": {"alias": "mpathb"}, "guests": PASSED_THROUGH}, "a"),
         ([ATTACHED], {}, None),
+        ([ATTACHED], {"values": {"nodes": "a"}}, None),
+        ([ATTACHED], {"expectations": {"x": Expected(None, ("prod",))}}, "unchanged"),
         ([HAS, LACKS], {"storages": PLUGIN, "values": {"alias": "mpathb"}}, None),
         ([HAS, LACKS], {"storages": PLUGIN, "values": {"alias": "db"}}, "a"),
         ([LACKS, node("c", online=False)], {}, "unchanged"),

@@ -182,6 +182,7 @@ def test_a_map_that_is_not_allowed_is_found() -> None:
     assert found(boot, "map-not-allowed") == []
     assert [each.severity for each in found(boot, "lun-not-configured")] == ["info"]
     assert found(boot, "lun-not-configured")[0].seen.startswith("has a map on ")
+    assert found(replace(boot, known_plugin_luns=frozenset({OTHER})), "lun-not-configured") == []
 
 
 def test_without_an_allowlist_every_map_is_allowed() -> None:

@@ -68,7 +68,8 @@ async def plan_addition(
     planned = await config_files.plan(store, edit, digest=digest)
     if unseen and not may_be_unseen:
         raise Unseen({"wwid": unseen[0]})
-    return replace(planned, warnings=(*planned.warnings, *dict.fromkeys(filter(None, notes))), dangers=tuple(unseen))
+    warnings = *planned.warnings, *dict.fromkeys(filter(None, notes))
+    return replace(planned, warnings=warnings, dangers=(*planned.dangers, *unseen))
 
 
 async def check_seen(

@@ -7,6 +7,7 @@ unless a file has changed since. A cleared file stays in the store, empty, becau
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Collection, Mapping
 from contextlib import AsyncExitStack
 
@@ -99,7 +100,7 @@ async def plan_files(store: Store, before: Current, files: Files, *, digest: str
 async def _examined(store: Store, before: Current, after: Current, *, strict: bool = False) -> Plan:
     await namespaces.refuse_properties(store, before.configuration, after.configuration)
     planned = await asyncio.to_thread(examined, before, after, await published(store), strict=strict)
-    return replace(planned, dangers=await storages_losing_luns(store, before, after))
+    return replace(planned, dangers=await dangers_of(store, before, after))
 
 
 async def plan_removal(store: Store, name: str, *, digest: str | None = None) -> Plan:
@@ -135,6 +136,20 @@ async def plan_clear(store: Store, *, digest: str | None = None) -> Plan:
         always_asks=True,
         no_change="the cluster store has no configuration",
     )
+
+
+async def dangers_of(store: Store, before: Current, after: Current) -> tuple[str, ...]:
+    """Return the harm of the entries that a change removes or adds. Raises StoreError."""
+    from pathfleet.cluster.view import live  # noqa: PLC0415 - commands that only read the files need no view
+
+    dangers = await storages_losing_luns(store, before, after)
+    if added := after.configuration.wwids.keys() - before.configuration.wwids.keys():
+        demand = (await live.look(store)).view.examined(time.time()).demand
+        dangers += tuple(
+            f"LUN {wwid} is a disk of a storage plug-in; with an entry, it would be missing after its guest moves"
+            for wwid in sorted(filter(demand.is_of_plugin, added))
+        )
+    return dangers
 
 
 async def storages_losing_luns(store: Store, before: Current, after: Current) -> tuple[str, ...]:

@@ -61,7 +61,7 @@ async def carry_out(
     if consent.has_asked:
         stored = await config_files.read(store)  # also the file that the plan keeps, on which its effects depend
         config_files.refuse_stale("the configuration", stored.combined_digest, plan.before.combined_digest)
-        current = replace(plan, dangers=await config_files.storages_losing_luns(store, plan.before, plan.after))
+        current = replace(plan, dangers=await config_files.dangers_of(store, plan.before, plan.after))
         consent.check((await preview(store, nodes, current, naming=naming, choose=renames_to_make)).plan)
     await writer.write(store, nodes, planned.review, tell, no_canary=no_canary, confirmed=confirmed)
     return replace(planned, written=True)

@@ -33,6 +33,10 @@ class Demand(Struct, frozen=True):
         is_expected = wwid in self.expectations and self.expectations[wwid].on(node)
         return not is_expected and self.attaches(wwid, targets)
 
+    def is_of_plugin(self, wwid: str) -> bool:
+        """Return whether a LUN is a known disk of a plug-in. It must have no entry, which would make it expected."""
+        return wwid in self.plugin_luns and not (wwid in self.expectations and self.expectations[wwid].storages)
+
     def attaches(self, wwid: str, targets: Iterable[str]) -> bool:
         """Return whether a plug-in may attach a LUN behind these target ports, even if a file expects it."""
         return wwid in self.plugin_luns or self.notes.is_on_demand(targets)

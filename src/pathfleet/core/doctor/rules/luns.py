@@ -50,7 +50,8 @@ def map_not_allowed(examined: Examined) -> Iterator[Match]:
 @rule(
     "lun-not-configured",
     "info",
-    "Nodes have maps of a LUN that is not on the allowlist. It may be the boot disk of a node.",
+    "Nodes have maps of a LUN that is not on the allowlist. It may be the boot disk of a node, or a new disk "
+    "of a storage plug-in. Neither needs an entry.",
     "If the cluster shares the LUN, run `pathfleet config lun add WWID`, or `pathfleet config import` for all LUNs "
     "of a node. If it was retired without these nodes, run `pathfleet storage retire WWID` again.",
     title="{luns} {are} not on the allowlist",
@@ -60,7 +61,23 @@ def map_not_allowed(examined: Examined) -> Iterator[Match]:
 def lun_not_configured(examined: Examined) -> Iterator[Match]:
     allowed = examined.configuration.wwids if is_strict(examined.configuration, examined.overrides) else {}
     known = {*allowed, *examined.provided, *(each.subject for each in files.storage_lun_not_configured.find(examined))}
-    return per_lun(examined.maps({*examined.luns} - known if allowed else ()), "has a map")
+    maps = examined.maps({*examined.luns} - known if allowed else ())
+    return per_lun((map_ for map_ in maps if not examined.is_on_demand(map_.node, map_.wwid)), "has a map")
+
+
+@rule(
+    "plugin-lun-configured",
+    "warning",
+    "The LUN is a disk of a storage plug-in, but has an entry. After its guest moves, the former node can report it "
+    "as missing.",
+    "Run `pathfleet config lun remove WWID`.",
+    title="{luns} of a storage plug-in {are} on the allowlist",
+    action="run `pathfleet config lun remove WWID`",
+    is_advice=True,
+)
+def plugin_lun_configured(examined: Examined) -> Iterator[Match]:
+    for wwid in filter(examined.demand.is_of_plugin, examined.configuration.wwids):
+        yield Match("lun", wwid, "has an entry in multipath.cfg")
 
 
 @rule(

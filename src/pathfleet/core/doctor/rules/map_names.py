@@ -37,6 +37,7 @@ _ALIASES = "Give each LUN the same `alias` on all nodes, or open LUNs only by WW
 )
 def friendly_names(examined: Examined) -> Iterator[Match]:
     reported = {match.subject for match in alias_differs.find(examined)}
+    reported.update(filter(examined.demand.is_of_plugin, examined.demand.plugin_luns))  # an alias needs an entry
     for _, maps in _shared_names(examined):
         if any(_is_opened_by_name(map_, examined) or _may_be_opened_by_name(map_, examined) for map_ in maps):
             reported.update(map_.wwid for map_ in maps)

@@ -34,7 +34,7 @@ def fit(
     is_final: bool,
     guests: Guests | None = None,
 ) -> Fit:
-    """Return the changes for those entries that have no `nodes`. `setups` are those of the nodes that responded.
+    """Return the changes for entries. Their `nodes` stay. `setups` are those of the nodes that responded.
 
     A silent node counts by its last report. If the result `is_final`, because it takes settings from nodes, a silent
     node keeps every entry instead, except those on demand.
@@ -42,12 +42,10 @@ def fit(
     presence = _Presence(examined, setups, guests or Guests())
     left_out, nodes, is_unsure = {}, {}, False
     for wwid, values in entries.items():
-        if "nodes" in values:
-            continue
         needing = presence.needing(wwid)
         if presence.is_on_demand(wwid, values):
             left_out[wwid] = _ON_DEMAND
-        if wwid in left_out or needing >= presence.known:
+        if wwid in left_out or "nodes" in values or needing >= presence.known:
             continue
         is_unsure = bool(presence.silent)
         if is_unsure and is_final:
@@ -106,8 +104,8 @@ class _Presence:
     def is_on_demand(self, wwid: str, values: Mapping[str, str]) -> bool:
         """Return whether a LUN comes on demand. On a declared array, one that seems to be static does not."""
         demand = self._examined.demand
-        if wwid in demand.plugin_luns:
-            return not self._with_storage(wwid)
+        if demand.is_of_plugin(wwid):
+            return True
         if not demand.notes.on_demand or self._seems_static(wwid, values):
             return False
         return any(demand.attaches(wwid, self._examined.targets(node, wwid)) for node in self._having[wwid])
