@@ -276,6 +276,10 @@ class MemoryStore:
         self._enter("read")
         return self.memory.files.get(checked_file(name))
 
+    async def file_names(self) -> list[str]:
+        self._enter("read")
+        return [*self.memory.files]
+
     async def swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         self._writer("swap")
         old = self.memory.files.get(checked_file(name))

@@ -19,6 +19,8 @@ _T = TypeVar("_T")
 _INVALID: Final = (msgspec.DecodeError, UnicodeDecodeError, RecursionError, lzma.LZMAError, EOFError)
 #: The file of the notification targets.
 ROUTES_FILE = "priv/pathfleet-alert-routes.json"
+#: The file with the node that pathfleet has put into HA's maintenance mode.
+HA_FILE = "priv/pathfleet-ha.json"
 
 
 class Damaged(Malformed):

@@ -264,7 +264,7 @@ TABLE = {
     NotRun(_NO_CASE, "multipathd/main.c, flush_map"): ["multipathd del map …"],
     NotRun(_NO_CASE, "systemctl --help"): [
         "systemctl start pathfleet-executor", "systemctl try-restart pathfleet-executor",
-        "systemctl enable --now pathfleet-executor",
+        "systemctl enable --now pathfleet-executor", "systemctl stop pathfleet-agent pathfleet-executor",
     ],
     NotRun(_NO_CASE, "apt --help, dnf(8), zypper(8)"): ["apt install …", "dnf install …", "zypper install …"],
     NotRun(_NO_FIREWALL, "ufw(8)"): ["ufw allow …/tcp"],

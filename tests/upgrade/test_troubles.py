@@ -86,7 +86,7 @@ def test_files_of_the_store_stay(data, name, field):
 def test_later_files_of_the_store_stay(since_0_5, name, field):
     content = file_of_store(since_0_5, name)
     assert json.loads(content)[field]
-    assert_whole({**FORMS, ha._FILE: ha._FORM}[name].read(content), json.loads(content))
+    assert_whole({**FORMS, ha.HA_FILE: ha._FORM}[name].read(content), json.loads(content))
 
 
 def test_the_last_scan_of_lvm_stays(since_0_5):

@@ -127,7 +127,7 @@ async def _write_shown(admin):
         run = unfinished_work.Run("1", work, int(time.time()), "root", "pve1", stopped=True)
         await store.swap(unfinished_work.FILE, unfinished_work.encode([run]), None)
         # the lab has neither an HA manager nor etcd
-        await store.swap(ha._FILE, msgspec.json.encode(ha.Claim("pve2", 2, int(time.time()))), None)
+        await store.swap(ha.HA_FILE, msgspec.json.encode(ha.Claim("pve2", 2, int(time.time()))), None)
         of_etcd = etcd.Troubles({"pve2": "down"}, voters=3, is_own=True, percent=91, stays_down=True, needed_mib=900)
         await store.put(etcd.KEY, wire.stamp(etcd.content(of_etcd), int(time.time())))
         # no volume of this storage is active, so no node reports its LUN

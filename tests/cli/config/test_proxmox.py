@@ -60,6 +60,7 @@ REFUSED = [
         marks=pytest.mark.skipif(os.geteuid() != 0, reason="applying is for root"),
     ),
     ("config lun remove LUN", "storage vms uses LUN"),
+    ("config clear --force --yes", "belong to Proxmox VE"),
 ]
 
 
@@ -147,9 +148,7 @@ async def test_a_rename_through_nodes_needs_an_answer(cluster: Cluster) -> None:
     assert (ran.code, cluster.pvesh.calls) == (69, [])
 
 
-@pytest.mark.parametrize(
-    "command", ["config clear --force", "config lun remove LUN --force", "config lun set LUN nodes=b"]
-)
+@pytest.mark.parametrize("command", ["config lun remove LUN --force", "config lun set LUN nodes=b"])
 async def test_yes_confirms_a_rename(cluster: Cluster, command: str) -> None:
     ran = await cluster.run(f"{command} --yes")
     assert (ran.code, "map db gets the name" in ran.out, len(cluster.pvesh.calls)) == (0, True, 1), ran
@@ -186,7 +185,7 @@ async def test_no_change_loses_a_setting_before_the_migration(cluster: Cluster, 
 
 async def test_a_wwid_that_proxmox_ve_cannot_reach_is_named_with_the_way_out(cluster: Cluster) -> None:
     await cluster.write(configuration.FILE, "wwid: 1:2abc\n")
-    for command in ("config migrate --yes", "config clear --yes", "config lun remove 1:2abc"):
+    for command in ("config migrate --yes", "config lun remove 1:2abc"):
         ran = await cluster.run(command)
         assert (ran.code, "delete the section in /etc/pve/multipath.cfg" in ran.err) == (69, True), ran
 

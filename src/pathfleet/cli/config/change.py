@@ -359,7 +359,8 @@ def alias(ctx: click.Context, wwid: str, alias: str, how: How) -> None:
 def clear(ctx: click.Context, how: How) -> None:
     """Remove all defaults, LUNs and custom configuration.
 
-    Nodes remove the files and allowlist entries of pathfleet, and use only their own files again.
+    Nodes remove the files and allowlist entries of pathfleet, and use only their own files again. Refused on
+    Proxmox VE 9.3 and later, because the configuration is that of Proxmox VE.
     """
 
     async def prepare(store: Store) -> Plan:

@@ -15,6 +15,7 @@ from pathlib import Path
 import click
 
 from pathfleet import saved
+from pathfleet.atomic_files import told
 from pathfleet.cli import EXIT_UNAVAILABLE
 from pathfleet.cli.client import this_node
 from pathfleet.cli.terminal import confirm, render
@@ -139,21 +140,36 @@ def show_(ctx: click.Context, name: str) -> None:
 
 
 @store.command("forget")
-@click.argument("node")
+@click.argument("node", required=False)
+@click.option("--everything", is_flag=True, help="Instead of a node, delete all of pathfleet's files and secrets.")
 @confirm.changes(force="Stop protecting the disks of its last known guests. The node must be off.")
 @click.pass_context
-def forget_(ctx: click.Context, node: str, *, consent: Asking) -> None:
+def forget_(ctx: click.Context, node: str | None, *, everything: bool, consent: Asking) -> None:
     """Remove a node that is gone for good from the cluster store.
 
     Refused while its agent runs. The node returns if its agent starts again. On Proxmox VE, the node stays in the
     cluster, and only its agent is forgotten. The disks of its last known guests cannot be freed or retired.
 
+    --everything is the last step before you remove pathfleet from the last node. It is refused while an agent runs,
+    and needs --force unless all other nodes are forgotten. Maps and the files of Proxmox VE stay.
+
     Exit code: 0, or 69.
     """
-    from pathfleet.cluster.store import node_removal
+    from pathfleet.cluster.store import copies, erasure, node_removal
 
+    if everything == (node is not None):
+        raise click.UsageError("name a NODE, or use --everything")
     current = this_node.settings(ctx)
     stopped_here = None if current.api_socket_file.exists() else current.node  # a stopping agent removes its socket
+    if node is None:
+        deleted = this_node.in_store(
+            ctx, lambda opened: erasure.erase(opened, consent, stopped_here=stopped_here), writing=not consent.dry_run
+        )
+        if deleted:
+            with told(Path(current.state_directory), "changed"):
+                copies.drop(Path(current.state_directory))
+            render.say(f"deleted {', '.join(deleted)}")
+        return
     result = this_node.in_store(
         ctx,
         lambda opened: node_removal.forget(opened, node, consent, stopped_here=stopped_here),

@@ -122,11 +122,15 @@ async def _refuse_label(store: Store, name: str) -> None:
 
 
 async def plan_clear(store: Store, *, digest: str | None = None) -> Plan:
-    """Return a plan to empty both files. `digest` is the combined one. Raises Conflict, StoreError."""
+    """Return a plan to empty both files. `digest` is the combined one. Raises Conflict, Refused, StoreError."""
+    if await proxmox.configures(store):
+        raise proxmox.ManagedByProxmox(
+            "nothing was changed: the LUNs and the custom configuration belong to Proxmox VE, which also applies them"
+            " without pathfleet; to remove one LUN, use `pathfleet config lun remove WWID`"
+        )
     before = await read(store)
     refuse_stale("the configuration", before.combined_digest, digest)
     after = replace(before, content=b"", overrides_content=b"")
-    after.refuse_unsupported(before)
     dangers = await storages_losing_luns(store, before, after)
     return Plan(
         before,

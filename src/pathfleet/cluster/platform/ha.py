@@ -28,10 +28,9 @@ from pathfleet.core.fabric.model.ids import node_id, nodes_among
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.store import File, Store, change_file
-from pathfleet.stored import Form
+from pathfleet.stored import HA_FILE, Form
 from pathfleet.system.services import ha
 
-_FILE: Final = "priv/pathfleet-ha.json"
 #: While pmxcfs replaces a file that another program has open, the file is absent for some milliseconds, even over IPC.
 _REPLACING_SECONDS: Final = 0.1
 
@@ -52,7 +51,7 @@ class Claim(Struct, frozen=True):
 
 
 _FORM: Final = Form(
-    _FILE, lambda content: msgspec.json.decode(content, type=Claim), "the owner of HA's maintenance mode is unknown"
+    HA_FILE, lambda content: msgspec.json.decode(content, type=Claim), "the owner of HA's maintenance mode is unknown"
 )
 
 
@@ -78,7 +77,7 @@ async def plan(store: Store, live: Live, node: str) -> Plan:
 
 async def claim(store: Store) -> Claim | None:
     """Return the claim. A damaged one claims nothing. Raises StoreError, also for another user than root."""
-    file = await store.read(_FILE) if platform_of(store).has_ha else None
+    file = await store.read(HA_FILE) if platform_of(store).has_ha else None
     return _FORM.salvage(file.content if file else None)
 
 
@@ -87,10 +86,10 @@ async def locked(store: Store, waits: Callable[[str], None]) -> AsyncIterator[No
     """Hold the lock for a check and its request. `waits` receives the reason of a long wait. Raises StoreError."""
     async with AsyncExitStack() as held:
         try:
-            await held.enter_async_context(store.lock(_FILE, wait_seconds=3))
+            await held.enter_async_context(store.lock(HA_FILE, wait_seconds=3))
         except LockBusy:
             waits("another command switches HA's maintenance mode; if it was killed, its lock lasts two minutes")
-            await held.enter_async_context(store.lock(_FILE, wait_seconds=150))
+            await held.enter_async_context(store.lock(HA_FILE, wait_seconds=150))
         yield
 
 
@@ -101,7 +100,7 @@ async def turn_on(store: Store, new: Claim) -> None:
         raise Refused(trouble)
     if found.is_requested(new.node):
         return
-    await change_file(store, _FILE, lambda _: msgspec.json.encode(new), form=_FORM)
+    await change_file(store, HA_FILE, lambda _: msgspec.json.encode(new), form=_FORM)
     try:
         await ha.request(new.node, on=True)
     except Refused:
@@ -121,7 +120,7 @@ async def turn_off(store: Store, own: Claim) -> bool:
 
 async def release(store: Store, own: Claim) -> None:
     """While `locked`, remove a claim unless another one has replaced it. Raises StoreError."""
-    await change_file(store, _FILE, lambda content: None if _FORM.salvage(content) == own else content, form=_FORM)
+    await change_file(store, HA_FILE, lambda content: None if _FORM.salvage(content) == own else content, form=_FORM)
 
 
 async def before_work(store: Store, components: Iterable[str]) -> list[str]:

@@ -12,8 +12,6 @@ from typing import Final, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster.platform import proxmox
-from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.store import losses, store_files, tokens
 from pathfleet.core.config import record
 from pathfleet.core.storage import storagecfg
@@ -138,7 +136,7 @@ class Copies:
 
     async def _is_outdated(self, store: Store, name: str, content: bytes | None) -> bool:
         """Return whether a valid file lacks what this node's copy has, although no command has made it so."""
-        if name not in self._ages or self._has(name, content) or await _belongs_to_proxmox(store, name):
+        if name not in self._ages or self._has(name, content) or await store_files.is_of_proxmox(store, name):
             return False
         own = self.offer(store, name, content)
         listed = (await losses.offers(store)).get(name)
@@ -184,13 +182,6 @@ class Copies:
 def drop(directory: Path) -> None:
     """Remove the copies of a node that leaves its cluster, so that it misses none of them. Raises OSError."""
     (directory / f"{_NAME}.json").unlink(missing_ok=True)
-
-
-async def _belongs_to_proxmox(store: Store, name: str) -> bool:
-    """Return whether Proxmox VE changes a file without a record, and obeys it whatever its age."""
-    if name == storagecfg.FILE:
-        return platform_of(store).owns_storages
-    return name in losses.CONFIGURATION and await proxmox.configures(store)
 
 
 def _storages(content: bytes | None) -> set[str]:

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from pathfleet.cluster.change.consent import Consent
 from pathfleet.cluster.config import record
 from pathfleet.cluster.platform.platform import platform_of
+from pathfleet.cluster.store import store_files
 from pathfleet.cluster.view import forgotten
 from pathfleet.core.text import typed_names
 from pathfleet.core.text.plan import ChangePlan
@@ -50,6 +51,8 @@ async def _is_forgotten(store: Store, name: str, *, is_here: bool) -> bool:
     last = forgotten_file.last_report(await store.values(name))
     if is_here and last:
         return False
+    if is_here and not await store_files.own_names(store):
+        return True  # the removal of the package must not fill an erased store again
     return forgotten_file.is_forgotten(name, forgotten_file.decode(file.content if file else None), last)
 
 

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, Final
 
+from pathfleet.cluster.platform import proxmox
+from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.store import tokens
 from pathfleet.core.alerts import deliveries, routes
 from pathfleet.core.alerts import record as alerts
@@ -23,7 +25,7 @@ from pathfleet.core.wire import losses, removals
 from pathfleet.errors import Malformed
 from pathfleet.store import File, Store
 from pathfleet.store.common.extras import extras
-from pathfleet.stored import Form
+from pathfleet.stored import HA_FILE, Form
 
 #: What the files that an admin changes are called.
 SUBJECTS: Final = {
@@ -53,6 +55,8 @@ ALL: Final = (
     losses.FILE,
     losses.OFFERS_FILE,
 )
+#: All that pathfleet writes. Agents cannot read the last one, so no check covers it.
+WRITTEN: Final = (*ALL, HA_FILE)
 #: Every node checks these after each change. The two lists are large, and the next entry replaces a damaged one.
 #: The record is read first, so that the other files have all of its finished changes.
 WATCHED: Final = (record.FILE, *(name for name in ALL if name not in (record.FILE, deliveries.FILE, actions.FILE)))
@@ -108,6 +112,19 @@ def has_entries(name: str, content: bytes) -> bool:
         if name in FORMS:
             return FORMS[name].read(content) != FORMS[name].read(losses.BLANK[name])
     return bool(content.strip())
+
+
+async def is_of_proxmox(store: Store, name: str) -> bool:
+    """Return whether Proxmox VE changes a file without a record, and obeys it whatever its age."""
+    if name == storagecfg.FILE:
+        return platform_of(store).owns_storages
+    return name in (configuration.FILE, configuration.OVERRIDES_FILE) and await proxmox.configures(store)
+
+
+async def own_names(store: Store) -> list[str]:
+    """Return the files in the store that only pathfleet uses, with the copies of damaged ones. Raises StoreError."""
+    names = [name for name in await store.file_names() if name.partition(".damaged-")[0] in WRITTEN]
+    return [name for name in sorted(names) if not await is_of_proxmox(store, name)]
 
 
 async def read(store: Store, names: tuple[str, ...] = ALL) -> dict[str, File]:

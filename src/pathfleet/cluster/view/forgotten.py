@@ -117,8 +117,14 @@ async def forget(store: Store, name: str, now: int, *, keeps_users: bool = True)
     await keep_users(store, name, await last_users(store, name) if keeps_users else LastKnown())
     await change_file(store, forgotten.FILE, change, form=forgotten.FORM)
     if name == store.node:  # only a node can clear its own values
-        for key in values.keys() - of_proxmox(values).keys():
-            await store.clear(key)
+        await clear_own_values(store)
+
+
+async def clear_own_values(store: Store) -> None:
+    """Remove what pathfleet has reported from this node. Raises StoreError."""
+    values = await store.values(store.node or "")
+    for key in values.keys() - of_proxmox(values).keys():
+        await store.clear(key)
 
 
 async def end_with_returns(store: Store, live: Live) -> None:

@@ -140,6 +140,9 @@ class Store(Protocol):
     async def read(self, name: str) -> File | None:
         """Return a file, or None if it does not exist."""
 
+    async def file_names(self) -> list[str]:
+        """Return the names of all files, including those of other programs."""
+
     async def swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         """Write a file that still has `revision` (None: does not exist), or remove it if `content` is None.
 

@@ -304,6 +304,11 @@ class EtcdStore(LargeStore):
         keys = {self._key("file", checked_file(name)): name for name in names}
         return {keys[kv.key.decode()]: _file(kv) for kv in await self._ranges([*map(at, keys)])}
 
+    async def file_names(self) -> list[str]:
+        prefix = self._key("file", "")
+        found = await self._range({**below(prefix), "keys_only": True})
+        return [kv.key.decode().removeprefix(prefix) for kv in found.kvs]
+
     async def swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         self._writer()
         name, content = checked_file(name), checked_content(content)

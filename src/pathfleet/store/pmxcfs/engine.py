@@ -169,6 +169,9 @@ class PmxcfsStore:
             self._watched.setdefault(name, revision)
         return None if content is None or revision is None else File(content, revision)
 
+    async def file_names(self) -> list[str]:
+        return await self._in_files(self._files.names)
+
     async def guests_revision(self) -> str | None:
         """Return the digest of `.vmlist`, which has a counter for the configuration of each guest."""
         return digest(await self._in_files(lambda: self._files.read(".vmlist")))

@@ -90,6 +90,15 @@ class ClusterFiles:
         with self._explained(name):
             return bool(_mode(self._mount / name))
 
+    def names(self) -> list[str]:
+        """Return the files at the top and in `priv/`, which only root can list."""
+        with self._explained("*"):
+            self.check()
+            paths = [*self._mount.iterdir()]
+            if self.exists("priv"):
+                paths += (self._mount / "priv").iterdir()
+            return [str(path.relative_to(self._mount)) for path in paths if stat.S_ISREG(_mode(path))]
+
     def swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         """Write or remove a file that still has `revision`, while its lock is held. Raises Conflict, LockBusy."""
         with self._explained(name), self._locked(name):

@@ -156,6 +156,9 @@ class SQLiteStore(Extras):
         checked_file(name)
         return await self._read(lambda connection: tables.read(connection, name))
 
+    async def file_names(self) -> list[str]:
+        return await self._read(tables.file_names)
+
     async def swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         self._writer()
         name, content = checked_file(name), checked_content(content)

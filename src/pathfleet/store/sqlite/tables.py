@@ -121,6 +121,10 @@ def read(connection: Connection, name: str) -> File | None:
     return None if row is None else File(*row)
 
 
+def file_names(connection: Connection) -> list[str]:
+    return [name for (name,) in connection.execute("SELECT name FROM file WHERE content IS NOT NULL")]
+
+
 def swap(connection: Connection, name: str, content: bytes | None, revision: str | None) -> str | None:
     file = read(connection, name)
     if revision != (file.revision if file else None):
