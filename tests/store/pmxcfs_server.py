@@ -49,6 +49,17 @@ def text_of(field: bytes) -> str:
     return field[:255].partition(b"\0")[0].decode()
 
 
+def escaped_for_log(char: str) -> str:
+    code = ord(char)
+    if code < 32 or code == 127:
+        return f"#{code:03}"
+    if code > 0xFFFF:
+        return ""
+    if code > 127:
+        return f"\\u{code:04x}"
+    return '\\"' if char == '"' else char
+
+
 def store(values: _Values, key: str, value: bytes) -> None:
     if not value:
         values.pop(key, None)
@@ -71,6 +82,7 @@ class Pmxcfs:
         self.may_write: dict[int, bool] = {}
         self.knobs: dict[str, Any] = {}
         self.requests: list[str] = []
+        self.log: list[str] = []
         self.locks = Path(directory, "priv", "lock")
         self.expiry_seconds = expiry_seconds
         self.lock_since: dict[tuple[str, int], float] = {}
@@ -104,6 +116,7 @@ class Pmxcfs:
             4: self._set_status,
             5: self._get_status,
             6: self._get_config,
+            7: self._log,
         }
         if message not in answers:
             return replied(message, errno.ECHRNG)
@@ -165,6 +178,20 @@ class Pmxcfs:
         except OSError as error:
             return error.errno or errno.EIO
 
+    def _log(self, connection: int, payload: bytes) -> bytes | int:
+        """Keep a line as JSON. pmxcfs escapes nothing in the user and the tag, and no backslash in the text."""
+        if not self.may_write[connection]:
+            return errno.EPERM
+        priority, user_size, tag_size = payload[:3]
+        user, tag, text, _ = payload[3:].split(b"\0", 3)
+        if (user_size, tag_size) != (len(user) + 1, len(tag) + 1):
+            return errno.EINVAL
+        escaped = "".join(map(escaped_for_log, text.decode()))[:4000]
+        self.log.append(
+            f'{{"pri": {priority}, "tag": "{tag.decode()}", "user": "{user.decode()}", "msg": "{escaped}"}}'
+        )
+        return b""
+
     def _spread(self, key: str, value: bytes) -> None:
         told = {"do": "spread", "node": self.node, "key": key, "value": base64.b64encode(value).decode()}
         for peer in self.peers:
@@ -210,6 +237,11 @@ class Pmxcfs:
         ]
         requests, self.requests = self.requests, []
         return {"values": values, "connections": len(self.may_write), "requests": requests}
+
+    def on_log(self) -> list[str]:
+        """Return the lines that this node has added to the cluster log since the last call."""
+        lines, self.log = self.log, []
+        return lines
 
     def on_count(self) -> int:
         """Return the number of requests since the last `count` or `dump`."""

@@ -30,6 +30,7 @@ from pathfleet.core.alerts import node_impact, outbox, record
 from pathfleet.core.alerts.aftermath import aftermath_of
 from pathfleet.core.alerts.conditions import Condition, expected_of
 from pathfleet.core.alerts.decision import follow
+from pathfleet.core.alerts.log_lines import log_lines
 from pathfleet.core.alerts.permits import Permit, Permits
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
@@ -38,6 +39,7 @@ from pathfleet.core.report.notes import CLUSTER
 from pathfleet.core.view.status import Status
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
+from pathfleet.store.common.extras import extras
 
 log = logging.getLogger(__name__)
 
@@ -230,6 +232,8 @@ class OwnAlerts:
             aftermath=partial(aftermath_of, columns=own.view.matrix.columns, offsets={}),
         )
         self._state = replace(self._state, record=follow(before, now))
+        for line in log_lines(before.alerts, self._state.record.alerts):
+            extras(self._store).add_to_log(line)
 
     def _unannounced(self, own: OwnView) -> list[Condition]:
         """Return the impacts that are due, and that neither the cluster nor this node has sent."""

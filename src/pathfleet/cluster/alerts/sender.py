@@ -29,6 +29,7 @@ from pathfleet.core.alerts.conditions import Condition, heir
 from pathfleet.core.alerts.deadline import undelivered_outages, waiting_outages
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.document import Overview
+from pathfleet.core.alerts.log_lines import log_lines
 from pathfleet.core.alerts.overview import UNREAD, overview
 from pathfleet.core.alerts.record import Alert, Record
 from pathfleet.core.alerts.routes import Route
@@ -38,6 +39,7 @@ from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.matrix.column import Column
 from pathfleet.errors import Conflict, LockBusy, Malformed, StoreError
 from pathfleet.store import Store, keep_aside
+from pathfleet.store.common.extras import extras
 from pathfleet.system.alerts.deliver import Deliver
 
 log = logging.getLogger(__name__)
@@ -180,7 +182,8 @@ class ClusterSender:
         return rows.visible(announced, self.conditions.current())
 
     def _has_no_routes_or_record(self) -> bool:
-        return not self.routes and self.record == Record()
+        # the cluster log of Proxmox VE needs the record even without routes
+        return not self.routes and self.record == Record() and not platform_of(self._store).has_notifications
 
     def _overview(self, known: Record, chosen: Mapping[str, Route]) -> Overview:
         unread = None if self._live.ready else "the agent has not read the cluster store yet"
@@ -410,6 +413,9 @@ class ClusterSender:
         if following != self.record:
             if not self._is_later:
                 self._revision = await self._store.swap(record.FILE, record.encode(following), self._revision)
+            # only one node can write this record, so each line comes once
+            for line in log_lines(self.record.alerts | self.sent_alone().alerts, following.alerts):
+                extras(self._store).add_to_log(line)
             self.record = following
 
     async def _note(self, result: Result) -> None:

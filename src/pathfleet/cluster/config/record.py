@@ -24,6 +24,7 @@ from pathfleet.core.config.record import Change, Files, Record
 from pathfleet.core.storage.unfinished_work import Work
 from pathfleet.errors import BadRequest, Busy, Conflict, LockBusy, Malformed, NotFound, Refused, StoreError
 from pathfleet.store import File, Store, keep_aside
+from pathfleet.store.common.extras import extras
 from pathfleet.stored import Damaged
 
 log = logging.getLogger(__name__)
@@ -183,6 +184,8 @@ async def _change(store: Store, edit: Callable[[Record, Files], Record]) -> Reco
             if new != found:
                 content = record.encode(new) if new.changes or new.retired else None
                 await store.swap(record.FILE, content, file.revision if file else None)
+                for line in record.log_lines(found, new):
+                    extras(store).add_to_log(line)
             return new
     raise Conflict(f"other writers keep changing {record.FILE}; try again")
 

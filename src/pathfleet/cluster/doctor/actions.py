@@ -10,8 +10,10 @@ from msgspec.structs import replace
 from pathfleet.cluster.config.author import author
 from pathfleet.core.history import actions
 from pathfleet.core.history.actions import AdminAction
+from pathfleet.core.wire.cluster_log import LogLine
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store, change_file
+from pathfleet.store.common.extras import extras
 
 log = logging.getLogger(__name__)
 
@@ -24,7 +26,9 @@ async def read(store: Store) -> tuple[AdminAction, ...]:
 
 async def add(store: Store, action: AdminAction) -> None:
     """Add an action of the current author. An error is only logged, because the action is done."""
-    change = partial(actions.added, action=replace(action, author=author().name))
+    action = replace(action, author=author().name)
+    extras(store).add_to_log(LogLine("notice", f"problem {action.problem} {action.text}"))
+    change = partial(actions.added, action=action)
     try:
         await change_file(store, actions.FILE, change, form=actions.FORM)
     except PathfleetError as error:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import lzma
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import takewhile
@@ -15,6 +16,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.config import configuration, proxmox
 from pathfleet.core.text.words import and_more
+from pathfleet.core.wire.cluster_log import LogLine
 from pathfleet.core.wire.losses import Age
 from pathfleet.core.wire.wire import Time
 from pathfleet.errors import Refused
@@ -310,6 +312,26 @@ def summarized(record: Record, change: Change) -> Change:
     if change.summary or old is None or new is None:
         return change
     return replace(change, summary=summary(old, new))
+
+
+def log_lines(before: Record, after: Record) -> list[LogLine]:
+    """Return a line of the cluster log for each change that only the later record has as finished."""
+    # a change can get another id while it is written
+    new = Counter(map(_without_id, after.changes)) - Counter(map(_without_id, before.changes))
+    lines = []
+    for change in new.elements():
+        text = summarized(after, change).summary or "edited the configuration"
+        if text.startswith(UNFINISHED):
+            continue
+        if change.comment and not change.is_action:
+            text += f" ({change.comment})"
+        author = f" by {change.author}" if change.author else ""
+        lines.append(LogLine("notice", f"change{author}: {text}"))
+    return lines
+
+
+def _without_id(change: Change) -> Change:
+    return replace(change, id=0)
 
 
 def summary(old: Files, new: Files) -> str:

@@ -10,6 +10,7 @@ from typing import Annotated, Final, Generic
 from msgspec import Meta, Struct
 
 from pathfleet.core.storage.tasks import Done, R, Task
+from pathfleet.core.wire.cluster_log import LogLine
 
 #: The largest content in bytes, that of a file of the store.
 _CONTENT: Final = 512 * 1024
@@ -72,4 +73,10 @@ class ReleaseLock(StoreTask[Done], frozen=True, tag="release-lock"):
     token: _Token
 
 
-AnyStoreTask = SetValue | ReadPrivate | SwapFile | TakeLock | ReleaseLock
+class AddToLog(StoreTask[Done], frozen=True, tag="add-to-log"):
+    """Add a line to the cluster log. The executor chooses its user and service, and limits its length and rate."""
+
+    line: LogLine
+
+
+AnyStoreTask = SetValue | ReadPrivate | SwapFile | TakeLock | ReleaseLock | AddToLog

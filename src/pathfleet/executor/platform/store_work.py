@@ -99,6 +99,8 @@ class StoreWork:
                 await self._take(task)
             case tasks.ReleaseLock():
                 await self._release(task.token)
+            case tasks.AddToLog():
+                self._store.add_to_log(task.line)
         return Done()
 
     async def close(self) -> None:

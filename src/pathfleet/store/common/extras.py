@@ -8,6 +8,7 @@ from typing import cast
 
 from msgspec import Struct
 
+from pathfleet.core.wire.cluster_log import LogLine
 from pathfleet.store.common.contract import Change, File, Store
 
 
@@ -76,6 +77,9 @@ class Extras:
     def wants_confirmation(self) -> bool:
         """Whether `confirm` has become due, although no call may have failed."""
         return False
+
+    def add_to_log(self, line: LogLine) -> None:
+        """Add a line to the log of the cluster, if the engine has one. This never waits or raises."""
 
     async def seats(self) -> tuple[Seat, ...]:
         """Return the seats in the order in which they were taken."""

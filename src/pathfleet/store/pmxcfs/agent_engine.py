@@ -12,6 +12,7 @@ from typing import Any, Protocol
 
 from pathfleet.core.storage import store_tasks as tasks
 from pathfleet.core.storage.tasks import R, Task
+from pathfleet.core.wire.cluster_log import LogLine
 from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable, Unreachable
 from pathfleet.store.common.contract import File, checked_file
 from pathfleet.store.pmxcfs.engine import PmxcfsStore
@@ -55,6 +56,9 @@ class PmxcfsAgentStore(PmxcfsStore):
 
     async def _set(self, key: str, value: bytes | None) -> None:
         await self._done(tasks.SetValue(key, value))
+
+    async def _log(self, line: LogLine) -> None:
+        await self._done(tasks.AddToLog(line))
 
     async def _swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         return (await self._done(tasks.SwapFile(name, content, revision))).revision

@@ -19,6 +19,7 @@ from typing import Final, Self, TypeVar
 
 from msgspec import Struct
 
+from pathfleet.core.wire.cluster_log import LogLine
 from pathfleet.errors import LockBusy, Refused, SettingsError, StoreError
 from pathfleet.store.common.contract import (
     LEASE_SECONDS,
@@ -34,9 +35,11 @@ from pathfleet.store.common.contract import (
     no_quorum,
     within_lease,
 )
+from pathfleet.store.common.extras import Extras
 from pathfleet.store.common.guest_files import read_below
 from pathfleet.store.common.pveproxy import CERTIFICATES, Pveproxy
 from pathfleet.store.common.worker import Worker
+from pathfleet.store.pmxcfs.cluster_log import ClusterLog
 from pathfleet.store.pmxcfs.files import ClusterFiles, digest
 from pathfleet.store.pmxcfs.status import ClusterStatus, Traces
 
@@ -60,7 +63,7 @@ class _State(Struct, frozen=True):
     files: Mapping[str, str | None]
 
 
-class PmxcfsStore:
+class PmxcfsStore(Extras):
     """The store in the pmxcfs mounted at `mount`, used by `node`, or read-only if `node` is None.
 
     `service` is the name of its IPC service. Only keys that begin with one of `prefixes` are used. `lease_seconds`:
@@ -95,6 +98,7 @@ class PmxcfsStore:
         self._status_worker, self._files_worker = (
             Worker("pmxcfs", deadline_seconds=deadline_seconds, remedy=_REMEDY) for _ in range(2)
         )
+        self._cluster_log = ClusterLog(self._log)
         self._wrote = asyncio.Event()
         #: The files that this store read or wrote, with their first revision.
         self._watched: dict[str, str | None] = {}
@@ -171,6 +175,9 @@ class PmxcfsStore:
 
     async def file_names(self) -> list[str]:
         return await self._in_files(self._files.names)
+
+    def add_to_log(self, line: LogLine) -> None:
+        self._cluster_log.add(line)
 
     async def guests_revision(self) -> str | None:
         """Return the digest of `.vmlist`, which has a counter for the configuration of each guest."""
@@ -280,6 +287,9 @@ class PmxcfsStore:
     async def _set(self, key: str, value: bytes | None) -> None:
         await self._ask(lambda deadline: self._status.set(key, value, deadline))
 
+    async def _log(self, line: LogLine) -> None:
+        await self._ask(lambda deadline: self._status.log(line, deadline))
+
     async def _swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         return await self._in_files(lambda: self._files.swap(name, content, revision))
 
@@ -317,6 +327,7 @@ class PmxcfsStore:
         self._wrote = asyncio.Event()
 
     async def _close(self) -> None:
+        await self._cluster_log.close()
         await self._files_worker.close(self._files.close)
         await self._status_worker.close(self._status.close)
         self._wake()

@@ -1,4 +1,4 @@
-"""The status values and the members of pmxcfs, read and written over its IPC. Blocking, for one thread.
+"""The status values, members and cluster log of pmxcfs, read and written over its IPC. Blocking, for one thread.
 
 Each node sets its own values. They spread without confirmation or quorum, and are lost when that node's pmxcfs
 restarts. A value is text with a final NUL, as in Proxmox VE's Perl code.
@@ -14,6 +14,7 @@ from typing import Final, TypeVar
 import msgspec
 from msgspec import Struct
 
+from pathfleet.core.wire.cluster_log import LogLine
 from pathfleet.errors import StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.store.pmxcfs.libqb import Connection
 
@@ -24,6 +25,11 @@ _GET_FS_VERSION: Final = 1
 _GET_CLUSTER_INFO: Final = 2
 _SET_STATUS: Final = 4
 _GET_STATUS: Final = 5
+_LOG_CLUSTER_MSG: Final = 7
+
+_PRIORITIES: Final = {"error": 3, "warning": 4, "notice": 5, "info": 6}
+#: The user and the service of each line in the cluster log. No account has this name, because it lacks a realm.
+_LOGGER: Final = b"pathfleet\0"
 
 #: The length of a name's field. All names fit: keys are checked, and node names come from pmxcfs.
 _NAME_BYTES: Final = 256
@@ -92,6 +98,13 @@ class ClusterStatus:
     def set(self, key: str, value: bytes | None, deadline: float) -> None:
         """Set a value of this node, or remove it from all nodes for None."""
         self._ask(_SET_STATUS, _field(_SPACE + key) + (b"" if value is None else value + b"\0"), deadline)
+
+    def log(self, line: LogLine, deadline: float) -> None:
+        """Add a line to the cluster log."""
+        # pmxcfs copies the text into JSON. It escapes all but the backslash, which would break the log for all users.
+        text = line.text.replace("\\", "\\\\").encode()
+        header = bytes((_PRIORITIES[line.priority], len(_LOGGER), len(_LOGGER)))
+        self._ask(_LOG_CLUSTER_MSG, header + _LOGGER + _LOGGER + text + b"\0", deadline)
 
     def values(self, node: str, deadline: float) -> dict[str, bytes]:
         return self._values(node, self._counters(self._version(deadline), node), deadline)

@@ -1,0 +1,38 @@
+"""The lines of the cluster log about alerts. They come from rows and not from messages, which depend on routes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from pathfleet.core.alerts.grouping import worst_first
+from pathfleet.core.alerts.record import Alert
+from pathfleet.core.text.words import listed
+from pathfleet.core.wire.cluster_log import LogLine
+
+
+def log_lines(before: Mapping[str, Alert], after: Mapping[str, Alert]) -> list[LogLine]:
+    """Return a line for each alert that begins or gets another severity or cause, the worst first, and each end."""
+    before = {name: alert for name, alert in before.items() if alert.message}
+    after = {name: alert for name, alert in after.items() if alert.message}
+    logged = {(key, alert.severity, alert.title) for name, alert in before.items() for key in _keys(name, alert)}
+    lines = []
+    for name, alert in worst_first(after).items():
+        if not any((key, alert.severity, alert.title) in logged for key in _keys(name, alert)):
+            lines.append(_beginning(alert))
+    open_keys = {key for name, alert in after.items() for key in _keys(name, alert)}
+    for name, alert in before.items():
+        if open_keys.isdisjoint(_keys(name, alert)):
+            lines.append(LogLine("info", f"alert ended: {alert.title}"))
+    return lines
+
+
+def _keys(name: str, alert: Alert) -> list[str]:
+    """Return the names of an alert. A better cause changes its id, and a large record has no items."""
+    return [name, *(item.key for item in alert.items)]
+
+
+def _beginning(alert: Alert) -> LogLine:
+    text = f"alert: {alert.title}"
+    if alert.severity == "error" and alert.interruption and alert.interruption.guests:
+        text += f"; guests include {listed(alert.interruption.guests)}"
+    return LogLine(alert.severity, text)
