@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from pathlib import Path
 
 import msgspec
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.cluster.alerts.courier import Attempt, deliver_once
 from pathfleet.core.alerts import outbox, record
 from pathfleet.core.alerts.record import Event
 from pathfleet.core.alerts.routes import PROXMOX, Route
@@ -135,3 +137,13 @@ async def test_at_most_two_programs_run() -> None:
 async def test_missing_templates_are_named(tmp_path: Path) -> None:
     with pytest.raises(Refused, match="pve1 lacks pathfleet's templates"):
         await Notifications("pve1", Node().proxmox, tmp_path).send(TASK)
+
+
+@pytest.mark.parametrize(("severities", "event"), [(("warning",), "alert-delivered"), ((), "alert-unconfirmed")])
+async def test_the_log_calls_a_message_delivered_only_if_a_target_has_it(severities, event, caplog):
+    caplog.set_level("INFO")
+    node = Node()
+    node.proxmox.severities = severities
+    attempt = Attempt("pve", Route(PROXMOX), replace(MESSAGE, severity="warning"))
+    await deliver_once(attempt, partial(deliver_with, node.do), lambda: 1)
+    assert caplog.messages[-1].startswith(f"{event} route=proxmox:")

@@ -120,7 +120,8 @@ async def deliver_once(attempt: Attempt, deliver: Deliver, wall_clock: Callable[
     except PathfleetError as error:
         log.warning("alert-not-delivered route=%s message=%s error=%s", attempt.route.target, message.id, error)
         return _after_refusal(attempt, error, int(wall_clock()))
-    log.info("alert-delivered route=%s message=%s title=%r", attempt.route.target, message.id, message.title)
+    event = "alert-unconfirmed" if targets == () else "alert-delivered"  # Proxmox VE can name no target
+    log.info("%s route=%s message=%s title=%r", event, attempt.route.target, message.id, message.title)
     now = int(wall_clock())
     return Result(attempt, now, deliveries.of_message(message, attempt.name, "sent", now, targets=targets))
 

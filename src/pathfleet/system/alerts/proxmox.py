@@ -23,16 +23,19 @@ _NAME: Final = "pathfleet"
 #: The library serves one target after the other, and waits up to 10 s for each.
 _SECONDS: Final = 23
 _TIMED_OUT: Final = 124
+#: Without its argument, `cfs_update` ignores a stopped pmxcfs. `send` is what `PVE::Notify::notify` called before 9.3.
+#: Now that function queues, and its worker repeats no failed delivery.
+_SCRIPT: Final = (
+    "PVE::Cluster::cfs_update(1);"
+    " eval { PVE::Notify::read_config()->send(decode_json(<STDIN>)->@*); 1 } or die encode_json([$@])"
+)
 #: A unit of its own has the rights of Proxmox VE's services. In the executor's sandbox, `sendmail` cannot write its
 #: queue. KillMode: some mail servers deliver in a child of `sendmail`.
 _COMMAND: Final = (
     *("systemd-run", "--quiet", "--pipe", "--collect", "--property=KillMode=process"),
     *("--description=pathfleet: alert for Proxmox VE", "--setenv=PVE_LOG=info", "--setenv=LC_ALL=C"),
     *("--", "timeout", str(_SECONDS), "/usr/bin/perl", "-MJSON", "-MPVE::Cluster", "-MPVE::Notify", "-e"),
-    # without its argument, `cfs_update` ignores a stopped pmxcfs
-    "PVE::Cluster::cfs_update(1);"
-    # Before 9.3, `PVE::Notify::notify` made this call. Now it queues, and its worker repeats no failed delivery.
-    " eval { PVE::Notify::read_config()->send(decode_json(<STDIN>)->@*); 1 } or die encode_json([$@])",
+    _SCRIPT,
 )
 #: The library returns no result, and only logs these lines.
 _RESULT: Final = re.compile(r"(?:INFO: notified|ERROR: could not notify) via target [`']([\w.-]{1,64})[`'](.*)")
