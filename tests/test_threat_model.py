@@ -27,6 +27,7 @@ from tests.executor.storage import test_group_tasks
 from tests.lab.demo import test_control
 from tests.packaging import test_units
 from tests.store.etcd import test_engine as test_etcd
+from tests.store.pmxcfs import test_cluster_log
 from tests.store.sqlite import test_engine as test_sqlite
 from tests.system.alerts import test_proxmox as test_delivery_proxmox
 from tests.system.disks import test_lun_devices as test_lun
@@ -58,6 +59,11 @@ ATTACKS: dict[str, tuple[Callable[..., Any], ...]] = {
         test_delivery_proxmox.test_text_adds_no_header_and_ends_no_mail,
         test_delivery_proxmox.test_only_the_log_of_root_has_the_whole_error,
         test_delivery_proxmox.test_at_most_two_programs_run,
+    ),
+    "Agent's user on Proxmox VE: the cluster log": (
+        test_cluster_log.test_any_text_is_one_valid_line_of_pathfleet,
+        test_cluster_log.test_the_agent_cannot_choose_a_more_urgent_priority,
+        test_cluster_log.test_a_burst_keeps_its_order_and_names_its_cut,
     ),
     "Agent's user: tasks for the executor": (
         test_service.test_the_agents_user_destroys_no_volume_since_it_may_be_in_use_on_another_node,

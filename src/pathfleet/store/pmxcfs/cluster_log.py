@@ -21,7 +21,7 @@ log = logging.getLogger(__name__)
 _LINES_PER_MINUTE: Final = 20
 _TEXT_LIMIT: Final = 300
 _LEFT_OUT: Final = LogLine(
-    "warning", "further lines of this minute are left out; see `pathfleet history` and `pathfleet config log`"
+    "warning", "further lines of this minute are left out; see `pathfleet history` and `pathfleet config history`"
 )
 #: A command that exits waits this long for its lines.
 _CLOSE_SECONDS: Final = 1.0
