@@ -19,6 +19,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 BUILD_SECONDS = 900
+#: apt parses all its lists of packages first, which is slow on a busy machine.
+_APT_SECONDS = 300
 DISK_MIB = 2048  # sparse
 TOOLS = ("mmdebstrap", "mke2fs", "ssh-keygen", *(() if os.geteuid() == 0 else ("newuidmap",)))
 CONFIGURATION = Path(__file__).parent / "guest/multipath.conf"
@@ -347,9 +349,10 @@ def _mmdebstrap(unfinished: Image, options: list[str], *, inputs: dict[str, Path
             "CONFIGURATION": str(CONFIGURATION),
             "PUBLIC_KEY": unfinished.key.with_suffix(".pub").read_text().strip(),
         }
+        command = _command(unfinished, options)
         try:
             code = subprocess.run(
-                _command(unfinished, options),
+                command,
                 env=environment,
                 stdin=subprocess.DEVNULL,
                 stdout=stack.enter_context(log.open("wb")),
@@ -422,7 +425,7 @@ def mirrors(suite: str) -> list[str]:
 def _index_targets(filters: list[str]) -> list[list[str]]:
     fields = "$(REPO_URI) $(RELEASE) $(COMPONENT)"
     command = ["apt-get", "indextargets", "--format", fields, "Created-By: Packages", *filters]
-    listed = subprocess.run(command, check=True, capture_output=True, text=True, timeout=30).stdout
+    listed = subprocess.run(command, check=True, capture_output=True, text=True, timeout=_APT_SECONDS).stdout
     return [line.split() for line in listed.splitlines()]
 
 
