@@ -37,7 +37,7 @@ SAN = """
     arrays = [{name = "array1", controllers = 2, ports = 2, transport = "fc"}]
     hosts = [{name = "pve", count = 3}]
 """
-OVERRIDES = "defaults {\n\tno_path_retry 9\n}\n"
+OVERRIDES = "defaults {\n\trecheck_wwid yes\n\tno_path_retry 9\n}\n"
 A_PORT_OF_B = "array1-ct0-p1"
 
 
