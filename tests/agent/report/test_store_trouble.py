@@ -27,6 +27,7 @@ from tests.fakes import MemoryStore
 from tests.patience import until
 from tests.store.needs import require_libqb
 from tests.store.pmxcfs_cluster import Pmxcfs
+from tests.truth.timelapse import in_simulated_time
 
 #: A busy machine can delay heartbeats for a second.
 ONLINE_SECONDS = 2.5
@@ -144,3 +145,18 @@ async def test_the_service_announces_its_stop_where_no_heartbeat_does(tmp_path: 
     await _ended(running)
     async with MemoryStore(None, store.memory) as reader:
         assert (b'"stopped":true' in (await reader.values("a"))["pathfleet"]) is is_proxmox
+
+
+class HangingStore(MemoryStore):
+    async def put(self, *_):
+        await asyncio.Event().wait()
+
+
+@in_simulated_time
+async def test_an_agent_that_was_stopped_has_not_waited_for_its_store_meanwhile(tmp_path):
+    async with members(tmp_path, HangingStore()) as (member,):
+        await asyncio.sleep(1)
+        asyncio.get_running_loop().now += 30
+        assert member.agent.unpublished_seconds == pytest.approx(1, abs=0.3)
+        await asyncio.sleep(12)
+        assert member.agent.unpublished_seconds == pytest.approx(13, abs=0.3)

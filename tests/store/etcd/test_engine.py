@@ -26,10 +26,11 @@ from pathfleet.core.wire import wire
 from pathfleet.errors import Conflict, LockBusy, SettingsError, StoreError, StoreUnavailable
 from pathfleet.store import VALUE_LIMIT, Change, File, open_store
 from pathfleet.store.common.extras import Seat
+from pathfleet.store.common.stalls import Stalls
 from pathfleet.store.etcd import engine as etcd
 from pathfleet.store.etcd import gateway as etcd_gateway
 from pathfleet.store.etcd.engine import EtcdStore
-from pathfleet.store.etcd.gateway import Gateway, Stalls
+from pathfleet.store.etcd.gateway import Gateway
 from pathfleet.store.etcd.messages import KeyValue
 from pathfleet.store.etcd.url import Address, parse
 from pathfleet.store.etcd.watch import Watch

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Mapping
@@ -33,6 +34,7 @@ from pathfleet.core.report.users import Users
 from pathfleet.errors import CannotTell, NotRunning, PathfleetError, StoreError
 from pathfleet.store import Store
 from pathfleet.store.common.extras import extras
+from pathfleet.store.common.stalls import Stalls
 from pathfleet.system.maps.uevents import LOST, Uevent
 from pathfleet.system.process.supervise import Body, for_ever, until_signalled
 from pathfleet.system.services.sd_notify import Notifier
@@ -133,6 +135,7 @@ class Agent:
         self._looking = asyncio.Lock()
         self._collecting = asyncio.Lock()
         self._unpublished_since: float | None = time.monotonic()
+        self._stalls = Stalls()
         #: Whether the store has taken a report of this process.
         self.has_published = False
         #: Why the store cannot be opened, None if it is open or has not been tried yet.
@@ -219,8 +222,10 @@ class Agent:
 
     @property
     def unpublished_seconds(self) -> float:
-        """How long the agent has been waiting for the store to take a report, 0 if it is not waiting."""
-        return 0.0 if self._unpublished_since is None else time.monotonic() - self._unpublished_since
+        """How long the agent has been waiting for the store to take a report, without its own stalls."""
+        if self._unpublished_since is None:
+            return 0.0
+        return time.monotonic() - self._unpublished_since - self._stalls.since(self._unpublished_since)
 
     @property
     def start(self) -> int:
@@ -301,7 +306,8 @@ class Agent:
             snapshot = await self._collect()
             self._notifier.watchdog()
             self._unpublished_since = self._unpublished_since or time.monotonic()
-            published = await self._publisher.publish(snapshot, self.info(snapshot))
+            async with self._stalls.timeout(math.inf):  # it only records the stalls
+                published = await self._publisher.publish(snapshot, self.info(snapshot))
             if published or self._publisher.is_behind:
                 self._unpublished_since = None
                 self.has_published = True

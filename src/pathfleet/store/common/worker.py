@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import Final, TypeVar
 
 from pathfleet.errors import StoreError, StoreUnavailable
+from pathfleet.store.common.stalls import Stalls
 
 T = TypeVar("T")
 
@@ -44,7 +45,7 @@ class Worker:
         if self._owner != os.getpid():
             raise StoreError.of(self._store, "opened by the parent process; open it in this process")
         try:
-            async with asyncio.timeout(self.deadline_seconds + _GRACE_SECONDS):
+            async with Stalls().timeout(self.deadline_seconds + _GRACE_SECONDS):
                 return await asyncio.get_running_loop().run_in_executor(self._thread, call)
         except TimeoutError as error:
             late = " (a write may still complete)" if writes else ""

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-from collections import Counter, deque
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, contextmanager, suppress
 from typing import Any, Final, Generic, NamedTuple, TypeVar
@@ -21,6 +21,7 @@ from msgspec import Struct
 
 from pathfleet import saved
 from pathfleet.errors import StoreError, StoreUnavailable
+from pathfleet.store.common.stalls import Stalls
 from pathfleet.store.etcd.errors import (
     CONNECTION_ERRORS,
     FAILED_PRECONDITION,
@@ -61,51 +62,6 @@ _LIMITS: Final = httpx2.Limits(max_connections=None, keepalive_expiry=45)
 _PAUSES_SECONDS: Final = (0.1, 0.2, 0.4, 0.8)
 #: Requests to one member that disturb it each time, even if they fail.
 _SENT_ONCE: Final = ("maintenance/defragment", "maintenance/transfer-leadership")
-#: The interval of a timer, and the delay of it that counts as a stall.
-_TICK_SECONDS: Final = 0.1
-
-
-class Stalls:
-    """The latest times in which the event loop was blocked, or had no processor, during a `timeout`.
-
-    Deadlines leave them out, because this process was then too busy to read the response of etcd.
-    """
-
-    def __init__(self) -> None:
-        self._stalls = deque[tuple[float, float]](maxlen=256)
-
-    def since(self, moment: float) -> float:
-        """Return the seconds that were lost after a loop time."""
-        return sum(end - max(start, moment) for start, end in self._stalls if end > moment)
-
-    @asynccontextmanager
-    async def timeout(self, seconds: float) -> AsyncIterator[None]:
-        """Raise TimeoutError if the body takes longer than `seconds`, without stalls."""
-        loop = asyncio.get_running_loop()
-        began = loop.time()
-        timer: asyncio.TimerHandle
-
-        def tick() -> None:
-            nonlocal timer
-            now = loop.time()
-            self._add(timer.when(), now)
-            if (left := began + seconds + self.since(began) - now) > 0:
-                timer = loop.call_later(min(left, _TICK_SECONDS), tick)
-            else:
-                limit.reschedule(now)
-
-        async with asyncio.timeout(None) as limit:
-            timer = loop.call_later(max(0, min(seconds, _TICK_SECONDS)), tick)
-            try:
-                yield
-            finally:
-                timer.cancel()
-                self._add(timer.when(), loop.time())
-
-    def _add(self, due: float, now: float) -> None:
-        start = max(due, self._stalls[-1][1]) if self._stalls else due
-        if now - start > _TICK_SECONDS:
-            self._stalls.append((start, now))
 
 
 class Answer(NamedTuple, Generic[T]):
