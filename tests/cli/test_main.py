@@ -58,6 +58,7 @@ async def test_listing_the_commands_imports_none_of_them(
     assert all(name in out.decode() for group in COMMANDS.values() for name in {*group} - HIDDEN)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("service", "unused"),
     [
@@ -73,6 +74,7 @@ async def test_a_service_starts_without_large_modules_that_it_may_never_need(ser
     assert loaded & {f"cli.services.{service}", *unused} == {f"cli.services.{service}"}
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(("command", "is_usual"), [("status", False), ("executor", True)])
 async def test_only_a_service_collects_garbage_as_often_as_usual(command: str, is_usual: bool) -> None:
     report = "atexit.register(lambda usual=gc.get_threshold(): print(gc.get_threshold() == usual))"
@@ -180,6 +182,7 @@ def test_a_completion_script_calls_the_command(shell: str) -> None:
 TWO = reply(map_("3600a1", group(path("sda"))), map_("3600b2", group(path("sdb")), name="data"))
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("words", "offers"),
     [
@@ -216,6 +219,7 @@ async def test_completion_uses_the_settings_of_the_command_line(tmp_path: Path) 
         assert await offered(f"pathfleet --config {tmp_path}/settings.toml maps d", tmp_path) == ["data"]
 
 
+@pytest.mark.system
 async def test_completion_prints_nothing_if_multipathd_does_not_respond(tmp_path: Path) -> None:
     assert await offered("pathfleet maps ", tmp_path, PATHFLEET_MULTIPATHD_SOCKET=str(tmp_path / "absent")) == []
     assert await offered("pathfleet maps ", tmp_path, PATHFLEET_LOG_LEVEL="loud") == []

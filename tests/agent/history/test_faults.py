@@ -59,6 +59,7 @@ def test_filters_use_the_guests_of_that_time_and_keep_what_is_not_recorded(db):
     ]
 
 
+@pytest.mark.system
 def test_filters_state_only_their_own_harm_and_the_row_of_a_large_cluster_is_small(db):
     chance = random.Random(1)
     luns = [chance.randbytes(16).hex() for _ in range(1000)]

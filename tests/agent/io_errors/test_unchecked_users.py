@@ -86,6 +86,7 @@ def test_the_value_of_an_older_release_becomes_no_warning(now):
     assert failures.published is None
 
 
+@pytest.mark.system
 def test_many_failures_with_many_users_fit_into_the_value_and_all_count():
     failures = Failures()
     for day in range(10):

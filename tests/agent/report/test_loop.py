@@ -279,6 +279,7 @@ async def test_two_agents_share_a_store(tmp_path: Path) -> None:
     assert (two.node, two.online, two.maps[WWID].state, two.doubt) == ("two", True, "degraded", None)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 async def test_a_signal_stops_the_process_cleanly(
     tmp_path: Path, supervisor: Supervisor, number: signal.Signals

@@ -77,6 +77,7 @@ class Cluster(Bench):
         return impact(self.graph, [self.graph.parts[part]], self.seen.causes)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("lab", "fault", "component", "kind", "evidence"),
     [
@@ -103,6 +104,7 @@ async def test_the_bad_part_is_the_one_cause_until_it_is_repaired(lab, fault, co
     assert await cluster.after(60 if fault == "lag" else 620) == ()
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(("fault", "seconds_to_end"), [("lag", 50), ("errors", 620)])
 async def test_a_restart_of_the_agent_repairs_no_port_and_revives_no_fault(tmp_path, fault, seconds_to_end):
     cluster = Cluster(san_file.ready()["demo"])

@@ -35,6 +35,7 @@ async def test_a_failed_lun_is_an_alert_that_waits_for_its_delay() -> None:
         assert (alert["id"], alert["state"], alert["severity"]) == (f"luns-failed:{LUN1}", "waiting", "error")
 
 
+@pytest.mark.system
 async def test_an_admin_adds_tests_and_removes_a_route_whose_secret_is_never_shown() -> None:
     async with site() as here, here.connected(Role.ADMIN) as admin:
         assert (await admin.post(ROUTES, json=NEW)).status_code == 200
@@ -103,6 +104,7 @@ async def test_a_store_that_only_rejects_writes_is_an_error_everywhere() -> None
         assert 'pathfleet_problems{code="store-unavailable",muted="0",severity="error"} 1.0' in metrics
 
 
+@pytest.mark.system
 async def test_a_node_that_does_not_know_a_problem_neither_delays_nor_ends_its_alert() -> None:
     async with site({"a": Speech({LUN1: ("failed", 0, 2)})}) as here, here.connected(Role.ADMIN) as admin:
         await admin.post(ROUTES, json=NEW)
@@ -123,6 +125,7 @@ async def test_a_node_that_does_not_know_a_problem_neither_delays_nor_ends_its_a
         assert sent == ["begin"]
 
 
+@pytest.mark.system
 async def test_damaged_routes_are_an_alert_for_the_last_known_routes(monkeypatch):
     monkeypatch.setattr("pathfleet.cluster.view.live._DAMAGE_SECONDS", 0.01)
     async with site() as here, here.connected(Role.ADMIN) as admin:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from pathfleet.cluster.fabric.notes import keep_ids
 from pathfleet.cluster.store.tokens import Role
 from tests.api.site import running, site
@@ -37,6 +39,7 @@ async def test_an_agent_stores_the_letters_and_an_admin_changes_them() -> None:
             await until(lambda: "switch:X/1" in pve1.live.fabric.parts)
 
 
+@pytest.mark.system
 @in_simulated_time
 async def test_the_history_of_a_connection_has_the_failure_of_its_switch():
     async with site(name="pve1", memory=await stored(Fault("break", "switch-a"))) as pve1:

@@ -12,6 +12,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 import httpx2
+import pytest
 
 from pathfleet.core.report import node
 from pathfleet.store.sqlite.engine import SQLiteStore
@@ -19,6 +20,8 @@ from tests.fakes import FakeDaemon
 from tests.patience import until
 from tests.ports import free_ports
 from tests.replies import group, map_, path, reply
+
+pytestmark = pytest.mark.system
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"
 MAPS = reply(map_(WWID, group(path("sda"), path("sdb", "failed", "faulty"))))

@@ -242,6 +242,7 @@ async def test_incomplete_requests_do_not_block_complete_ones(here: Site) -> Non
             assert (await raw(here, GET + b"Connection: close\r\n\r\n")).endswith(b'{"data":"1"}')
 
 
+@pytest.mark.system
 async def test_a_flood_does_not_close_authenticated_connections(here: Site) -> None:
     reader, writer = await asyncio.open_connection(here.endpoint.host, here.endpoint.port)
     asked = GET.replace(b"version", b"who") + b"Authorization: Bearer " + here.tokens[Role.AUDITOR].encode()
@@ -253,6 +254,7 @@ async def test_a_flood_does_not_close_authenticated_connections(here: Site) -> N
     writer.close()
 
 
+@pytest.mark.system
 async def test_connections_without_a_handshake_count(tmp_path: Path) -> None:
     told = "pve7.example.org:8440"  # beyond loopback, so it has TLS
     async with site(directory=tmp_path, operations=OPERATIONS, api_address=told) as here:

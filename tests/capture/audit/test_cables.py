@@ -163,6 +163,7 @@ def in_namespace(root, files, steps):
     return ports, captured(n=(root / "output").read_text())
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("files", "steps", "ports", "expected"),
     [
@@ -199,6 +200,7 @@ def test_the_routes_of_the_kernel_tell_the_cable(files, steps, ports, expected, 
     assert (DETOUR in codes(Audited(found).document())) == ports[1].endswith(">e1")
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("host", "port"),
     [
@@ -222,6 +224,7 @@ def test_an_iscsi_session_follows_the_route_unless_it_is_bound(host, port, tmp_p
     assert (live, near.name, bool(near.detours), near.among) == ([port], port.partition(">")[0], ">" in port, None)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("links", "port"),
     [

@@ -35,6 +35,7 @@ async def broken(text, directory, fault="break", part="controller"):
         return before, captured(**await of_lab(lab.san, directory / "after")), lab.live.document()
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("name", SANS)
 def test_an_audit_agrees_with_the_agents(name, tmp_path):
     with tempfile.TemporaryDirectory() as directory:
@@ -55,6 +56,7 @@ def test_an_audit_agrees_with_the_agents(name, tmp_path):
     assert "3 days apart" in apart.causes[0].effect
 
 
+@pytest.mark.system
 def test_a_failed_session_that_was_redirected_blames_no_port():
     with tempfile.TemporaryDirectory() as directory:
         _, after, live = timelapse.run(broken(shapes.SHAPES["ipv6"], Path(directory)))
@@ -70,6 +72,7 @@ def test_a_controller_whose_paths_all_nodes_removed_is_a_warning():
     ]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("shape", ["fc", "iscsi"])
 def test_the_link_of_a_port_without_sessions_counts_as_for_the_agent(shape):
     with tempfile.TemporaryDirectory() as directory:

@@ -271,6 +271,7 @@ SECRETS = {
 }
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("files", SECRETS.values(), ids=SECRETS)
 def test_no_secret_leaves_the_host_or_a_report_and_the_facts_are_those_of_the_files(files, tmp_path):
     host = Host(tmp_path, (), files)
@@ -280,6 +281,7 @@ def test_no_secret_leaves_the_host_or_a_report_and_the_facts_are_those_of_the_fi
     assert captured(pve1=printed)[0].facts.boot == live
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("source", ["script", "sos"])
 @pytest.mark.parametrize(
     ("fault", "unit"),
@@ -320,6 +322,7 @@ def test_the_script_tells_a_masked_unit(tmp_path):
     assert host.script().facts.boot.units == words
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("storages", "codes"),
     [

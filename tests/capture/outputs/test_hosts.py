@@ -76,6 +76,7 @@ def as_listing(maps):
     )
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("runner", RUNNERS)
 def test_hosts_in_one_text_give_the_result_of_separate_files(runner, lab_outputs):
     listings = [as_listing(maps) for replies, _ in lab_outputs for maps in replies]

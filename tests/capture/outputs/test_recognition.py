@@ -78,6 +78,7 @@ def test_what_shows_no_health_says_why(text, reason):
     assert reason in found
 
 
+@pytest.mark.system
 def test_a_cut_anywhere_inside_a_map_is_reported_with_a_line():
     first, second = listing(UP, UP), listing(UP, UP, UP, UP, lun=2, name="web")
     for end in range(1, len(second) - 1):

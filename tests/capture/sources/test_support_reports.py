@@ -75,6 +75,7 @@ def test_a_bad_archive_is_unknown(content, reason):
     assert reason in found["problems"][0]["detail"]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("filler", "pieces", "mib"), [(b"\0", 1, 1000), (b"\n", 1, 1000), (b"\0", 3, 30), (b"\0", 1, 2)]
 )

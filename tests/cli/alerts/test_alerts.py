@@ -125,6 +125,7 @@ def test_a_terminal_asks_for_the_url_only_after_a_valid_name_and_enter_cancels(
     assert (ran.code, "Enter cancels" in ran.both) == (code, asks)
 
 
+@pytest.mark.system
 async def test_the_url_of_a_new_route_comes_from_the_standard_input(tmp_path: Path) -> None:
     place: dict[str, Any] = {"node": "n1", "state_directory": str(tmp_path)}
     ran = await run_beside("alerts", "routes", "add", "root", stdin=b"mailto:root\n", **place)
@@ -143,6 +144,7 @@ async def test_the_url_of_a_new_route_comes_from_the_standard_input(tmp_path: Pa
         assert (ran.code, says in ran.err) == (code, True), arguments
 
 
+@pytest.mark.system
 def test_a_route_that_ignores_an_option_needs_an_answer(tmp_path: Path) -> None:
     place: dict[str, Any] = {"node": "n1", "state_directory": str(tmp_path)}
     url = "mailto://localhost?from=a@example.com&to=b@example.com&pgp=encrypt"

@@ -2,7 +2,11 @@
 
 import asyncio
 
+import pytest
+
 from tests.truth.admin import rehearse, site
+
+pytestmark = pytest.mark.system
 
 
 def test_a_silent_node_prevents_only_a_change_that_can_hide_its_maps():

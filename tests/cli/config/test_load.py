@@ -15,6 +15,8 @@ from tests.cli.commands import run
 from tests.manual.reader import skip_pauses
 from tests.truth.admin import ISCSI, rehearse, site
 
+pytestmark = pytest.mark.system
+
 NEW_LUNS = '[[luns]]\nname = "new"\nsize = "1G"\ncount = 10\nin-use = false\nlisted = false\n'
 
 

@@ -139,6 +139,7 @@ async def test_read_commands_work_on_proxmox_ve(cluster: Cluster, command: str) 
     assert ran.code == 0, ran
 
 
+@pytest.mark.system
 async def test_a_rename_through_nodes_needs_an_answer(cluster: Cluster) -> None:
     command = "config lun set LUN nodes=b"
     declined = await cluster.on_terminal("n", command)
@@ -170,6 +171,7 @@ async def test_an_import_leaves_out_what_proxmox_ve_ignores_and_yes_confirms_its
     assert (await cluster.files())[configuration.FILE] == f"wwid: {WWID}\n\talias other\n\nwwid: 3600b\n\n"
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("setting", ["alias vm+prod", "failback immediate"])
 @pytest.mark.parametrize("command", ["config set no-path-retry=20", "config lun add 3600c --force"])
 async def test_no_change_loses_a_setting_before_the_migration(cluster: Cluster, setting: str, command: str) -> None:

@@ -18,6 +18,7 @@ from tests.lab.demos import running
 from tests.patience import until
 
 
+@pytest.mark.system
 async def test_the_agent_finds_the_same_as_the_command_and_relays_no_facts(tmp_path, monkeypatch):
     asked = []
 

@@ -160,6 +160,7 @@ def test_without_a_lab_it_exits_with_78_and_names_the_next_step(tmp_path: Path, 
     assert "start one with `pathfleet demo`, or name it with --directory" in ran.err
 
 
+@pytest.mark.system
 async def test_components_and_faults_are_completed(tmp_path: Path, lab: Demo) -> None:
     assert await offered(f"pathfleet lab break --directory {tmp_path} switch-", tmp_path) == ["switch-a", "switch-b"]
     assert await offered(f"pathfleet lab mend --directory {tmp_path} pve1-", tmp_path) == ["pve1-hba0", "pve1-hba1"]

@@ -15,6 +15,8 @@ from tests.cli.commands import run_beside
 from tests.lab.demos import furnished
 from tests.patience import until
 
+pytestmark = pytest.mark.system
+
 
 @pytest.fixture(autouse=True)
 def _quick_samples(monkeypatch):

@@ -12,6 +12,8 @@ from tests.fakes import FakeDaemon, says
 from tests.hostile import needs_root
 from tests.replies import group, map_, path, reply
 
+pytestmark = pytest.mark.system
+
 DEGRADED = reply(map_("x1", group(path("sda"), path("sdb", "failed", "faulty"))))
 
 

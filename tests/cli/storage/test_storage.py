@@ -218,6 +218,7 @@ async def test_an_error_comes_with_the_completed_steps(cluster: Cluster) -> None
     assert "run the same command again" in table.err
 
 
+@pytest.mark.system
 async def test_an_unused_lun_is_retired(cluster: Cluster) -> None:
     cluster.san.hosts["a"].holders = (Holder("mount", "/srv\x1b[31m", "dm-3"),)
     refused = await cluster.run("retire", WWID)
@@ -266,6 +267,7 @@ async def test_another_node_is_reached_through_the_local_agent(tmp_path: Path) -
         await nodes.do("a", Holders(WWID))
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("command", "effect", "entry"),
     [
@@ -296,6 +298,7 @@ async def test_a_destroying_command_shows_its_effect_asks_on_a_terminal_and_is_r
     assert (last["author"], earlier) == (name_of_user(os.getuid()), before)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("command", [f"storage grow {WWID}", "config set verbosity=3", f"storage retire {WWID}"])
 async def test_a_change_during_maintenance_needs_an_answer(cluster: Cluster, command: str) -> None:
     cluster.san.disk, now = None, int(time.time())
@@ -313,6 +316,7 @@ async def test_a_change_during_maintenance_needs_an_answer(cluster: Cluster, com
     assert (ran.code, ran.err.count(f"warning: {line}")) == (0, 1)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(("answer", "options"), [("y", ()), ("n", ("--yes",))])
 async def test_a_confirmed_volume_is_freed(cluster: Cluster, answer: str, options: tuple[str, ...]) -> None:
     await with_storages(cluster)

@@ -36,6 +36,7 @@ def typed(tmp_path):
     return typed
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(("line", "code"), [("store backup -", 69), ("audit a", 3), ("status --one-line", 3)])
 def test_output_to_a_full_disk(typed, line, code):
     with open("/dev/full", "wb") as full:  # noqa: PTH123
@@ -44,11 +45,13 @@ def test_output_to_a_full_disk(typed, line, code):
         assert typed(line, stdout=full, stderr=full).returncode == code
 
 
+@pytest.mark.system
 def test_a_write_of_which_only_a_part_fits_is_an_error_without_a_buffer(typed, tmp_path):
     with (tmp_path / "out").open("wb") as out:
         assert typed("audit --print-script", 100, unbuffered="1", stdout=out).returncode == 3
 
 
+@pytest.mark.system
 def test_a_full_disk_leaves_the_earlier_report_and_no_other_file(typed, tmp_path):
     assert typed("audit a --html report").returncode == 2
     before = {file: file.read_bytes() for file in tmp_path.iterdir()}

@@ -197,6 +197,7 @@ async def test_an_unknown_node_is_an_error_that_lists_all_nodes(cluster: Path) -
     )
 
 
+@pytest.mark.system
 async def test_names_are_completed_from_the_store(cluster: Path) -> None:
     assert await offered("pathfleet node ", cluster) == ["here", "there"]
     assert await offered("pathfleet node th", cluster) == ["there"]

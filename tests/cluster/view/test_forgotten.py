@@ -86,6 +86,7 @@ async def forget(here: Nodes) -> None:
     await forgetting.forget(here.store, "pve3", int(time.time()) - 1)
 
 
+@pytest.mark.system
 async def test_a_forgotten_node_warns_no_more_and_stays_a_member(here: Nodes) -> None:
     assert "warning" in (await here.problems()).values()
     await forget(here)
@@ -103,6 +104,7 @@ async def test_a_forgotten_node_warns_no_more_and_stays_a_member(here: Nodes) ->
         assert await here.problems() == {"node-forgotten": "info"}
 
 
+@pytest.mark.system
 async def test_no_shared_part_is_safe_while_a_forgotten_node_is_online(here: Nodes) -> None:
     await forget(here)
     san = (await live.look(here.store)).fabric
@@ -122,6 +124,7 @@ async def test_a_forgotten_node_is_no_typo(here: Nodes) -> None:
             san.impact([name])
 
 
+@pytest.mark.system
 async def test_a_window_ends_without_a_forgotten_node_and_says_so(here: Nodes) -> None:
     await here.report("pve3")
     assert (await start_window(here.store, live.Live(here.store), "fabric:A")).opened
@@ -133,6 +136,7 @@ async def test_a_window_ends_without_a_forgotten_node_and_says_so(here: Nodes) -
     assert (ended.state, ended.abandoned, ended.warnings) == ("ended", False, (UNSEEN,))
 
 
+@pytest.mark.system
 async def test_a_node_whose_agent_returns_is_seen_and_can_warn_again(here: Nodes) -> None:
     await forget(here)
     await forgetting.end_returned(here.store, await live.look(here.store))
@@ -150,6 +154,7 @@ async def test_an_agent_with_a_late_clock_takes_its_node_out_of_the_file(here: N
     assert forgotten.decode((await here.store.read(forgotten.FILE)).content) == {}
 
 
+@pytest.mark.system
 async def test_a_node_that_forgets_itself_leaves_only_the_report_of_proxmox(here: Nodes) -> None:
     await forgetting.forget(here.stores["pve3"], "pve3", int(time.time()))
     await here.agreed("pve3")

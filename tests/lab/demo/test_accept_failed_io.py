@@ -10,6 +10,8 @@ from pathfleet.core.report.users import PROGRAM, Users
 from pathfleet.lab.storage.lvm import Tools
 from tests.truth.admin import rehearse, site
 
+pytestmark = pytest.mark.system
+
 MANUAL = Path(__file__).parents[3] / "docs/alerts.md"
 
 

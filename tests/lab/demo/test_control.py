@@ -135,6 +135,7 @@ async def test_an_impossible_request_is_rejected_with_a_reason(address: Path, qu
     assert (await answer_to(address, Question("show"))).faults == ()
 
 
+@pytest.mark.system
 @settings(max_examples=300)
 @given(st.binary() | st.text().map(str.encode))
 @example(b"")
@@ -156,6 +157,7 @@ WORDS = (
 )
 
 
+@pytest.mark.system
 @settings(max_examples=300)
 @given(
     st.lists(

@@ -1,6 +1,10 @@
 """The history has the end of a cause after its last change."""
 
+import pytest
+
 from tests.truth.admin import rehearse, site
+
+pytestmark = pytest.mark.system
 
 
 def test_a_cause_that_changes_just_before_its_end_does_not_stay_open():

@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 from tests.lab.bench import SMALL, Bench
 
 LARGE = r"""
@@ -27,6 +29,7 @@ print(len(replies), len(first), paths, size, int(peak[1]) // 1024)
 """
 
 
+@pytest.mark.system
 def test_8_hosts_of_1000_luns_over_8_paths_take_less_than_128_mebibytes() -> None:
     done = subprocess.run([sys.executable, "-c", LARGE], capture_output=True, text=True, timeout=120, check=True)
     hosts, luns, paths, size_bytes, peak_mib = map(int, done.stdout.split())
@@ -35,6 +38,7 @@ def test_8_hosts_of_1000_luns_over_8_paths_take_less_than_128_mebibytes() -> Non
     assert peak_mib < 128
 
 
+@pytest.mark.system
 def test_a_host_of_5000_maps() -> None:
     bench = Bench(SMALL.replace("count = 3", "count = 5000").replace("count = 2", "count = 1"))
     bench.inflict("break", "switch-a")

@@ -20,6 +20,7 @@ from tests.vm.san.recordings import CASES, moments, recorded
 from tests.vm.san.sans import HOST, described
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(("transport", "case"), [(name, case) for name, cases in CASES.items() for case in cases])
 def test_the_lab_leads_to_the_verdicts_of_the_kernel(transport, case, tmp_path):
     simulated = _simulated(transport, case, tmp_path)

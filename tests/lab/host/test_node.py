@@ -47,6 +47,7 @@ def test_the_real_reader_finds_the_same_facts_in_the_written_tree(tmp_path: Path
     assert all(port.initiator and port.target for port in ports)
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("transport", ["fc", "iscsi", "nvme-tcp"])
 def test_a_tree_that_follows_changes_equals_a_new_one(tmp_path: Path, transport: str) -> None:
     text = SMALL.replace('size = "10G"', 'size = "10G", in-use = false')

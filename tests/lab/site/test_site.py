@@ -35,6 +35,7 @@ def test_the_night_is_over_and_within_the_last_day_at_any_time():
         assert now - 20 * 3600 < first.start < last.end < now - 1800
 
 
+@pytest.mark.system
 def test_the_samples_cover_a_day_with_the_incidents(tmp_path, monkeypatch):
     monkeypatch.setattr(time, "time", lambda: 1_800_000_000)
     furnished(tmp_path)

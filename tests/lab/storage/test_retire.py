@@ -18,6 +18,8 @@ from pathfleet.system.facts.node_files import node_files
 from tests.truth.admin import NVME, rehearse, site
 from tests.truth.storages import SAN
 
+pytestmark = pytest.mark.system
+
 
 def mapped(admin):
     return [name for name, node in admin.demo.san.nodes.items() if admin.wwid("spare") in node.kernel.maps]

@@ -310,6 +310,7 @@ class TestConnection:
 
         await until(gone, seconds=5)
 
+    @pytest.mark.system
     def test_200_connections_leak_nothing(self, pve: Pmxcfs, connection: Connection) -> None:
         def used() -> tuple[int, int]:
             return len(list(Path("/proc/self/fd").iterdir())), len(

@@ -87,6 +87,7 @@ WRITER = """
 
 
 class TestProcesses:
+    @pytest.mark.system
     async def test_that_write_simultaneously_lose_nothing(self, path: Path) -> None:
         async with (
             process(WRITER, path, "a", 40) as a,
@@ -425,6 +426,7 @@ class TestRootInTheDirectoryOfAnotherUser:
                 await store.put("multipath", b"x")
         assert not (open_place / "precious").exists()
 
+    @pytest.mark.system
     async def test_does_not_follow_links_that_appear_later(self, theirs: Path, open_place: Path) -> None:
         precious = open_place / "precious"
         code = """
@@ -468,6 +470,7 @@ class TestRootInTheDirectoryOfAnotherUser:
             with pytest.raises(StoreUnavailable, match="more data than can be read in time"):
                 await store.all_values()
 
+    @pytest.mark.system
     async def test_does_not_fill_its_memory_from_a_small_file(self, theirs: Path) -> None:
         file = theirs / "cluster.db"
         async with SQLiteStore(file, node="a"):

@@ -32,6 +32,7 @@ async def server() -> AsyncIterator[Server]:
     await listening.wait_closed()
 
 
+@pytest.mark.system
 async def test_a_mail_has_our_id_and_continues_the_thread(server: Server) -> None:
     await deliver(server.route, MESSAGE, deadline_seconds=BUSY_SECONDS)
     (mail,) = server.mails
@@ -125,6 +126,7 @@ async def partly(url: str, reached: tuple[str, ...] = (), seconds: float = BUSY_
     return raised.value.reached
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("reply", ["450 later", "552 5.5.3 too many recipients"])
 async def test_only_a_receiver_that_is_refused_for_now_gets_another_try(server: Server, reply: str) -> None:
     url, server.later = f"{server.route.url},nobody@example.com&bcc=b@example.com", {"b@example.com": reply}
@@ -161,6 +163,7 @@ async def test_each_topic_gets_a_message_once(hangs: bool) -> None:
     assert got == ["oncall", "gone"]
 
 
+@pytest.mark.system
 async def test_a_mail_has_the_headers_of_its_url_and_a_test_names_what_it_lacks(server: Server) -> None:
     url = f"{server.route.url}&cc=s3cret&+X-Team=s%C3%A4n&+Subject=x&+X-Bad=a%0Ab&pgp=encrypt&format=html"
     assert await here(url, replace(MESSAGE, event="test")) is None
@@ -198,6 +201,7 @@ async def test_a_mail_server_that_is_down_is_named() -> None:
     assert error == "cannot connect to the mail server 127.0.0.1:9: Connection refused"
 
 
+@pytest.mark.system
 async def test_an_unknown_url_is_refused_when_it_is_checked(server: Server) -> None:
     with pytest.raises(NotDelivered, match="does not accept this URL"):
         await deliver(Route("nonsense://s3cret"), None, deadline_seconds=BUSY_SECONDS)
@@ -253,10 +257,12 @@ def test_a_target_of_proxmox_that_finds_a_message_too_long_gets_it_shortened_at_
     assert is_shortened_at_once(f"target chat failed: {reason}")
 
 
+@pytest.mark.system
 async def test_an_old_spelling_that_works_is_no_caution():
     assert not (await check_url(Route("mailto://localhost?from=a@example.org&to=b@example.org&name=Ops"))).warnings
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("has_session", [False, True])
 @pytest.mark.parametrize("service", ["emby", "jellyfin"])
 async def test_a_message_to_emby_needs_a_session_that_shows_it(service, has_session):

@@ -50,6 +50,7 @@ def test_a_host_without_these_faults_gets_no_advice_and_leaves_nothing_unexamine
     assert (advice(*hosts), hosts[0].facts().failover.unread) == ([], ())
 
 
+@pytest.mark.system
 def test_the_arp_rule_predicts_what_a_real_kernel_does_and_its_remedy_ends_that(tmp_path):
     if os.geteuid() or subprocess.run(["unshare", "--net", "--mount", "true"], check=False).returncode:
         pytest.skip("needs root for a network namespace")
@@ -108,6 +109,7 @@ def test_a_detour_is_not_reported_twice(tmp_path):
     assert codes & {"route-leaves-elsewhere", *CODES} == {"route-leaves-elsewhere"}
 
 
+@pytest.mark.system
 def test_the_remedy_for_an_mtu_names_the_interface_that_differs_from_most(tmp_path):
     other = {"sys/class/net/eth3/mtu": 1500}, APART | {"eth3": "10.0.3.7/24"}
     hosts = Host(tmp_path / "a", *other), Host(tmp_path / "b", {}, other[1]), Host(tmp_path / "c")
