@@ -617,6 +617,16 @@ def test_an_open_alert_that_no_route_has_got_is_sent_once_to_the_first():
     assert [story.at(5, FAILED_LUN) for _ in range(2)] == [["LUN"], []]
 
 
+def test_an_open_alert_is_sent_once_to_the_route_that_replaces_its_only_one():
+    routes = {"typo": Route("mailto://y")}
+    story = Story(routes)
+    assert [*story.at(0, FAILED_LUN), *story.at(100, FAILED_LUN)] == ["LUN"]
+    routes["mail"] = Route("mailto://z")
+    assert story.at(5, FAILED_LUN) == []
+    del routes["typo"]
+    assert [story.at(5, FAILED_LUN) for _ in range(2)] == [["LUN"], []]
+
+
 def test_a_repair_is_resolved_although_a_flapping_port_ends_with_it() -> None:
     story, port = Story(), replace(PORT, delay=0)
     story.at(0, port, replace(port, id="unsteady:other", title="Port 2 is flapping"))

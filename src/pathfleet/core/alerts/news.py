@@ -125,8 +125,8 @@ def _routes_with_news(conditions: Mapping[str, Condition], rows: Rows, now: Now)
 
 
 def _has_first_route(condition: Condition, row: Alert, now: Now) -> bool:
-    """Return whether a route takes an open alert that none has got."""
-    is_unsent = not row.to and row.message != wording.UNPAGED and state_of(row) is State.OPEN
+    """Return whether a route takes an open alert that none of the current routes has got."""
+    is_unsent = now.routes.keys().isdisjoint(row.to) and row.message != wording.UNPAGED and state_of(row) is State.OPEN
     return is_unsent and bool(grouping.routes_for(condition, now.routes))
 
 
