@@ -47,7 +47,7 @@ _FIRST_STEP_SECONDS: Final = 0.2
 _SIGNS_SECONDS: Final = 10.0
 #: An examination waits until changes have stopped, but no longer than this.
 _SETTLE_SECONDS: Final = 20.0
-#: systemd starts the executor within this time after the agent.
+#: The executor starts within this time if both services are installed or restarted together.
 _EXECUTOR_SECONDS: Final = 30.0
 #: After an examination, the next one waits this many times as long as it took, up to `_AGAIN_SECONDS`.
 _REST: Final = 20

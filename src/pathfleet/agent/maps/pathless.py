@@ -89,7 +89,7 @@ class PathlessMaps:
                 continue
             try:
                 self._correct(await ask(CountPaths()), wake)
-            except Unreachable:  # systemd starts the executor after the agent
+            except Unreachable:  # the executor is off, or restarts
                 continue
             except PathfleetError as error:
                 log.debug("paths-not-counted error=%s", error)

@@ -70,7 +70,8 @@ def lun_not_configured(examined: Examined) -> Iterator[Match]:
     "warning",
     "The LUN is a disk of a storage plug-in, but has an entry. After its guest moves, the former node can report it "
     "as missing.",
-    "Run `pathfleet config lun remove WWID`.",
+    "Run `pathfleet config lun remove WWID`. If that is refused because the map is in use, repeat it while the guest "
+    "is stopped.",
     title="{luns} of a storage plug-in {are} on the allowlist",
     action="run `pathfleet config lun remove WWID`",
     is_advice=True,

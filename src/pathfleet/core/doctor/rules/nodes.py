@@ -436,7 +436,7 @@ def executor_has_stopped(column: Column) -> bool:
     if applied is None or info is None or info.clock_stepped:
         return False
     boot, known_until = column.published.boot, column.published.stored_at or info.time
-    if boot and boot.new and 0 <= known_until - boot.start <= STALE:  # it starts after the agent
+    if boot and boot.new and 0 <= known_until - boot.start <= STALE:  # its first report may still be due
         return False
     return known_until - applied.time > STALE
 
