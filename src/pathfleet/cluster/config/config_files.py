@@ -17,7 +17,6 @@ from pathfleet.cluster.config import namespaces, rollout_state
 from pathfleet.cluster.config.plan import Current, Edit, Plan, Published, examined
 from pathfleet.cluster.config.record import recorded
 from pathfleet.cluster.platform import proxmox
-from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.platform.proxmox_files import ProxmoxFiles
 from pathfleet.cluster.store import losses
 from pathfleet.core.config import configuration, renames
@@ -148,8 +147,7 @@ async def dangers_of(store: Store, before: Current, after: Current) -> tuple[str
     from pathfleet.cluster.view import live  # noqa: PLC0415 - commands that only read the files need no view
 
     dangers = await storages_losing_luns(store, before, after)
-    added = after.configuration.wwids.keys() - before.configuration.wwids.keys()
-    if added and platform_of(store).owns_storages:  # only Proxmox VE has storage plug-ins
+    if added := after.configuration.wwids.keys() - before.configuration.wwids.keys():
         demand = (await live.look(store)).view.examined(time.time()).demand
         dangers += tuple(
             f"LUN {wwid} is a disk of a storage plug-in; with an entry, it would be missing after its guest moves"
