@@ -12,6 +12,9 @@ LONG_HUNG_SECONDS ?= 2400
 SYSTEM_LEVEL = --timeout $(HUNG_SECONDS) --dist loadgroup -m 'system and not (quick or long or real)'
 # The guests and their package. These run apart from the other tests, since a guest needs a whole processor.
 WITH_GUESTS := tests/vm tests/packaging
+# The slower tests that every change must pass. The longest come first, so that all workers end together.
+GATE := tests/packaging/test_first_page.py tests/ui/test_jobs.py tests/truth/test_chapters.py tests/truth/test_consent.py
+GATE += tests/upgrade/test_data.py $(wildcard tests/upgrade/test_*troubles*.py)
 FUZZ_EXAMPLES ?= 20000
 FAULT_SECONDS ?= 240
 IMPORT_CASES ?= 1000
@@ -20,14 +23,14 @@ HISTORIES ?= 2000
 # The first seed of an earlier `make truth`, to repeat it.
 FIRST ?=
 SEED ?= 1
-MUTATIONS ?= 50
+MUTATIONS ?= 100
 PRETTIER := node_modules/.bin/prettier --cache --log-level warn src *.ts *.js
 # Options of `python -m bench`, such as --write.
 BENCH ?=
 # Options of tools/system_deps.
 DEPS :=
 
-.PHONY: help demo format lint check test test-system test-long test-real
+.PHONY: help demo format lint check test test-gate test-system test-long test-real
 .PHONY: truth truth-pairs causes meaning fuzz fault mutations bench
 .PHONY: dist deb rpm apt-repository release screenshots prepare-tests clean
 
@@ -38,7 +41,9 @@ help:
 	@echo "  make lint          check format, style, types and import rules"
 	@echo "  make check         run only the quick tests"
 	@echo "  make test          set everything up, and run lint and the quick tests"
-	@echo "  make test-system   run the slower tests: browser, etcd, the last release, package and a virtual machine"
+	@echo "  make test-gate     run the few slower tests that every change must pass too"
+	@echo "Before a larger change is done:"
+	@echo "  make test-system   run the slower tests: browser, etcd, the last release, package and virtual machines"
 	@echo "  make test-long     run the long simulations, such as nights, crash loops and a year"
 	@echo "  make test-real     break real SANs in virtual machines, for hours; PART=nvme runs one part"
 	@echo "  make screenshots   save pictures of the web UI in tests/ui/pictures, and renew docs/images"
@@ -85,6 +90,10 @@ check: .venv/ready
 test: .venv/ready
 	$(MAKE) --no-print-directory -j 2 lint prepare-tests DEPS=--quick
 	$(MAKE) --no-print-directory check
+
+test-gate: .venv/ready
+	tools/system_deps
+	$(RUN)pytest -n $(PYTEST_WORKERS) --timeout $(HUNG_SECONDS) --dist load --maxschedchunk 1 -m 'not quick' $(GATE)
 
 test-system: .venv/ready
 	tools/system_deps

@@ -73,7 +73,7 @@ def test_a_failure_is_named_at_once_and_again_when_a_time_limit_stops_the_run(st
 @pytest.mark.parametrize(
     ("make", "code", "last_line"),
     [
-        pytest.param('echo "$1"', 0, "test-system", id="all passes"),
+        pytest.param('echo "$1"', 0, "test-gate", id="all passes"),
         pytest.param('echo FAILED one >> "$PATHFLEET_FAILED_TESTS"; exit 2', 2, "FAILED one", id="a test fails"),
         pytest.param("exit 2", 2, "No test has failed.", id="lint fails"),
     ],
