@@ -181,6 +181,18 @@ def test_a_program_on_a_namespace(steps, expected):
     assert is_outage(steps, user=LEDGER) == expected
 
 
+@pytest.mark.parametrize(("order", "is_released"), [("unmount rescan", True), ("rescan unmount", False)])
+def test_the_order_also_counts_if_the_disk_is_back_before_its_loss_is_seen(order, is_released):
+    """Unless the mount is released, the return of the LUN counts as the end of its failed I/O."""
+
+    async def work():
+        last_users = LastUsers(None, "")
+        await play(last_users, f"read {order} remove read-none 20 add read-none loss")
+        return SRV in last_users.memory.released
+
+    assert timelapse.run(work()) == is_released
+
+
 def test_an_unmount_after_the_loss_was_seen_releases_nothing():
     assert is_outage("read rescan loss 1 unmount rescan", ended=lambda _: [])
 

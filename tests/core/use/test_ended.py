@@ -75,20 +75,6 @@ def test_without_records_each_lost_lun_may_have_had_a_user(snapshot, needed):
     assert {wwid for user in memory.last.ended for wwid in user.luns} == needed
 
 
-@table(
-    ("memory", "user", "holds"),
-    {
-        "in the last reading": (MOUNTED, FIO, True),
-        "ended": (Memory(having(ended=(FIO,))), FIO, True),
-        "released": (with_released(MOUNTED, [FIO], 1), FIO, False),
-        "on another LUN": (MOUNTED, User(FIO.kind, FIO.name, frozenset("x")), False),
-        "never seen": (MOUNTED, TANK, False),
-    },
-)
-def test_whether_a_user_still_holds_its_lun(memory, user, holds):
-    assert memory.holds(user) == holds
-
-
 @table(("device", "users"), {"mounted": ("dm-7", (SRV, VM)), "open": ("dm-8", (FIO,)), "unused": ("dm-9", ())})
 def test_closing_a_device_concerns_only_its_own_users(device, users):
     assert MOUNTED.users_of(device) == users

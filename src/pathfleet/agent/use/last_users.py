@@ -85,7 +85,7 @@ class LastUsers:
         self._collected: Snapshot | None = None
         #: Whether a disk exists now.
         self.is_alive: Callable[[str], bool] = lambda _: True
-        self.order = Order(lambda user: self.memory.holds(user), self._release)  # noqa: PLW0108 - it is replaced
+        self.order = Order(lambda user: user in self.memory.released, self._release)
 
     def hear(self, event: Uevent) -> None:
         """Add a uevent."""
@@ -212,11 +212,11 @@ class LastUsers:
 class Order:
     """Asks the journal whether users left a LUN before its loss. `core.use.order` has the rules.
 
-    `holds` tells whether a user still counts on its LUNs. `release` gets the users that have left in time.
+    `release` gets the users that have left in time. `is_released` tells whether that is known of a user already.
     """
 
-    def __init__(self, holds: Callable[[User], bool], release: Callable[[Iterable[User]], None]) -> None:
-        self._holds = holds
+    def __init__(self, is_released: Callable[[User], bool], release: Callable[[Iterable[User]], None]) -> None:
+        self._is_released = is_released
         self._release = release
         #: The start of the last reading of the users.
         self.read_at = 0.0
@@ -276,13 +276,13 @@ class Order:
         self._decide()
 
     async def _unmounts(self, wwids: set[str], ended: Ended) -> list[Departure]:
-        """Return the ended file systems on these LUNs whose users still count."""
+        """Return the ended file systems on these LUNs whose users are not released yet."""
         departures = {}
         for file_system, seen_at in self._mounted.items():
             if file_system.is_stopped or wwids.isdisjoint(file_system.luns):
                 continue
             users = frozenset(User(kind, name, frozenset(file_system.luns)) for kind, name in file_system.users)
-            if any(map(self._holds, users)):
+            if not all(map(self._is_released, users)):
                 departures[file_system] = Departure(users, file_system.device, seen_at, is_unmount=True)
         if not departures:
             return []

@@ -51,11 +51,6 @@ class Memory(Struct, frozen=True):
         """The mounts of the last reading, and the released ones."""
         return {_plain(user) for user in (*self.last.users, *self.released) if user.kind == MOUNT}
 
-    def holds(self, user: User) -> bool:
-        """Return whether the last reading has a user on one of its LUNs, and it has not released them."""
-        listed = _luns_by_user(self.last.users + self.last.ended)[user.kind, user.name]
-        return user not in self.released and not user.luns.isdisjoint(listed)
-
     def users_of(self, device: str | None) -> tuple[User, ...]:
         """Return the users of a device in the last reading."""
         return next((users for name, users in self.last.on_devices if name == device), ())
