@@ -45,7 +45,7 @@ help:
 	@echo "Before a larger change is done:"
 	@echo "  make test-system   run the slower tests: browser, etcd, the last release, package and virtual machines"
 	@echo "  make test-long     run the long simulations, such as nights, crash loops and a year"
-	@echo "  make test-real     break real SANs in virtual machines, for hours; PART=nvme runs one part"
+	@echo "  make test-real     break real SANs in virtual machines, for hours; PART='deb nvme' runs only these"
 	@echo "  make screenshots   save pictures of the web UI in tests/ui/pictures, and renew docs/images"
 	@echo "Searches and measurements (docs/development/tests.md):"
 	@echo "  make truth         run generated histories of SANs, and compare every output with the real state"
@@ -56,7 +56,7 @@ help:
 	@echo "  make deb           build a Debian package for each architecture in dist/; make rpm does the same for RPMs"
 	@echo "  make release       build all of these, their checksums and an apt-repository; needs URL=… and KEY=…"
 	@echo "Set-up:"
-	@echo "  make prepare-tests do only the set-up of test and test-system"
+	@echo "  make prepare-tests do only the set-up of the tests"
 	@echo "  make clean         remove .venv, dist/ and caches"
 
 # The package contains the web UI, which is built from these files.

@@ -1,6 +1,6 @@
-"""Test on real kernels: one part, or all side by side as far as the processors allow. `make test-real` runs this.
+"""Test on real kernels: one part, or several side by side as far as the processors allow. `make test-real` runs this.
 
-A failure stops no other part. A later run of all on the same source repeats only those that have not passed.
+A failure stops no other part. A later run of several on the same source repeats only those that have not passed.
 """
 
 import argparse
@@ -38,7 +38,8 @@ PARTS = {
     # its peak: a slower agent misses the deadline of its store, and then pages for a LUN that was removed on purpose
     "routine": Part(1.4, "tests/vm/routine", "-s -v"),
     "reboot": Part(0.8, "tests/vm/reboot", "-s -v"),
-    "cluster": Part(1.6, "tests/vm/cluster", "-s"),
+    "cluster": Part(1.6, "tests/vm/cluster", "-s --ignore tests/vm/cluster/test_upgrade.py"),
+    "upgrade": Part(1.6, "tests/vm/cluster/test_upgrade.py", "-s"),
     "load": Part(1.2, "tests/vm/load", "-s -v"),
     "histories": Part(1.4, "tests/vm/san/test_histories.py", "-rA -n 3"),
     "verdicts": Part(1.3, "tests/vm/verdicts", TWO_GUESTS),
@@ -131,13 +132,13 @@ def run_one(part: Part) -> int:
     return subprocess.call([pytest, "-m", "", *part.options.split(), part.tests], cwd=REPOSITORY)
 
 
-def run_all() -> int:
-    _install(*PARTS.values())
+def run_several(parts: Mapping[str, Part]) -> int:
+    _install(*parts.values())
     source, began = source_of(REPOSITORY), time.monotonic()
     directory = cache_directory() / f"real-{source}"
     print(f"logs: {directory}; remove it to run everything again", flush=True)
     with lock(directory):
-        busy = {name: part.processors for name, part in PARTS.items()}
+        busy = {name: part.processors for name, part in parts.items()}
         results = run(REPOSITORY, busy, directory, len(os.sched_getaffinity(0)))
     print("", *table(results), f"this run took {(time.monotonic() - began) / 60:.1f} minutes", sep="\n")
     if source_of(REPOSITORY) != source:
@@ -150,6 +151,10 @@ def run_all() -> int:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("part", nargs="?", choices=sorted(PARTS))
-    chosen = parser.parse_args().part
-    sys.exit(run_one(PARTS[chosen]) if chosen else run_all())
+    parser.add_argument("parts", nargs="*", help=f"by default all: {', '.join(PARTS)}")
+    chosen = parser.parse_args().parts or list(PARTS)
+    if unknown := [name for name in chosen if name not in PARTS]:
+        parser.error(f"no part is called {unknown[0]}")
+    if len(chosen) == 1:
+        sys.exit(run_one(PARTS[chosen[0]]))
+    sys.exit(run_several({name: part for name, part in PARTS.items() if name in chosen}))

@@ -3,7 +3,10 @@
 import re
 import subprocess
 
+import yaml
+
 from tests import real_parts
+from tests.conftest import REAL_FOLDERS
 
 MAKEFILE = """
 test-real: $(PART)
@@ -59,3 +62,24 @@ def test_the_manual_lists_every_part():
     page = (real_parts.REPOSITORY / "docs/development/tests.md").read_text()
 
     assert {*re.findall(r"(?m)^\| `([a-z]+)` \|", page)} == {*real_parts.PARTS}
+
+
+def test_the_weekly_workflow_runs_every_part():
+    workflow = yaml.safe_load((real_parts.REPOSITORY / ".github/workflows/weekly.yml").read_text())
+
+    assert workflow["jobs"]["real"]["strategy"]["matrix"]["part"] == sorted(real_parts.PARTS)
+
+
+def test_each_file_with_real_tests_belongs_to_a_part():
+    def is_in(part, name):
+        ignored = re.findall(r"--ignore (\S+)", part.options)
+        return name.startswith(part.tests) and name not in ignored
+
+    without_part = []
+    for file in (real_parts.REPOSITORY / "tests").rglob("test_*.py"):
+        name = str(file.relative_to(real_parts.REPOSITORY))
+        is_real = name.removeprefix("tests/").startswith(REAL_FOLDERS) or re.search(r"mark\.real\b", file.read_text())
+        if is_real and not any(is_in(part, name) for part in real_parts.PARTS.values()):
+            without_part.append(name)
+
+    assert without_part == []
