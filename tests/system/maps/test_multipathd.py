@@ -58,6 +58,11 @@ async def refused(address: str, *, seconds: float = 5.0) -> str:
     return str(caught.value)
 
 
+def seconds_in(reason: str) -> float:
+    """Return the time that an error names. It is what was left of the deadline when the request began."""
+    return float(reason.partition(" within ")[2].split()[0])
+
+
 class TestAnAnswer:
     async def test_is_decoded(self, address: str) -> None:
         async with FakeDaemon(address, GOOD) as daemon:
@@ -141,7 +146,8 @@ class TestADaemonThat:
     async def test_hangs_is_left_at_the_deadline_and_not_asked_again(self, address: str) -> None:
         async with FakeDaemon(address, GOOD, hangs) as daemon:
             reason = await refused(address, seconds=0.3)
-        assert "did not reply within 0.3 s" in reason
+        assert "did not reply" in reason
+        assert 0 < seconds_in(reason) <= 0.3
         assert daemon.connections == 1
 
     async def test_hangs_within_its_reply_is_reported_with_its_progress(self, address: str) -> None:
@@ -151,7 +157,7 @@ class TestADaemonThat:
 
     async def test_trickles_is_left_at_the_deadline(self, address: str) -> None:
         async with FakeDaemon(address, GOOD, trickles(framed(GOOD), seconds=0.01)):
-            assert "within 0.3 s" in await refused(address, seconds=0.3)
+            assert 0 < seconds_in(await refused(address, seconds=0.3)) <= 0.3
 
     async def test_accepts_no_connection_has_a_full_queue(self, address: str) -> None:
         with full_queue(address):
