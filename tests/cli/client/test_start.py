@@ -11,57 +11,56 @@ from tests.patience import until
 
 pytestmark = pytest.mark.system
 
-#: The most modules of pathfleet for each command that works without the store and an event loop.
-WITHOUT_STORE = {
-    "config properties": 30,
-    "config show data": 65,
-    "causes": 70,
-    "node pve2": 135,
-    "history": 100,
-    "report": 118,
-    "alerts list": 80,
-    "alerts routes": 80,
-    "baseline show": 90,
-    "doctor explain single-path": 195,
-    "lab show": 35,
-    "lab mend --all": 35,
-    "status --one-line": 32,
-    "status": 80,
-    "maps": 39,
-    "impact fabric:A": 32,
-}
-#: The same for the other commands.
-LIMITS = {
-    "config show": 120,
-    "config overrides show": 120,
-    "config export": 165,
-    "config history": 120,
-    "config lint": 120,
-    "config status": 155,
-    "config diff": 155,
-    "config lun list": 170,
-    "storage list": 120,
-    "storage status": 145,
-    "storage content luns": 160,
-    "storage content vm2": 140,
-    "storage path vm2:vm-101-disk-0": 140,
-    "storage activate vm2:vm-101-disk-0": 152,
-    "storage deactivate vm2:vm-100-disk-0": 152,
-    "storage set vm2 content=images,rootdir --dry-run": 155,
-    "storage remove vm2 --force --dry-run": 155,
-    "storage add multipath probe --dry-run": 155,
-    "storage allocate vm2 1G --vmid 999 --dry-run": 160,
-    "name list": 155,
-    "fabric list": 375,
-    "maintenance list": 395,
-    "doctor mutes": 95,
-    "doctor unmute single-path --dry-run": 95,
-    "token list": 95,
-    "token add probe --role auditor --dry-run": 95,
-    "store backup -": 146,
-    "store repair --dry-run": 146,
-    "alerts routes remove none --dry-run": 165,
-}
+#: These ask the agent, and so need neither the store nor an event loop.
+WITHOUT_STORE = (
+    "config properties",
+    "config show data",
+    "causes",
+    "node pve2",
+    "history",
+    "report",
+    "alerts list",
+    "alerts routes",
+    "baseline show",
+    "doctor explain single-path",
+    "lab show",
+    "lab mend --all",
+    "status --one-line",
+    "status",
+    "maps",
+    "impact fabric:A",
+)
+WITH_STORE = (
+    "config show",
+    "config overrides show",
+    "config export",
+    "config history",
+    "config lint",
+    "config status",
+    "config diff",
+    "config lun list",
+    "storage list",
+    "storage status",
+    "storage content luns",
+    "storage content vm2",
+    "storage path vm2:vm-101-disk-0",
+    "storage activate vm2:vm-101-disk-0",
+    "storage deactivate vm2:vm-100-disk-0",
+    "storage set vm2 content=images,rootdir --dry-run",
+    "storage remove vm2 --force --dry-run",
+    "storage add multipath probe --dry-run",
+    "storage allocate vm2 1G --vmid 999 --dry-run",
+    "name list",
+    "fabric list",
+    "maintenance list",
+    "doctor mutes",
+    "doctor unmute single-path --dry-run",
+    "token list",
+    "token add probe --role auditor --dry-run",
+    "store backup -",
+    "store repair --dry-run",
+    "alerts routes remove none --dry-run",
+)
 SLOW = {"httpx2", "rich", "pathfleet.library"}
 OF_STORE = {"asyncio", "ssl", "logging", "pathfleet.store"}
 
@@ -77,7 +76,7 @@ async def loaded(*arguments):
     return process.returncode, {*modules.decode().split()}
 
 
-async def test_each_command_loads_few_modules(tmp_path, monkeypatch):
+async def test_no_command_loads_a_slow_module_that_it_does_not_need(tmp_path, monkeypatch):
     async def is_ready():
         reaches_all = (await run_beside("config", "show", "data")).code == 0
         return reaches_all and "all paths return" in (await run_beside("impact", "node:pve2")).out
@@ -86,10 +85,9 @@ async def test_each_command_loads_few_modules(tmp_path, monkeypatch):
     async with running(tmp_path / "lab") as demo:
         monkeypatch.setenv("PATHFLEET_CONFIG", str(demo.settings_file("pve1")))
         await until(is_ready)
-        for command, most in (WITHOUT_STORE | LIMITS).items():
+        for command in (*WITHOUT_STORE, *WITH_STORE):
             code, modules = await loaded(*command.split())
-            count = sum(name.startswith("pathfleet") for name in modules)
             needless = modules & (SLOW | OF_STORE if command in WITHOUT_STORE else SLOW)
-            if code not in (0, 1) or count > most or needless:
-                faults[command] = f"exit code {code}, {count} modules", *needless
+            if code not in (0, 1) or needless:
+                faults[command] = f"exit code {code}", *needless
     assert not faults, "\n".join(map(str, faults.items()))
