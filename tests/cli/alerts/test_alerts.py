@@ -32,17 +32,16 @@ async def told(directory: Path, data: object, *arguments: str) -> Ran:
 
 
 @pytest.mark.parametrize(
-    ("route", "remark"),
+    ("delivery", "remark"),
     [
-        (RouteEntry("ops", "json://…", only_errors=False), "reported"),
-        (RouteEntry("ops", "proxmox:", only_errors=False), "handed over to Proxmox VE"),
-        (RouteEntry("pager", "json://…", only_errors=True), "no notification target takes it"),
-        (RouteEntry("ops", "json://…", only_errors=False, lost=1), "delivery not confirmed"),
-        (FAILING, "delivery not confirmed"),
+        ("sent", "reported"),
+        ("handed-over", "handed over to Proxmox VE"),
+        ("no-target", "no notification target takes it"),
+        ("unconfirmed", "delivery not confirmed"),
     ],
 )
-async def test_an_alert_is_listed_as_reported_only_if_its_routes_accepted_it(tmp_path, route, remark):
-    ran = await told(tmp_path, Overview((msgspec.structs.replace(DOWN, to=("ops",)),), (route,)), "list")
+async def test_an_alert_is_listed_with_what_became_of_it(tmp_path, delivery, remark):
+    ran = await told(tmp_path, Overview((msgspec.structs.replace(DOWN, delivery=delivery),), ()), "list")
     assert f"warning  1 problem\n  -    Switch 1 is down ({remark}), " in ran.out
 
 

@@ -14,6 +14,7 @@ from pathfleet.core.alerts.record import Record
 from pathfleet.core.doctor import mutes
 from pathfleet.core.report import notes
 from pathfleet.errors import StoreUnavailable
+from pathfleet.store.common.extras import Extras
 from pathfleet.system.alerts.deliver import NotDelivered, PartlyDelivered
 from tests.cluster.alert_node import ERP, LATER, NOW, WEB, Sender, muting, values
 from tests.truth.timelapse import in_simulated_time
@@ -181,13 +182,18 @@ async def test_a_node_sends_once_if_the_cluster_has_not_after_45_seconds(is_repo
     ids=["all routes have it", "one has it", "none has it"],
 )
 @in_simulated_time
-async def test_a_node_looks_at_the_record_just_before_it_would_repeat_the_cluster(refusing, sent, tmp_path):
+async def test_a_node_looks_at_the_record_just_before_it_would_repeat_the_cluster(
+    refusing, sent, tmp_path, monkeypatch
+):
     async with running(tmp_path, to=("mail", "hook")) as node:
         node.errors = dict.fromkeys(refusing, NotDelivered("down"))
         await node.announce()
         waiting = node.stored.messages
+        logged = []
+        monkeypatch.setattr(Extras, "add_to_log", lambda _store, line: logged.append(line))
         await asyncio.sleep(30)
         assert node.sent == sent
+        assert logged == []  # the cluster log has the line of the cluster
         assert (node.stored.messages, OWN in node.stored.alerts) == (waiting, False)
 
 

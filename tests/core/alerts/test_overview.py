@@ -12,6 +12,7 @@ from tests.core.alerts.story import PORT, SWITCH
 
 WAITING = Alert("LUN w has failed", "luns-failed", "error", 10, ("a",))
 REPORTED = replace(WAITING, message="<1>", to=("mail",))
+PAGE = Message("<1>", "begin", "error", 10, "", "", ("mail",))
 
 
 @pytest.mark.parametrize(
@@ -27,6 +28,22 @@ def test_a_problem_shows_whether_and_to_whom_it_was_reported(alert, muted, shown
     record = Record({PORT.id: alert} if alert else {})
     (entry,) = overview([replace(PORT, since=5, muted=muted)], record, {}).alerts
     assert (entry.state, entry.since, entry.to) == shown
+
+
+@pytest.mark.parametrize(
+    ("alert", "url", "rest", "delivery"),
+    [
+        pytest.param(WAITING, "mailto://ops", {}, None, id="not due"),
+        pytest.param(REPORTED, "mailto://ops", {}, "sent", id="accepted"),
+        pytest.param(REPORTED, "proxmox:", {}, "handed-over", id="taken by Proxmox VE"),
+        pytest.param(replace(REPORTED, to=("gone",)), "mailto://ops", {}, "no-target", id="its target was removed"),
+        pytest.param(REPORTED, "mailto://ops", {"messages": (PAGE,)}, "unconfirmed", id="its message waits"),
+        pytest.param(REPORTED, "proxmox:", {"routes": {"mail": RouteState(lost=1)}}, "unconfirmed", id="one was lost"),
+    ],
+)
+def test_an_alert_counts_as_sent_only_if_its_routes_accepted_it(alert, url, rest, delivery):
+    (entry,) = overview([PORT], Record({PORT.id: alert}, **rest), {"mail": Route(url)}).alerts
+    assert entry.delivery == delivery
 
 
 def test_a_problem_that_is_gone_is_listed_only_if_it_was_reported():

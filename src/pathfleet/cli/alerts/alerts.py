@@ -37,8 +37,14 @@ from pathfleet.core.view.status import Status
 from pathfleet.errors import PathfleetError, Refused, StoreError
 
 _PATH: Final = ("cluster", "multipath", "alerts")
-_STATES: Final = {
+#: The words for the state or the delivery of an alert.
+_PROGRESS: Final = {
     "waiting": "not reported yet",
+    "reported": "delivery not confirmed",
+    "unconfirmed": "delivery not confirmed",
+    "no-target": "no notification target takes it",
+    "handed-over": "handed over to Proxmox VE",
+    "sent": "reported",
     "ending": "its end is not confirmed yet",
     "muted": "muted",
 }
@@ -247,7 +253,7 @@ def _lines(found: Overview, problems: Sequence[Problem], width: int | None) -> I
     unmuted_first = sorted(problems, key=lambda problem: problem.mute is not None)
     by_id = {f"{each.code}:{name}": each for each in reversed(unmuted_first) for name in (*each.luns, "cluster")}
     by_id |= {each.id: each for each in problems}
-    shown = [_as_problem(alert, by_id.get(alert.id), found.routes) for alert in found.alerts]
+    shown = [_as_problem(alert, by_id.get(alert.id)) for alert in found.alerts]
     yield from problem_lines(shown, (), width)
     for line in _remarks(found):
         yield from render.hanging(line, width, 2)
@@ -267,22 +273,8 @@ def _remarks(found: Overview) -> Iterator[Line]:
         yield [("not sent  ", "magenta"), (found.trouble, "")]
 
 
-def _progress(alert: AlertEntry, routes: Sequence[RouteEntry]) -> str:
-    """Return how far an alert has come. The state `reported` only means that its message was due."""
-    if alert.state != "reported":
-        return _STATES[alert.state]
-    addressed = [route for route in routes if route.name in alert.to]
-    if not addressed:
-        return "no notification target takes it"
-    if any(route.waiting or route.lost for route in addressed):
-        return "delivery not confirmed"
-    if all(route.target == PROXMOX for route in addressed):
-        return "handed over to Proxmox VE"
-    return "reported"
-
-
-def _as_problem(alert: AlertEntry, problem: Problem | None, routes: Sequence[RouteEntry]) -> Problem:
-    remark = f" ({_progress(alert, routes)})"
+def _as_problem(alert: AlertEntry, problem: Problem | None) -> Problem:
+    remark = f" ({_PROGRESS[alert.delivery or alert.state]})"
     return Remarked(
         *("", alert.severity, "cluster", alert.id, alert.nodes, "", "", alert.remedy),
         id=alert.id,

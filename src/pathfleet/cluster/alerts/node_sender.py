@@ -232,7 +232,18 @@ class OwnAlerts:
             aftermath=partial(aftermath_of, columns=own.view.matrix.columns, offsets={}),
         )
         self._state = replace(self._state, record=follow(before, now))
-        for line in log_lines(before.alerts, self._state.record.alerts):
+        self._log(before, own)
+
+    def _log(self, before: Record, own: OwnView) -> None:
+        """Add the news of this node's record to the cluster log, except what the cluster has announced itself."""
+        announced = {
+            name for name, impact in own.impacts.items() if node_impact.announcements(impact.shared, impact.condition)
+        }
+        earlier, current = (
+            {name: alert for name, alert in known.alerts.items() if name not in announced}
+            for known in (before, self._state.record)
+        )
+        for line in log_lines(earlier, current):
             extras(self._store).add_to_log(line)
 
     def _unannounced(self, own: OwnView) -> list[Condition]:

@@ -9,13 +9,15 @@ from msgspec import Struct
 from pathfleet.core.wire.wire import Severity
 
 AlertState = Literal["waiting", "reported", "ending", "muted"]
+AlertDelivery = Literal["sent", "handed-over", "unconfirmed", "no-target"]
 
 
 class AlertEntry(Struct, frozen=True, rename="kebab"):
     """An alert. `since`: epoch seconds, null if unknown.
 
     `waiting`: not reported yet, because it may end soon. `ending`: its end is not reported yet, or not confirmed.
-    `reported`: its message was due for the notification targets `to`, whose entries show whether they accepted it.
+    `reported`: its message was due for the notification targets `to`. `delivery` says what became of it.
+    It is null in the other states. `handed-over` means that Proxmox VE has taken the message.
     """
 
     id: str
@@ -27,6 +29,7 @@ class AlertEntry(Struct, frozen=True, rename="kebab"):
     since: int | None = None
     nodes: tuple[str, ...] = ()
     to: tuple[str, ...] = ()
+    delivery: AlertDelivery | None = None
 
 
 class RouteEntry(Struct, frozen=True, rename="kebab"):

@@ -33,6 +33,7 @@ def _keys(name: str, alert: Alert) -> list[str]:
 
 def _beginning(alert: Alert) -> LogLine:
     text = f"alert: {alert.title}"
-    if alert.severity == "error" and alert.interruption and alert.interruption.guests:
-        text += f"; guests include {listed(alert.interruption.guests)}"
+    guests = alert.interruption.guests if alert.severity == "error" and alert.interruption else ()
+    if not all(guest in alert.title for guest in guests):
+        text += f"; guests include {listed(guests)}"
     return LogLine(alert.severity, text)

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.document import AlertEntry, AlertState, Overview, RouteEntry
+from pathfleet.core.alerts.document import AlertDelivery, AlertEntry, AlertState, Overview, RouteEntry
 from pathfleet.core.alerts.overflow import fitted
-from pathfleet.core.alerts.record import Record, RouteState
-from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.record import Alert, Record, RouteState
+from pathfleet.core.alerts.routes import PROXMOX, Route
 from pathfleet.core.alerts.state import CLOSING, UNANNOUNCED, state_of
 from pathfleet.core.doctor.problems.outputs import Problem, listed
 from pathfleet.core.doctor.problems.short_ids import stands_for
@@ -22,7 +22,9 @@ def overview(
     conditions: Iterable[Condition], record: Record, routes: Mapping[str, Route], trouble: str | None = None
 ) -> Overview:
     """Return the overview."""
-    alerts = sorted(_alerts(conditions, record), key=lambda each: (SEVERITIES.index(each.severity), each.title))
+    alerts = sorted(
+        _alerts(conditions, record, routes), key=lambda each: (SEVERITIES.index(each.severity), each.title)
+    )
     return Overview(tuple(alerts), entries(record, routes), trouble)
 
 
@@ -50,19 +52,31 @@ def without_problem(name: str, record: Record, problems: Collection[Problem]) ->
     return f"{gone}, which stays until the nodes confirm the end{first}"
 
 
-def _alerts(conditions: Iterable[Condition], record: Record) -> Iterator[AlertEntry]:
+def _alerts(conditions: Iterable[Condition], record: Record, routes: Mapping[str, Route]) -> Iterator[AlertEntry]:
     left = dict(record.alerts)
     for each in fitted([*conditions], record.alerts) if record.alerts else conditions:
         known = left.pop(each.id, None)
         state: AlertState = "muted" if each.muted else "reported" if known and known.message else "waiting"
         since = known.since if known else each.since
         told = each.severity, each.title, each.effect, each.remedy
-        yield AlertEntry(each.id, state, *told, since, each.nodes, known.to if known else ())
+        delivery = _delivery(known, record, routes) if known and state == "reported" else None
+        yield AlertEntry(each.id, state, *told, since, each.nodes, known.to if known else (), delivery)
     for name, alert in left.items():
         if alert.message and not alert.part_of:
             yield AlertEntry(
                 name, "ending", alert.severity, alert.title, since=alert.since, nodes=alert.nodes, to=alert.to
             )
+
+
+def _delivery(alert: Alert, record: Record, routes: Mapping[str, Route]) -> AlertDelivery:
+    addressed = [_route(name, routes[name], record) for name in alert.to if name in routes]
+    if not addressed:
+        return "no-target"
+    if any(route.waiting or route.lost for route in addressed):
+        return "unconfirmed"
+    if all(route.target == PROXMOX for route in addressed):
+        return "handed-over"
+    return "sent"
 
 
 def _route(name: str, route: Route, record: Record) -> RouteEntry:
