@@ -153,8 +153,14 @@ def main() -> None:
     caught: dict[Bug, str] = {}
     for bug in bugs:
         caught |= culprits([bug], failures([bug], [*QUICK, "-x", *nearest_tests(bug)]))
-    if survivors := [bug for bug in bugs if bug not in caught]:
-        caught |= culprits(survivors, failures(survivors, all_quick_tests))
+    suspects = all_quick_tests
+    while survivors := [bug for bug in bugs if bug not in caught]:
+        failed = failures(survivors, suspects)
+        found = culprits(survivors, failed)
+        if not found:
+            break
+        caught |= found
+        suspects = [*QUICK, *failed]  # one bug can hide another in the same test
 
     for bug in bugs:
         print(f"{bug.module}:{bug.line} {bug.text.strip()}\n    {caught.get(bug, 'SURVIVED')}")
