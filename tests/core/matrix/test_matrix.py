@@ -401,6 +401,8 @@ class Listener:
         cells = {(lun["wwid"], name): cell for lun in shown["luns"] for name, cell in lun.pop("nodes").items()}
         for each in (*cells.values(), *shown["nodes"]):
             del each["age"]
+        for head in shown["nodes"]:
+            del head["ha-maintenance"]  # the view adds it, without an event
         for head in (*shown["nodes"], *self.nodes.values()):
             if head["apply"]:
                 head["apply"].pop("time", None)
