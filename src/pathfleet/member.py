@@ -144,6 +144,7 @@ class Member:
             partial(self._read_users, users),
             lambda: self._log.current,
             with_size_zero=lambda: self._examiner.with_size_zero,
+            has_disk=lambda disk: bool(collector.sysfs.size_bytes(disk)),
         )
         self._device_names = DeviceNames(collector, Sysfs(Path(settings.sysfs)))
         self._beside["pathless"] = partial(

@@ -69,6 +69,8 @@ async def play(last_users, steps, user=SRV, disk=NAMESPACE, ended=list):
     snapshot = working(disk)
     tally = Tally()
     waits = []
+    # a torn reading has the processes from before a close, and the disks from after the loss
+    readings = {"read": reading(user, disk), "read-none": Users(), "read-torn": Users(users=(user,))}
 
     async def notice():
         began = time.monotonic()
@@ -78,12 +80,10 @@ async def play(last_users, steps, user=SRV, disk=NAMESPACE, ended=list):
     await last_users.wait_for_order(snapshot, ended)
     last_users.see(snapshot)
     for step in steps.split():
-        if step == "read":
-            last_users.completed(reading(user, disk), snapshot)
+        if step in readings:
+            last_users.completed(readings[step], snapshot)
         elif step == "gone":
             last_users.is_alive = lambda _: False
-        elif step == "read-none":
-            last_users.completed(Users(), snapshot)
         elif step in ("close", "add", "remove"):
             last_users.hear(Uevent("change", disk, is_close=True) if step == "close" else Uevent(step, disk))
         elif step == "loss":
@@ -159,6 +159,8 @@ def test_a_mount_on_a_map(steps, expected):
         ("read close remove 1 loss 2 rescan", False),
         pytest.param("read 5 rescan 5 gone read-none close remove loss", False, id="a reading precedes the uevents"),
         pytest.param("read rescan gone read-none read-none close remove loss", False, id="two readings do"),
+        pytest.param("read rescan gone read-torn close remove loss", False, id="a reading lacks only its disk"),
+        pytest.param("read rescan gone read-torn remove loss", True, id="it lacks only the disk, which is not closed"),
         pytest.param("read rescan gone read-none remove close loss", True, id="it does so after the other order"),
         pytest.param("read rescan failed-read gone read-none close remove loss", True, id="it does so after an error"),
         pytest.param("read rescan gone read-none remove loss", True, id="it does so without a close"),
@@ -281,6 +283,18 @@ def test_a_node_without_its_store_reports_no_user_that_left_before_the_loss(step
         return own_report.values()[users.KEY]
 
     assert users.decode(timelapse.run(work())).users == expected
+
+
+@pytest.mark.parametrize(("disks", "expected"), [((), (SRV,)), ((NAMESPACE,), ())])
+def test_a_lost_namespace_does_not_get_the_users_of_the_next_disk_with_its_name(disks, expected):
+    snapshot = Snapshot(Daemon.RUNNING, nvme=replace(LOST, dead={WWID: NAMESPACE}))
+    own_report = OwnReport(
+        lambda: SimpleNamespace(snapshot=snapshot),
+        Failures(),
+        lambda devices: reading(SRV, NAMESPACE) if devices else Users(),
+        has_disk=disks.__contains__,
+    )
+    assert own_report.read_users(snapshot.devices).users == expected
 
 
 def test_a_user_that_only_seemed_to_leave_is_published_again_at_once():

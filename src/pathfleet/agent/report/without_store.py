@@ -41,7 +41,10 @@ class OwnReport:
         read_users: Reader,
         log: Callable[[], NodeLog | None] = lambda: None,
         with_size_zero: Callable[[], Examination | None] = lambda: None,
+        *,
+        has_disk: Callable[[str], bool] = lambda _: False,
     ) -> None:
+        self._has_disk = has_disk
         self._with_size_zero = with_size_zero
         #: It is set when `follow_changes` has read other users.
         self.has_new_users = asyncio.Event()
@@ -107,13 +110,19 @@ class OwnReport:
     def read_users(self, devices: Mapping[str, str]) -> Users:
         """Return the users of all LUNs, and keep them for the `values`. It blocks, so call it in a thread."""
         began, began_monotonic = time.time(), time.monotonic()
-        found = self._read_users(devices)
+        found = self._read_users(self._without_reused_names(devices))
         snapshot = self._agent().snapshot
         self._users = self._failures.last_users.completed(found, snapshot, began_monotonic) if snapshot else found
         if devices or (snapshot and not snapshot.failing):  # otherwise no file system would seem to be mounted
             self._failures.logged.see_users(self._users, began)
         self._users_expire_at = time.monotonic() + READ_SECONDS
         return self._users
+
+    def _without_reused_names(self, devices: Mapping[str, str]) -> Mapping[str, str]:
+        """Leave out the lost namespaces whose name a new disk has got since the last reading of the maps."""
+        snapshot = self._agent().snapshot
+        dead = snapshot.nvme.dead if snapshot and snapshot.nvme else {}
+        return {wwid: disk for wwid, disk in devices.items() if not (wwid in dead and self._has_disk(dead[wwid]))}
 
     def values(self) -> Mapping[str, bytes] | None:
         """Return the values by key, None without a reading. Unchanged ones are the same object."""

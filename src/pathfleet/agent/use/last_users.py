@@ -175,7 +175,10 @@ class LastUsers:
         """Add a reading of the users, and return it with those that have ended. Any thread may call it."""
         failing = [wwid for wwid, device in snapshot.devices.items() if self._is_failing(device)]
         last = self.memory.last
-        removed = self._removed_under({*last.users, *last.ended}.difference(users.users), snapshot)
+        left = {*last.users, *last.ended}.difference(users.users)
+        # a reading that overlaps a close and a removal still has the user, but not its device
+        left.update(user for _, on_device in {*last.on_devices}.difference(users.on_devices) for user in on_device)
+        removed = self._removed_under(left, snapshot)
         with self._lock:
             self._keep_for_uevents(set(removed).difference(failing))
             if self._lacks_former:
