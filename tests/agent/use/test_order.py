@@ -128,7 +128,6 @@ def is_outage(steps, **options):
         ("read rescan stop unmount rescan loss", True),
         ("read rescan unmount lost-write rescan loss", True),
         pytest.param("unmount 5 mount read rescan loss", True, id="an earlier unmount"),
-        pytest.param("lost-write 9 add 60 read unmount rescan loss", False, id="an earlier disk had its name"),
         ("read unmount-other rescan loss", True),
         pytest.param("read loss", True, id="no journal"),
     ],
@@ -173,10 +172,7 @@ def test_a_mount_on_a_map(steps, expected):
         pytest.param("read disconnect close remove loss 1 failed-read", True, id="the line of its error is late"),
         pytest.param("read close 1 read remove rescan loss", True, id="another writer has closed it"),
         pytest.param("read close remove loss", True, id="no journal"),
-        pytest.param("failed-read 9 add 60 read close remove rescan loss", False, id="an earlier disk had its name"),
-        pytest.param("failed-read 9 add 60 read close remove rescan loss 3 add", False, id="a later one has it too"),
         pytest.param("add 9 failed-read 60 read close remove rescan loss", True, id="it outlives its error"),
-        pytest.param("add 9 read failed-read close remove rescan 5 add loss", True, id="only a later one has it"),
     ],
 )
 def test_a_program_on_a_namespace(steps, expected):

@@ -1,7 +1,6 @@
 """Whether the journal proves that users left a LUN before its loss. Without that proof, the loss is an outage."""
 
 import pytest
-from msgspec.structs import replace
 
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.use.order import Departure, came_first, with_events
@@ -85,20 +84,6 @@ def test_an_unmount_from_a_namespace(events, expected):
 )
 def test_a_program_that_closed_its_device(events, now, expected):
     assert verdict(CLOSED, events, now) is expected
-
-
-@table(
-    ("error_at", "added_at", "expected"),
-    {
-        "an earlier disk had the name": (47, 50, True),
-        "the error is within the blur of whole seconds": (48, 50, False),
-        "the disk itself failed before the program was last seen": (60, 50, False),
-        "a later disk has the name": (105, 109, False),
-    },
-)
-def test_an_error_counts_unless_it_is_older_than_the_disk(error_at, added_at, expected):
-    events = [logged("request-failed", "nvme0n1", error_at, operation="READ"), RESCAN]
-    assert verdict(replace(CLOSED, added_at=added_at), events) is expected
 
 
 @pytest.mark.parametrize(("now", "is_kept"), [(224, True), (225, False)])

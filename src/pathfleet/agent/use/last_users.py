@@ -95,7 +95,6 @@ class LastUsers:
             self._failing_until[event.device] = time.monotonic() + _NOTICED_SECONDS
         elif event.action == "add":
             self._failing_until.pop(event.device, None)
-            self.order.added_at[event.device] = time.monotonic()
         elif event.action == "change" and not (event.dm_action or event.of_volume or self._is_failing(event.device)):
             self.wants_reading.set()
 
@@ -223,8 +222,6 @@ class Order:
         self._release = release
         #: The start of the last reading of the users.
         self.read_at = 0.0
-        #: When each device was last added. The kernel gives the name of a removed disk to the next one.
-        self.added_at: dict[str | None, float] = {}
         #: The recent file systems, each with the start of the last reading that had it.
         self._mounted: dict[FileSystem, float] = {}
         #: By device, the closes that their LUNs have not outlasted yet.
@@ -267,8 +264,7 @@ class Order:
             wwids = {wwid for user in departure.users for wwid in user.luns}
             names = frozenset(name for lun in lost if lun.uuid in wwids for name in (lun.sysfs, lun.name))
             if names and noticed_at - departure.seen_at < KEPT_SECONDS:
-                added_at = self.added_at.get(departure.device, 0.0)
-                self._undecided.append(replace(departure, lost=names, noticed_at=noticed_at, added_at=added_at))
+                self._undecided.append(replace(departure, lost=names, noticed_at=noticed_at))
                 self.forget_close(departure.device)
         self._decide()
         with suppress(TimeoutError):

@@ -48,7 +48,6 @@ class Departure(Struct, frozen=True):
     """The `users` that had `device` open at `seen_at`, and have unmounted or closed it.
 
     `lost`: the devices and names of its lost LUNs, of which the agent has learned at `noticed_at`.
-    `added_at`: when the kernel last gave the name of `device` to a new disk.
     """
 
     users: frozenset[User]
@@ -57,7 +56,6 @@ class Departure(Struct, frozen=True):
     is_unmount: bool
     lost: frozenset[str] = frozenset()
     noticed_at: float = 0.0
-    added_at: float = 0.0
 
 
 def with_events(lines: Lines, events: Iterable[Event], booted: float, now: float) -> Lines:
@@ -86,19 +84,11 @@ def _line_of(event: Event) -> Line | None:
     return None
 
 
-def _has_error(departure: Departure, lines: Lines) -> bool:
-    """Return whether the lines have an error that may have ended the users."""
-    if departure.added_at <= departure.seen_at:  # older lines are about an earlier disk with the same name
-        earliest = departure.added_at - _BLUR_SECONDS
-        lines = {line: (first, last) for line, (first, last) in lines.items() if earliest <= last}
-    # udev's probes also fail to read a disk that has just been unmounted
-    errors = (_HARM,) if departure.is_unmount else (_HARM, _FAILED_READ)
-    return any(Line(error, device) in lines for error in errors for device in (departure.device, *departure.lost))
-
-
 def came_first(departure: Departure, lines: Lines, now: float) -> bool | None:
     """Return whether the users left before the loss, None if the lines do not tell yet."""
-    if _has_error(departure, lines):
+    # udev's probes also fail to read a disk that has just been unmounted
+    errors = (_HARM,) if departure.is_unmount else (_HARM, _FAILED_READ)
+    if any(Line(error, device) in lines for error in errors for device in (departure.device, *departure.lost)):
         return False
     is_map = any(name.startswith("dm-") for name in departure.lost)
     losses = {Line(_LOSS, name) for name in departure.lost} if is_map else {Line(_LOSS, "")}
