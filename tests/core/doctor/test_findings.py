@@ -32,7 +32,7 @@ from pathfleet.core.report import proxmox
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport, Report, plain
 from pathfleet.core.storage import storagecfg
-from tests.core.doctor.clusters import PROBLEMS, on_a
+from tests.core.doctor.clusters import PROBLEMS, VOLUME, on_a
 from tests.core.examined import (
     NOW,
     OTHER,
@@ -49,6 +49,7 @@ from tests.core.examined import (
     lvm,
     map_,
 )  # fmt: skip
+from tests.core.tables import table
 from tests.proxmox import value as proxmox_value
 
 T = TypeVar("T")
@@ -160,6 +161,21 @@ def test_lvm_on_a_partition_of_a_path_is_found() -> None:
     assert len(found(examined, "lvm-on-component-device")) == 1
 
 
+@table(
+    ("group", "holders", "details"),
+    {
+        "LVM names the group": ("san", (), " for group 'san'"),
+        "an active volume names it": (None, (VOLUME,), " for group 'vg'; active volumes: vg-x"),
+        "a physical volume without a group": (None, (), ""),
+    },
+)
+def test_lvm_on_a_path_is_shown_with_its_group_and_volumes(group, holders, details):
+    examined = on_a(disks=(disk("sda", holders=holders), disk("sdb")), lvm=Lvm((LvmDevice("sda", "uuid", group),)))
+    (finding,) = found(examined, "lvm-on-component-device")
+    assert finding.seen.startswith(f"LVM uses the path sda on a{details}")
+    assert ("for group" in finding.seen) == bool(details)
+
+
 def test_lvm_on_a_local_disk_is_no_problem() -> None:
     local = disk("sdz", "35000c500a1b2c3d4", map=None, holders=(Holder("dm-5", "root", "LVM-1"),))
     assert found(on_a(disks=(disk("sda"), disk("sdb"), local), lvm=lvm(LvmDevice("sdz", "u", "pve")))) == []
@@ -234,6 +250,20 @@ def test_a_node_that_has_not_applied_the_configuration_is_found(
     said: object, digest: str | None, *, is_found: bool
 ) -> None:
     examined = healthy(columns={"a": column(applied=said)}, facts={}, digest=digest)
+    assert bool(found(examined, "config-not-applied")) is is_found
+
+
+@table(
+    ("agent", "is_found"),
+    {
+        "multipathd runs": (info(), True),
+        "it is stopped": (info("not-running"), True),
+        "it is not installed": (info("not-installed"), False),
+        "the node has no agent": (None, False),
+    },
+)
+def test_only_a_node_with_an_agent_and_multipath_tools_must_apply_a_first_configuration(agent, is_found):
+    examined = healthy(columns={"a": column(info=agent)}, facts={}, digest="new")
     assert bool(found(examined, "config-not-applied")) is is_found
 
 
@@ -392,6 +422,23 @@ def test_a_hidden_map_off_the_allowlist_warns_only_if_it_is_in_use(
     (finding,) = found(examined, "lun-blacklisted")
     assert (finding.severity, finding.advice) == verdict
     assert "/etc/multipath.conf, line 2" in finding.seen
+
+
+@table(
+    ("line", "transport", "severities"),
+    {
+        "by its name": ('devnode "^sdb"', "fc", ["warning"]),
+        "by its protocol, which can be a design": ('protocol "scsi:iscsi"', "iscsi", ["info"]),
+        "it has another protocol": ('protocol "scsi:iscsi"', "fc", []),
+        "its protocol is unknown": ('protocol "scsi:iscsi"', None, []),
+    },
+)
+def test_a_blacklist_that_is_sure_to_hide_one_path_is_found(line, transport, severities):
+    files = (ConfFile("/etc/multipath.conf", f"blacklist {{\n\t{line}\n}}\n"),)
+    examined = on_a(files=files, disks=(disk("sda", transport="fc"), disk("sdb", transport=transport)))
+    findings = found(examined, "lun-blacklisted")
+    assert [finding.severity for finding in findings] == severities
+    assert all("loses sdb at the next reconfigure" in finding.seen for finding in findings)
 
 
 def test_a_disk_in_use_names_the_blacklist_that_keeps_it_without_a_map() -> None:

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.config import retired
+from pathfleet.core.config import configuration, retired
 from pathfleet.core.doctor import local
 from pathfleet.core.doctor.diagnosis import in_turn, named, problems, unchecked
 from pathfleet.core.doctor.findings import Examined
@@ -19,6 +19,7 @@ from pathfleet.core.wire.wire import VALUE_LIMIT, stamp
 from pathfleet.errors import BadRequest, NotFound
 from tests.core.doctor.clusters import ON_A_PATH, cluster
 from tests.core.examined import NOW, OTHER, WWID, advice, column, disk, facts, found, info, lvm, map_
+from tests.core.tables import table
 
 WITHOUT_ROOT = facts(lvm=None, wwids=None, unexamined=(Unexamined("LVM", "reading LVM requires root", kind="lvm"),))
 
@@ -57,6 +58,13 @@ def test_only_a_retired_lun_with_a_group_on_one_path_is_to_be_unmapped(wwid):
     drop_in = ConfFile(f"/etc/multipath/conf.d/{retired.FILE}", retired.text_of([wwid]))
     (finding,) = found(cluster(local.examination(replace(ON_A_PATH, files=(drop_in,)))), "lvm-on-component-device")
     assert ("unmap it" in finding.seen + finding.remedy) == (wwid == WWID)
+
+
+@table(("retries", "expected"), {"another value": (5, ["local-config-conflict"]), "the same value": (12, [])})
+def test_a_node_publishes_that_a_local_file_overrides_the_cluster(retries, expected):
+    context = Examined(NOW, configuration=configuration.parse("defaults: defaults\n\tno-path-retry 12\n"))
+    file = ConfFile("/etc/multipath.conf", f"overrides {{\n\tno_path_retry {retries}\n}}\n")
+    assert codes(advice(cluster(local.examination(facts(files=(file,)), context)))) == expected
 
 
 def test_a_match_stays_while_its_facts_cannot_be_read_and_ends_when_they_can():

@@ -13,18 +13,27 @@ from pathfleet.core.report.examination import MOUNTS
 from pathfleet.core.report.notes import CLUSTER, Notes
 from pathfleet.core.report.nvme import NvmeInfo
 from pathfleet.core.report.users import GROUP, MOUNT, User, Users
-from tests.core.matrix.columns import NOW
+from tests.core.matrix.columns import NOW, OPTIMAL
 from tests.core.matrix.reports import MAP, RUNNING, host
+from tests.core.tables import table
 
 VOLUME = Disk("nvme1n1", holders=(Holder("dm-1", "vg-lv", "LVM-1"),))
 VG, SRV = User(GROUP, "vg", frozenset("w")), User(MOUNT, "/srv", frozenset("w"))
 
 
-@pytest.mark.parametrize(("physical_volumes", "leftovers"), [({}, ["w"]), ({"w": "uuid"}, [])])
+@table(
+    ("physical_volumes", "leftovers"),
+    {
+        "none": ({}, ["w", "x"]),
+        "the first LUN": ({"w": "uuid"}, ["x"]),
+        "both": ({"w": "uuid", "x": "other"}, []),
+    },
+)
 def test_an_empty_physical_volume_is_no_leftover_map(physical_volumes, leftovers):
     cluster = Examined(NOW, notes=Notes(on_demand=(CLUSTER,)))
     examination = local.examination(NodeFacts("n1", NOW, physical_volumes=physical_volumes), cluster, None)
-    column = host(report=MAP, users=Users(by_open_devices=True), examination=examination)
+    report = replace(MAP, maps=dict.fromkeys("wx", OPTIMAL))
+    column = host(report=report, users=Users(by_open_devices=True), examination=examination)
     assert [match.subject for match in leftover_map.matches(replace(cluster, columns={"n1": column}))] == leftovers
 
 

@@ -81,6 +81,8 @@ def test_only_the_error_outlasts_the_report_of_a_node(other, expected):
 def test_distant_captures_may_show_a_failover_instead_of_two_writers(seconds_apart, severity):
     captures = {"a": Captured(NOW), "b": Captured(NOW - seconds_apart), "unrelated": Captured(NOW - 9000)}
     assert problems(WRITER, holding("b", mounted()), captures=captures) == [f"{severity} two-writers"]
+    ((_, match),) = matches(WRITER, holding("b", mounted()), captures=captures)
+    assert ("A failover in between looks the same" in match.seen) == (severity == "warning")
 
 
 @table(

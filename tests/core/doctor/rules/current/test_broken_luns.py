@@ -2,10 +2,13 @@
 
 from pathfleet.core.doctor.diagnosis import problems
 from pathfleet.core.doctor.impacts import queue_of
+from pathfleet.core.doctor.rules.current.broken_luns import luns_degraded
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.fabric import digest
 from pathfleet.core.report.users import GROUP, MOUNT, User, Users
-from tests.core.doctor.logged import with_agents
+from pathfleet.core.storage import storagecfg
+from tests.core.doctor.logged import audit, with_agents
 from tests.core.fabric.reports import NOW
 from tests.core.fabric.small_cluster import column, running
 from tests.core.tables import table
@@ -38,6 +41,32 @@ def test_a_node_that_never_had_the_lun_of_a_storage_has_not_lost_it():
     assert reported(column(), column("n2", {"other": "uuuu"}), expectations=OF_STORAGE) == [
         "warning storage-not-mapped"
     ]
+
+
+@table(("cluster", "has_command"), {"with agents": (with_agents, True), "an audit may lack nodes": (audit, False)})
+def test_the_remedy_lists_the_nodes_that_keep_a_storage_only_if_all_are_known(cluster, has_command):
+    storages = storagecfg.parse("lvm: san\n\tvgname vg\n\tshared 1\n")
+    examined = cluster(column(), column("n2", {"other": "uuuu"}), expectations=OF_STORAGE, storages=storages)
+    (problem,) = (problem for problem in problems(examined) if problem.code == "storage-not-mapped")
+    assert ("nodes=n1`" in problem.remedy) == has_command
+
+
+FIRST_IS_DOWN = {"nexuses": ((0, 0, "down"), (0, 1, "up"), (1, 2, "up"), (1, 3, "up"))}
+
+
+@table(
+    ("node", "waits"),
+    {
+        "a path is returning": (column(luns={"lun": "ruuu"}), True),
+        "it has failed": (column(luns={"lun": "duuu"}), False),
+        "its connection is down": (column(luns={"lun": "ruuu"}, reported=FIRST_IS_DOWN), False),
+        "only one of two LUNs gets it back": (column(luns={"lun": "ruuu", "other": "duuu"}), False),
+        "the connections are of other LUNs": (column(luns={"lun": "ruuu"}, reported={"of": digest(["x"])}), False),
+    },
+)
+def test_the_admin_is_told_to_wait_only_for_paths_that_are_coming_back(node, waits):
+    (match,) = luns_degraded.matches(with_agents(node))
+    assert (match.action == "wait: the paths are coming back") == waits
 
 
 def queueing(**more):

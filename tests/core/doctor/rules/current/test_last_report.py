@@ -6,6 +6,7 @@ from pathfleet.core.doctor import acknowledged_guests
 from pathfleet.core.doctor.mutes import Mute, grouped
 from pathfleet.core.doctor.rules.current.last_report import last_report_failed, lost_by_last_report
 from pathfleet.core.fabric.maintenance.window_status import Planned
+from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.fabric import Outage
@@ -14,6 +15,7 @@ from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, MOUNT, User, User
 from tests.core.doctor.logged import with_agents
 from tests.core.fabric.reports import NOW
 from tests.core.fabric.small_cluster import INFO, column, running
+from tests.core.matrix.reports import NVME
 from tests.core.tables import table
 
 LUN = frozenset(["lun"])
@@ -98,6 +100,24 @@ def test_multipathd_is_started_only_once_a_path_can_take_the_queued_io(state, co
     (match,) = last_report_failed.matches(with_agents(without_multipathd(**state)))
     assert "start multipathd" in match.action
     assert match.action.startswith("restore a connection") == connection_first
+
+
+EVERYWHERE = Expected(everywhere=True)
+SILENT = {"online": False, "report": None, "fabric": None, "info": None}
+
+
+@table(
+    ("node", "expected", "is_error"),
+    {
+        "its last report lacked the LUN": (column(luns={"other": "uuuu"}, online=False), EVERYWHERE, True),
+        "it had the LUN": (offline(), EVERYWHERE, False),
+        "only another node needs it": (column(luns={"other": "uuuu"}, online=False), Expected(frozenset("x")), False),
+        "it has never reported": (column(**SILENT), EVERYWHERE, False),
+        "only its namespaces are left": (column(**SILENT, nvme=NVME), EVERYWHERE, False),
+    },
+)
+def test_a_lun_stays_missing_on_an_offline_node_only_if_a_report_showed_that(node, expected, is_error):
+    assert bool([*last_report_failed.matches(with_agents(node, expectations={"lun": expected}))]) == is_error
 
 
 def failed_at_shutdown(seconds_before, *, found=False):
