@@ -8,6 +8,7 @@ from dataclasses import dataclass
 import pytest
 
 from pathfleet.cluster.alerts.node_sender import OwnAlerts
+from pathfleet.cluster.alerts.store_failure import OUTAGE_SECONDS, TURN_SECONDS
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.permits import Permit
 from pathfleet.core.alerts.record import Record
@@ -17,6 +18,7 @@ from pathfleet.errors import StoreUnavailable
 from pathfleet.store.common.extras import Extras
 from pathfleet.system.alerts.deliver import NotDelivered, PartlyDelivered
 from tests.cluster.alert_node import ERP, LATER, NOW, WEB, Sender, muting, values
+from tests.core.tables import table
 from tests.truth.timelapse import in_simulated_time
 
 OWN = "own-paths:a"
@@ -208,6 +210,45 @@ async def test_a_failure_of_the_store_repeats_no_alert_of_the_cluster(lost, sent
         node.readings.lost = lost
         await asyncio.sleep(4)
         assert node.sent == sent
+
+
+@table(
+    ("is_first", "works", "sent"),
+    {
+        "the first report of a new agent is only late": (True, True, []),
+        "the store has stopped taking reports": (False, True, ["begin"]),
+        "a new agent has lost the store": (True, False, ["begin"]),
+    },
+)
+@in_simulated_time
+async def test_an_earlier_alert_of_the_cluster_covers_an_unreported_outage_only_after_a_restart(
+    is_first, works, sent, tmp_path
+):
+    node = await Node(tmp_path).start()
+    await node.announce()
+    node.readings.lost = ()
+    async with node.running():
+        node.readings.lost, node.readings.is_unpublished, node.readings.is_first = (ERP,), True, is_first
+        node.set_store(works=works)
+        await asyncio.sleep(24)
+        assert node.sent == sent
+
+
+@table(
+    ("works", "store_error", "why"),
+    {
+        "the open store fails": (False, None, "no quorum"),
+        "the agent cannot open it": (True, "connection refused", "connection refused"),
+        "it works": (True, None, None),
+    },
+)
+@in_simulated_time
+async def test_a_healthy_node_sends_a_lasting_failure_of_the_store(works, store_error, why, tmp_path):
+    async with running(tmp_path) as node:
+        node.set_store(works=works)
+        node.readings.store_error = store_error
+        await asyncio.sleep(OUTAGE_SECONDS + TURN_SECONDS + 4)
+        assert [why in message.text for _, message in node.tries] == ([True] if why else [])
 
 
 @in_simulated_time

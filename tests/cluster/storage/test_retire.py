@@ -15,6 +15,7 @@ from pathfleet.core.text.plan import Dangerous
 from pathfleet.errors import CannotTell, Malformed, NotFound, Refused, Unreachable
 from pathfleet.store import Member, Members
 from tests.cluster.hosts import GIB, STORAGES, WWID, Host, San, Told, goes_down, opened
+from tests.core.tables import table
 from tests.proxmox.pvesh import Pvesh
 
 CHANGES = ("Flush", "DeletePaths")
@@ -215,6 +216,23 @@ async def test_a_wrong_wwid_is_an_error_and_is_not_blacklisted(typed: str, dry_r
             with pytest.raises(NotFound, match=r"no node has it or misses it \(did you mean 3600a\?\)"):
                 await retire(store, san, typed, Consent(dry_run=dry_run), Told())
     assert {*san.told} == {("a", "Holders")}
+
+
+@table(
+    ("storages", "fails", "error", "why"),
+    {
+        "a silent node may have it": ("", {("b", "Holders"): Unreachable("it hangs")}, Stopped, "it hangs"),
+        "a storage is based on it": (STORAGES, {}, InUse, "base of storage vms"),
+        "nothing has or needs it": ("", {}, NotFound, "no node has it"),
+    },
+)
+async def test_a_lun_without_a_trace_is_unknown_only_if_nothing_else_stops_the_retirement(storages, fails, error, why):
+    san = San({name: Host(map=None, paths={}) for name in "ab"})
+    san.fails.update(fails)
+    async with opened(san, storages=storages, configuration="") as store:
+        with pytest.raises(error, match=why):
+            await retire(store, san, WWID, Consent(), Told())
+    assert san.steps(*CHANGES) == []
 
 
 @pytest.mark.parametrize("host", [{}, {"map": None, "paths": {}, "missing": True}], ids=["mapped", "forgotten"])

@@ -230,6 +230,19 @@ def test_an_announced_problem_also_gets_the_incident_and_routes_of_the_node(befo
     assert (alert.nodes, alert.to) == (("a", "b"), ("hook", "mail", "pager"))
 
 
+@table(
+    ("items", "names"),
+    {
+        "it has only that incident": ((OWN_ITEM,), [ARRAY.id]),
+        "it has that and another": ((ITEM, OWN_ITEM), [ARRAY.id]),
+        "it has only another": ((ITEM,), [ARRAY.id, OWN.id]),
+    },
+)
+def test_the_alert_of_a_node_stays_only_for_an_incident_that_the_problem_lacks(items, names):
+    shared = Record({ARRAY.id: replace(ALERT, items=items), OWN.id: OWN_ALERT})
+    assert [*node_impact.adopted(shared, [ARRAY]).alerts] == names
+
+
 FAILED = replace(OWN, id="io-failed:cluster", kind="io-failed", marks=("old",), impact=hitting(VM1, VM2))
 
 

@@ -8,9 +8,12 @@ import pytest
 
 from pathfleet.core.storage.tasks import Holder, SeenLun, Sizes
 from pathfleet.errors import CannotTell, NotRunning, Refused
+from pathfleet.executor.storage import map_tasks
 from pathfleet.system.process.program import Ended
+from tests.core.tables import table
 from tests.executor.simulated import simulated
 from tests.executor.task_bench import GIB, MIB, NAMESPACE, OTHER, WWID, running
+from tests.fakes import answers
 from tests.replies import reply
 from tests.system.lvm_tools import disk, report
 from tests.system.san import write
@@ -242,3 +245,24 @@ async def test_a_volume_that_vanishes_does_not_hide_the_tables_of_others(host):
     assert await host.maps.linear_tables() == table
     with pytest.raises(CannotTell):
         await host.maps.linear_tables()
+
+
+@table(("others", "deleted"), {"there is room for both": (1, ["sda", "sdb"]), "the oldest is forgotten": (2, ["sdb"])})
+@simulated
+async def test_a_path_without_a_wwid_is_deleted_only_while_its_flush_is_remembered(host, others, deleted, monkeypatch):
+    async def flush(wwid, device):
+        async def removes(daemon, reader, writer):
+            host.node.remove(device)
+            await answers(daemon, reader, writer)
+
+        host.daemon.replies[f"del map {wwid}"] = b"ok\n"
+        host.daemon.script.append(removes)
+        return await host.maps.flush(wwid)
+
+    monkeypatch.setattr(map_tasks, "_FLUSHED", 2)
+    (host.node.sysfs / "devices/0:0:0:1/wwid").unlink()
+    flushed = await flush(WWID, "dm-3")
+    for number in range(others):
+        host.node.map(f"{OTHER}{number}", name=f"dm-1{number}", paths=())
+        await flush(f"{OTHER}{number}", f"dm-1{number}")
+    assert [path.device for path in (await host.maps.delete_paths(WWID, flushed.paths)).paths] == deleted
