@@ -17,6 +17,7 @@ from pathfleet.core.report.examination import Examination, LocalMatch, marks
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import Unreachable
 from tests.core.doctor.clusters import ON_A_PATH
+from tests.core.tables import table
 from tests.fakes import Memory, MemoryStore
 from tests.truth import timelapse
 
@@ -178,6 +179,35 @@ async def test_gaps_end_as_soon_as_the_executor_runs():
         assert (await shown(store, b"Permission denied", 6))[-1]
         runs = True
         assert not (await shown(store, b"Permission denied", 7))[-1]
+
+
+@table(
+    ("is_asked", "is_hurried", "count"),
+    {
+        "a plain start": (False, False, 1),
+        "the facts of a doctor serve as the first examination": (True, False, 1),
+        "they can be older than an urgent change": (True, True, 2),
+    },
+)
+@timelapse.in_simulated_time
+async def test_how_often_a_new_agent_examines_a_healthy_node(is_asked, is_hurried, count):
+    reads = []
+
+    async def facts():
+        reads.append(HEALTHY)
+        return HEALTHY
+
+    async with MemoryStore("a", Memory()) as store, asyncio.TaskGroup() as tasks:
+        examiner = Examiner(store, facts, lambda: Examined(0, digest="read"))
+        if is_asked:
+            await examiner.examine()
+        if is_hurried:
+            examiner.hurry()
+        running = tasks.create_task(examiner.run(lambda: Snapshot(Daemon.RUNNING), tuple, tuple))
+        await asyncio.sleep(30)
+        running.cancel()
+
+    assert len(reads) == count
 
 
 def test_only_new_problems_that_a_second_look_can_refute_are_withheld():

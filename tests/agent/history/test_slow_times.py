@@ -8,6 +8,7 @@ import pytest
 from pathfleet.agent.history import slow_times, tables
 from pathfleet.core.load.document import LoadDiagnosis
 from pathfleet.core.load.slow_times import SlowRecord, SlowTime
+from tests.core.tables import table
 
 
 @pytest.fixture
@@ -38,3 +39,18 @@ def test_a_damaged_time_is_not_measured(db):
     slow_times.add(db, SlowRecord([slow(100, 200)], {"a": [(0, 900)]}))
     db.execute("UPDATE slow_time SET content = x'00'")
     assert slow_times.find(db, 0, 1000, bool) == SlowRecord([], {"a": [(201, 900)]}, cut=200)
+
+
+@table(
+    ("most", "ends", "cut"),
+    {"all fit": (3, [600, 400, 200], None), "one is too many": (2, [600, 400], 200)},
+)
+def test_a_response_has_the_newest_times_and_says_where_it_is_cut(db, monkeypatch, most, ends, cut):
+    monkeypatch.setattr(slow_times, "_MOST_READ", most)
+    slow_times.add(db, SlowRecord([slow(100, 200), slow(300, 400), slow(500, 600)], {"a": [(0, 900)]}))
+    found = slow_times.find(db, 0, 1000, bool)
+    assert ([time.end for time in found.times], found.measured, found.cut) == (
+        ends,
+        {"a": [(cut + 1 if cut else 0, 900)]},
+        cut,
+    )

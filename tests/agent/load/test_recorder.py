@@ -10,6 +10,7 @@ from pathfleet.core.fabric.measured import Measured
 from pathfleet.core.load.diagnosis import notable_subjects
 from pathfleet.core.report.users import GuestDisk, Users
 from pathfleet.errors import CannotTell
+from tests.core.tables import table
 from tests.lab.bench import SMALL, Bench
 
 
@@ -60,6 +61,15 @@ def test_figures_are_the_mean_of_three_samples(host):
     for _ in range(3):
         host.sample()
     assert host.of_guest() == (0, None)
+
+
+@table("idle_samples", {"a short pause": 2, "a long pause": 12})
+def test_a_pause_before_the_last_three_samples_does_not_lower_the_figures(host, idle_samples):
+    for _ in range(idle_samples):
+        host.sample()
+    for _ in range(3):
+        host.sample(1000)
+    assert host.of_guest() == host.of_guest("VM 102") == (100, 1)
 
 
 def test_too_few_requests_give_no_latency(host):

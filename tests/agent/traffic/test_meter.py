@@ -21,6 +21,7 @@ from pathfleet.errors import CannotTell
 from pathfleet.lab.fabric import san_file
 from pathfleet.lab.host.connections import LabConnections
 from pathfleet.lab.host.traffic import LabCounters
+from tests.core.tables import table
 from tests.lab.bench import SMALL, Bench
 
 
@@ -165,6 +166,21 @@ async def test_verdicts_do_not_outlast_a_reboot_or_a_damaged_file(tmp_path):
     for damaged in ("{", '{"boot": "first", "lossy": [["port", [-1, "fpin_li"]]]}'):
         (tmp_path / "impaired.json").write_text(damaged)
         assert ImpairedFile(tmp_path, "first").measured == Measured()
+
+
+SLOW, FAST = {("hba0", "port0"): (1, 8)}, frozenset([("hba1", "port0")])
+
+
+@table(
+    ("measured", "kept"),
+    {
+        "beside a slow one": (Measured(SLOW, even=FAST), Measured(SLOW, even=FAST)),
+        "nothing is slow": (Measured(even=FAST), Measured()),
+    },
+)
+async def test_fast_connections_outlast_a_restart_only_to_narrow_down_a_slow_part(tmp_path, measured, kept):
+    await ImpairedFile(tmp_path, "boot").keep(measured)
+    assert ImpairedFile(tmp_path, "boot").measured == kept
 
 
 async def test_a_slow_switch_is_no_spare_but_can_be_taken_out():

@@ -1,0 +1,26 @@
+"""Two reboots in a row are routine, and more are a loop."""
+
+from pathfleet.agent.boot.reboots import Reboots
+from pathfleet.core.maps.maps import Daemon
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.users import Users
+from tests.core.tables import table
+
+
+@table(
+    ("uptimes", "is_routine"),
+    {
+        "no earlier boot is known": ([], False),
+        "one reboot": ([9000], True),
+        "two in a row": ([9000, 60], True),
+        "three in a row": ([9000, 60, 599], False),
+        "the node stayed up before the third": ([9000, 60, 600], True),
+        "it stayed up after a loop": ([9000, 60, 60, 60, 600], True),
+    },
+)
+async def test_a_boot_is_routine_unless_it_is_part_of_a_loop(tmp_path, uptimes, is_routine):
+    for boot, seconds in enumerate(uptimes):
+        earlier = Reboots(tmp_path, str(boot), uptime=lambda seconds=seconds: seconds)
+        earlier.see(Snapshot(Daemon.RUNNING), Users())
+        await earlier.keep()
+    assert Reboots(tmp_path, "last", uptime=lambda: 30).is_booting == is_routine
