@@ -38,6 +38,7 @@ def test_a_problem_shows_whether_and_to_whom_it_was_reported(alert, muted, shown
         pytest.param(REPORTED, "proxmox:", {}, "handed-over", id="taken by Proxmox VE"),
         pytest.param(replace(REPORTED, to=("gone",)), "mailto://ops", {}, "no-target", id="its target was removed"),
         pytest.param(REPORTED, "mailto://ops", {"messages": (PAGE,)}, "unconfirmed", id="its message waits"),
+        pytest.param(REPORTED, "mailto://ops", {"messages": (replace(PAGE, id="<2>"),)}, "sent", id="another waits"),
         pytest.param(REPORTED, "proxmox:", {"routes": {"mail": RouteState(lost=1)}}, "unconfirmed", id="one was lost"),
     ],
 )

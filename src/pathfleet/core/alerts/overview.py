@@ -69,12 +69,17 @@ def _alerts(conditions: Iterable[Condition], record: Record, routes: Mapping[str
 
 
 def _delivery(alert: Alert, record: Record, routes: Mapping[str, Route]) -> AlertDelivery:
-    addressed = [_route(name, routes[name], record) for name in alert.to if name in routes]
+    addressed = routes.keys() & alert.to
     if not addressed:
         return "no-target"
-    if any(route.waiting or route.lost for route in addressed):
-        return "unconfirmed"
-    if all(route.target == PROXMOX for route in addressed):
+    keys = {item.key for item in alert.items}
+    for message in record.messages:
+        is_its_message = message.id == alert.message or any(item.key in keys for item in message.alerts)
+        if is_its_message and not addressed.isdisjoint(message.to):
+            return "unconfirmed"
+    if any(record.routes.get(name, RouteState()).lost for name in addressed):
+        return "unconfirmed"  # the record does not say which message was lost
+    if all(routes[name].target == PROXMOX for name in addressed):
         return "handed-over"
     return "sent"
 
