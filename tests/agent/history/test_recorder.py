@@ -14,6 +14,7 @@ import pytest
 from pathfleet.agent.history import faults, present, tables
 from pathfleet.agent.history.recorder import NAME, Recorder
 from pathfleet.cluster.view.live import Live
+from pathfleet.core.doctor import mutes
 from pathfleet.core.history.availability import Selection
 from pathfleet.core.history.changes import Query
 from pathfleet.core.history.document import Change, Entry, History
@@ -25,6 +26,7 @@ from pathfleet.core.wire import wire
 from pathfleet.errors import StoreError
 from tests.agent.outages import empty
 from tests.core.fabric.san import Fault, San, topology
+from tests.core.tables import table
 from tests.fakes import Memory, MemoryStore
 from tests.patience import until
 
@@ -66,9 +68,9 @@ class Cluster:
             await asyncio.sleep(0)
 
     @asynccontextmanager
-    async def recording(self, *, after: float = 0) -> AsyncIterator[Recorder]:
+    async def recording(self, *, after: float = 0, node: str = "a") -> AsyncIterator[Recorder]:
         """Follow the store, and record changes. `after`: seconds until the recorder starts."""
-        async with MemoryStore("a", self.memory) as store:
+        async with MemoryStore(node, self.memory) as store:
             await store.alive()
             self.live = live = Live(store, wall_clock=lambda: self.now)
             if after:
@@ -392,3 +394,40 @@ async def test_a_change_that_the_recorder_has_not_read_yet_is_no_all_clear(tmp_p
         await cluster.reports(0)
         await cluster.live.journal.wait(last, DEADLINE)
         assert (await recorder.outages(Wanted(0, int(cluster.now)))).unseen
+
+
+@asynccontextmanager
+async def calm(cluster: Cluster) -> AsyncIterator[Recorder]:
+    """Record a healthy SAN until the file has everything. Later changes wait for their write."""
+    await cluster.has()
+    async with cluster.recording(node="pve1") as recorder:
+        await recorded(recorder, lambda found: found.entries)
+        cluster.live.review()
+        await until(lambda: recorder.outages(Wanted(0, 0)), lambda found: not found.unseen, seconds=DEADLINE)
+        recorder._quiet_seconds = DEADLINE
+        yield recorder
+
+
+@table(
+    ("broken", "seconds"),
+    {"nothing changes": ([], 60), "a change waits for its write": ([Fault("break", "switch-a")], 20)},
+)
+async def test_the_figures_reach_to_the_present_or_to_the_first_unwritten_change(cluster, broken, seconds):
+    async with calm(cluster) as recorder:
+        start = int(cluster.now)
+        cluster.now += 20
+        await cluster.has(*broken)
+        cluster.now += 40
+        found = await recorder.availability(Selection(start, start + DAY))
+    assert (found.until - start, found.recorded_seconds) == (seconds, seconds)
+
+
+@table(("content", "is_held"), {"a file is damaged": (b"{", True), "no news": (None, False)})
+async def test_an_error_that_changes_no_lun_is_no_all_clear_before_its_write(cluster, content, is_held):
+    async with calm(cluster) as recorder:
+        async with MemoryStore("pve1", cluster.memory) as store:
+            await store.swap(mutes.FILE, content, None)
+        await cluster.live.read()
+        cluster.live.review()
+        found = await recorder.outages(Wanted(0, int(cluster.now)))
+    assert bool(found.unseen) == is_held
