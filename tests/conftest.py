@@ -17,23 +17,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from tests.failures import pytest_configure  # noqa: F401 (a hook)
-
-#: All tests in these folders have the marker `system`, or `real`.
-SYSTEM_FOLDERS = ("fault/", "meaning/", "packaging/", "truth/", "ui/", "upgrade/", "vm/")
-REAL_FOLDERS = (
-    "vm/audit/",
-    "vm/cluster/",
-    "vm/load/",
-    "vm/messages/",
-    "vm/platforms/",
-    "vm/reboot/",
-    "vm/remedies/",
-    "vm/routine/",
-    "vm/traffic/",
-    "vm/verdicts/",
-)
-#: Fixtures in these folders build and start guests, or wait for a worker that does. Each step has its own deadline.
-GUEST_FOLDERS = ("packaging/", "vm/")
+from tests.levels import GUEST_FOLDERS, REAL_FOLDERS, SYSTEM_FOLDERS
 
 # A failed assertion shows its values in support modules too.
 _FOLDERS = (f"tests.{path.name}" for path in Path(__file__).parent.iterdir() if path.is_dir())

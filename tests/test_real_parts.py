@@ -6,7 +6,7 @@ import subprocess
 import yaml
 
 from tests import real_parts
-from tests.conftest import REAL_FOLDERS
+from tests.levels import REAL_FOLDERS
 
 MAKEFILE = """
 test-real: $(PART)
