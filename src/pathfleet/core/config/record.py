@@ -342,7 +342,10 @@ def summary(old: Files, new: Files) -> str:
 
 def _differences(old: Files, new: Files) -> Iterator[str]:
     before, after = (configuration.parse(each.content.decode(errors="replace")) for each in (old, new))
-    yield from changed_values(before.defaults, after.defaults)
+    old_custom, new_custom = (proxmox.defaults_in(each.overrides.decode(errors="replace")) for each in (old, new))
+    moved = dict((before.defaults.items() & new_custom.items()) - after.defaults.items())
+    yield from changed_values(before.defaults, {**moved, **after.defaults})
+    yield from (f"{name} is now in the custom configuration" for name in sorted(moved.keys() - after.defaults.keys()))
     names = {**after.aliases, **before.aliases}
     for wwid in dict.fromkeys((*before.wwids, *after.wwids)):
         lun = f"LUN {names.get(wwid, wwid)}"
@@ -352,9 +355,7 @@ def _differences(old: Files, new: Files) -> Iterator[str]:
             yield f"{'added' if wwid in after.wwids else 'removed'} {lun}"
     if old.overrides != new.overrides:
         yield _OVERRIDES_CHANGED if new.overrides else "removed the custom configuration"
-        yield from changed_values(
-            *(proxmox.defaults_in(each.overrides.decode(errors="replace")) for each in (old, new))
-        )
+        yield from changed_values(old_custom, new_custom)
 
 
 def changed_values(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
