@@ -41,6 +41,8 @@ def until_messages(node, count):
 
 def test_a_new_installation_pages_for_a_lost_lun_and_names_its_user(node):
     node.run(f"mke2fs -q /dev/mapper/{WWID} && mount -o ro /dev/mapper/{WWID} /srv", deadline=SECONDS)
+    agent, executor = (int(start.partition("=")[2]) for start in services(node, "ExecMainStartTimestampMonotonic"))
+    assert executor < agent, "on Proxmox VE, the agent writes its reports through the executor"
     wait_for_status(node)
     repeat(node, f"alerts routes add hook json://127.0.0.1:{PORT}/")
 
