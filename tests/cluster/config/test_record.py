@@ -239,11 +239,11 @@ async def test_two_writers_leave_an_entry_for_each_written_change_and_no_other(o
     ("custom", "after", "summary"),
     [
         ("18", "", "no-path-retry is now in the custom configuration"),
-        ("18", "defaults:\n\tno-path-retry 24\n", "no-path-retry 18 -> 24"),
+        ("18", "defaults: defaults\n\tno-path-retry 24\n", "no-path-retry 18 -> 24"),
         ("5", "", "no-path-retry 18 -> unset"),
     ],
 )
 def test_a_default_that_has_moved_to_the_custom_configuration_is_not_called_unset(custom, after, summary):
     overrides = f"defaults {{\n\tno_path_retry {custom}\n}}\n".encode()
-    before = record.Files(b"defaults:\n\tno-path-retry 18\n", overrides)
+    before = record.Files(b"defaults: defaults\n\tno-path-retry 18\n", overrides)
     assert record.summary(before, record.Files(after.encode(), overrides)) == summary
