@@ -177,6 +177,7 @@ class Site:
             "storage add multipath san",
             "maintenance start fabric:A " + WORK,
         ):
+            self._renew_reports()
             ran = self.types(line)
             assert ran.code == 0, (line, ran)
         self.put(renames.FILE, renames.encode({"pve1": {self.lun: ("mpatha", "old")}}))
@@ -188,18 +189,23 @@ class Site:
         self.put(unfinished_work.FILE, b'{"runs":[],"version":1}')
         shutil.copy("cluster.db", "whole.db")
 
-    def reset(self, line=""):
-        """Return to the filled store, with what the command `line` needs."""
-        for left in (*Path().glob("cluster.db-*"), *Path().glob("new")):
-            left.unlink()
-        shutil.copy("whole.db", "cluster.db")
+    def _renew_reports(self):
+        """No agent runs here, so the nodes would count as silent after 15 s."""
         with closing(sqlite3.connect("cluster.db")) as connection, connection:
             connection.execute("UPDATE member SET seen = ?", (time.clock_gettime(time.CLOCK_BOOTTIME),))
             connection.execute(
                 "UPDATE node_value SET value = CAST(json_set(CAST(value AS TEXT), '$.time', ?) AS BLOB)",
                 (int(time.time()),),
             )
-            if line.startswith("store forget"):
+
+    def reset(self, line=""):
+        """Return to the filled store, with what the command `line` needs."""
+        for left in (*Path().glob("cluster.db-*"), *Path().glob("new")):
+            left.unlink()
+        shutil.copy("whole.db", "cluster.db")
+        self._renew_reports()
+        if line.startswith("store forget"):
+            with closing(sqlite3.connect("cluster.db")) as connection, connection:
                 connection.execute("INSERT INTO member VALUES ('gone', 1, NULL, NULL)")
         if line.startswith("fabric"):
             self.put(windows.FILE, windows.encode((), 0))
