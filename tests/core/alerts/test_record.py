@@ -227,6 +227,13 @@ def test_a_removed_route_leaves_nothing_behind() -> None:
     assert outbox.of_routes(left, {}).messages == ()
 
 
+@pytest.mark.parametrize(("waiting", "informed"), [((FIRST,), ("b",)), ((), ("a", "b"))], ids=["waits", "accepted"])
+def test_a_removed_route_counts_as_informed_only_if_it_accepted_the_message(waiting, informed):
+    alert = Alert("LUN w has failed", "luns-failed", "error", 10, ("a",), message=FIRST.id, to=("a", "b"))
+    known = Record({"lun:w": alert}, messages=waiting, routes={"a": RouteState()})
+    assert outbox.of_routes(known, {"b": Route("x://y")}).alerts["lun:w"].to == informed
+
+
 def test_the_record_survives_encoding_and_garbage_is_an_empty_one() -> None:
     known = outbox.refused(Record(messages=(FIRST,), outages=2), "a", "refused", 1000)
     assert record.decode(record.encode(known)) == known

@@ -256,9 +256,14 @@ def of_routes(record: Record, routes: Mapping[str, object]) -> Record:
     messages = record.messages
     for route in gone:
         messages = _without(messages, route, {each.id for each in messages})
-    return replace(
-        record, messages=messages, routes={name: each for name, each in record.routes.items() if name not in gone}
-    )
+    alerts = dict(record.alerts)
+    for name, alert in record.alerts.items():
+        # a new route with the same name must not count as informed
+        unreached = {route for route in gone if alert.message and is_waiting(record, route, alert.message)}
+        if unreached:
+            alerts[name] = replace(alert, to=tuple(route for route in alert.to if route not in unreached))
+    states = {name: each for name, each in record.routes.items() if name not in gone}
+    return replace(record, alerts=alerts, messages=messages, routes=states)
 
 
 def _without(messages: Iterable[Message], route: str, ids: set[str]) -> tuple[Message, ...]:
