@@ -128,9 +128,11 @@ fuzz: .venv/ready
 	PATHFLEET_FUZZ_EXAMPLES=$(FUZZ_EXAMPLES) $(RUN)pytest -n $(PYTEST_WORKERS) tests/fuzz tests/api/server/test_schemathesis.py
 
 truth: .venv/ready
+	tools/system_deps --quick
 	$(RUN)python -m tests.truth.histories $(HISTORIES) $(FIRST:%=--first %) --jobs $$(nproc)
 
 truth-pairs: .venv/ready
+	tools/system_deps --quick
 	PATHFLEET_TRUTH_PAIRS=$(TRUTH_PAIRS) $(RUN)pytest -n $(PYTEST_WORKERS) tests/truth
 
 causes: .venv/ready
@@ -141,6 +143,7 @@ meaning: .venv/ready
 	PATHFLEET_IMPORT_CASES=$(IMPORT_CASES) $(RUN)pytest -s tests/meaning
 
 fault: .venv/ready
+	tools/system_deps --quick
 	PATHFLEET_FAULT_SECONDS=$(FAULT_SECONDS) $(RUN)pytest -s tests/fault
 
 mutations: .venv/ready

@@ -15,7 +15,7 @@ jobs:
   make:
     name: make ${{ inputs.arguments }}, Python ${{ inputs.python }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 360
     container:
       # The tests install packages of Debian, and create namespaces, mounts and loop devices.
       image: ${{ inputs.image }}
