@@ -101,7 +101,7 @@ from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.maps.uevents import Uevent
 from pathfleet.system.process import memory
 from pathfleet.system.process.supervise import Body
-from pathfleet.system.services.executor import Executor, is_enabled
+from pathfleet.system.services.executor import Executor, instead_of_executor, is_enabled
 from pathfleet.system.services.sd_notify import Notifier
 from pathfleet.system.use.users import LunUsers
 
@@ -457,11 +457,12 @@ class Member:
         """Examine this node through the executor. Without one, this process does it and sees less."""
         try:
             return await self._executor.do(ExamineWithoutLvm() if skip_lvm else Examine())
-        except Unreachable:
+        except Unreachable as error:
             multipathd = Multipathd(self._settings.multipathd_socket)
-            return await examine(
+            facts = await examine(
                 self._settings.node, multipathd=multipathd, sysfs=Path(self._settings.sysfs), skip_lvm=skip_lvm
             )
+            return instead_of_executor(facts, error)
 
     def _maps(self) -> Answer:
         """Return the maps that the agent read last."""

@@ -25,6 +25,10 @@ _REPLY_LIMIT: Final = 32 * 1024 * 1024
 _PATIENCE_SECONDS: Final = 5.0
 
 
+class Late(Unreachable):
+    """The executor has taken a task, but did not finish it in time."""
+
+
 class _Unread(msgspec.Struct):
     answer: msgspec.Raw
     error: object = None
@@ -43,6 +47,14 @@ def is_enabled(root: Path) -> bool:
 def with_executor(facts: node_facts.NodeFacts, socket: str) -> node_facts.NodeFacts:
     """Return the facts of this node with whether it lacks an executor."""
     return msgspec.structs.replace(facts, lacks_executor=not Path(socket).exists())
+
+
+def instead_of_executor(facts: node_facts.NodeFacts, error: Unreachable) -> node_facts.NodeFacts:
+    """Return the facts of a process without root. If the executor runs but was late, its gaps get that reason."""
+    if not isinstance(error, Late):
+        return facts
+    gaps = tuple(msgspec.structs.replace(gap, why=str(error)) for gap in facts.unexamined)
+    return msgspec.structs.replace(facts, unexamined=gaps)
 
 
 class Executor:
@@ -77,7 +89,7 @@ class Executor:
             async with asyncio.timeout(seconds):
                 return await self._exchange(msgspec.json.encode(task))
         except TimeoutError:
-            raise Unreachable(
+            raise Late(
                 f"the executor at {self._socket} did not finish the task within {seconds:g} s; see its log:"
                 " `journalctl -u pathfleet-executor`"
             ) from None
