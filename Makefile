@@ -12,9 +12,10 @@ LONG_HUNG_SECONDS ?= 2400
 SYSTEM_LEVEL = --timeout $(HUNG_SECONDS) --dist loadgroup -m 'system and not (quick or long or real)'
 # The guests and their package. These run apart from the other tests, since a guest needs a whole processor.
 WITH_GUESTS := tests/vm tests/packaging
-# The slower tests that every change must pass. The longest come first, so that all workers end together.
-GATE := tests/packaging/test_first_page.py tests/ui/test_jobs.py tests/truth/test_chapters.py tests/truth/test_consent.py
-GATE += tests/upgrade/test_data.py $(wildcard tests/upgrade/test_*troubles*.py)
+# The slower tests that every change must pass. The guest takes longest, so it comes first, and then a short test,
+# which its worker also reserves.
+GATE := tests/packaging/test_first_page.py tests/upgrade/test_data.py $(wildcard tests/upgrade/test_*troubles*.py)
+GATE += tests/ui/test_jobs.py tests/truth/test_chapters.py tests/truth/test_consent.py
 FUZZ_EXAMPLES ?= 20000
 FAULT_SECONDS ?= 240
 IMPORT_CASES ?= 1000
