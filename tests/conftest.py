@@ -62,7 +62,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         name = item.nodeid.removeprefix("tests/")
         if name.startswith(REAL_FOLDERS):
             item.add_marker(pytest.mark.real)
-        elif name.startswith(SYSTEM_FOLDERS):
+        elif name.startswith(SYSTEM_FOLDERS) or item.get_closest_marker("long"):
             item.add_marker(pytest.mark.system)
         if name.startswith(GUEST_FOLDERS):
             item.add_marker(pytest.mark.timeout(func_only=True))
