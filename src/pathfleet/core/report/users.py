@@ -38,6 +38,9 @@ LOST_EARLIER: Final = "lost-earlier"
 UNTRUSTED: Final = "untrusted"
 #: The instance of a guest that continues with the memory of an earlier one, after a live migration or hibernation.
 RESUMED: Final = "resumed"
+#: Why a guest is stuck: QEMU has paused it after an I/O error, or it holds a disk that the kernel has removed.
+PAUSED: Final = "paused"
+DEAD_DISK: Final = "dead-disk"
 #: Reports have the ID of a guest only in its name, as `guest` writes it.
 _NUMBERED: Final = re.compile(r"(?:VM|CT) ([1-9][0-9]{2,8})(?: \(.*)?")
 _NAME_LIMIT: Final = 100
@@ -103,6 +106,21 @@ class GuestDisk(Struct, frozen=True):
     device: str | None = None
 
 
+class Stuck(Struct, frozen=True, array_like=True):
+    """A guest that does no I/O until an admin acts, even if its paths work. `reason`: `PAUSED` or `DEAD_DISK`."""
+
+    guest: _Name
+    reason: str
+    since: Time
+
+
+class GuestStates(Struct, frozen=True, omit_defaults=True):
+    """What a node has observed of its guests. It names only the exceptions, so that a backup changes nothing."""
+
+    stuck: tuple[Stuck, ...] = ()
+    unknown: tuple[_Name, ...] = ()
+
+
 class Users(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     """The users on a node. `cut`: the number of those without room in the value. `unseen`: why others are missing."""
 
@@ -133,6 +151,8 @@ class Users(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     guest_disks: tuple[GuestDisk, ...] = ()
     #: What lies on the LUNs has a key of its own.
     contents: tuple[LunObject, ...] = ()
+    #: None if the node has observed the state of no guest.
+    states: GuestStates | None = None
 
     @cached_property
     def used_luns(self) -> frozenset[str]:
@@ -165,6 +185,7 @@ class _Value(Struct, frozen=True):
     by_map_name: tuple[Count, ...] | UnsetType = msgspec.field(default=UNSET, name="by-map-name")
     by_other_name: tuple[Count, ...] | UnsetType = msgspec.field(default=UNSET, name="by-other-name")
     last_guests: tuple[_Row, ...] | UnsetType = msgspec.field(default=UNSET, name="last-guests")
+    states: GuestStates | UnsetType = UNSET
 
 
 def guest(kind: str, number: str | None, name: str | None) -> str:
@@ -223,6 +244,7 @@ def encode_report(report: Users, *, limit: int = wire.VALUE_LIMIT) -> bytes:
             plugin_disks=tuple(disks) or UNSET,
             by_map_name=tuple(places[wwid] for wwid in luns if wwid in report.by_map_name) or UNSET,
             by_other_name=tuple(places[wwid] for wwid in luns if wwid in report.by_other_name) or UNSET,
+            states=_states_of(kept, report.states) or UNSET,
         )
         instances = tuple(user.instance for user in kept)
         forms = [replace(plain, instances=instances), plain] if any(instances) else [plain]
@@ -240,6 +262,15 @@ def encode_report(report: Users, *, limit: int = wire.VALUE_LIMIT) -> bytes:
             guests = sum(user.kind == GUEST for user in kept)
             spared = guests if guests < len(kept) else 0  # one other user can have too many LUNs for the value
             kept = kept[: max(len(kept) * 9 // 10, spared)]
+
+
+def _states_of(users: Iterable[User], states: GuestStates | None) -> GuestStates | None:
+    """Return the states of only these users, so that they shrink with a value that has no room."""
+    guests = {user.name for user in users if user.kind == GUEST}
+    if states is None or not guests:
+        return None
+    stuck = (replace(each, guest=each.guest[:_NAME_LIMIT]) for each in states.stuck if each.guest in guests)
+    return GuestStates(tuple(stuck), tuple(name[:_NAME_LIMIT] for name in states.unknown if name in guests))
 
 
 def _in_order(users: Iterable[User]) -> list[User]:
@@ -281,6 +312,7 @@ def decode(value: bytes) -> Users:
         last_guests=_users_of(last_guests, wwids),
         by_map_name=_luns_at(found.by_map_name, wwids),
         by_other_name=_luns_at(found.by_other_name, wwids),
+        states=None if found.states is UNSET else found.states,
     )
 
 
