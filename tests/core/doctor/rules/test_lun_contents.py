@@ -8,7 +8,7 @@ from pathfleet.core.doctor.rules import lun_contents as rules
 from tests.core.matrix.columns import NOW
 from tests.core.matrix.reports import agent
 from tests.core.tables import table
-from tests.core.use.objects import DISK, holding, mounted, pool_message, thin_pool, volume, zfs_pool
+from tests.core.use.objects import DISK, holding, mounted, thin_pool, volume, zfs_pool
 
 RULES = (
     rules.two_writers,
@@ -16,13 +16,10 @@ RULES = (
     rules.stale_device,
     rules.moved_while_open,
     rules.volume_active_elsewhere,
-    rules.thin_pool_full,
-    rules.thin_pool_failed,
 )
 SHUT_DOWN = agent(stopped=True, shut_down=True)
 WRITER = holding("a", mounted())
 READER = mounted(is_read_only=True)
-FULL = pool_message("thin-pool-full")
 MOVING = volume("san-pvmove0", "MMMMMM")
 REPLACED = volume(uuid="BBBBBB", start=500, guest="VM 101")
 
@@ -140,19 +137,3 @@ def test_the_remedy_has_the_whole_command(a, b, command):
 def test_the_admin_compares_uuids_unless_the_stale_device_is_certain(a, b, must_check):
     rule, match = matches(holding("a", a), holding("b", b))[0]
     assert ("lv_uuid" in rule.remedy_of(match)) == must_check
-
-
-@table(
-    ("event", "state", "expected"),
-    {
-        "full": (FULL, {}, ["error thin-pool-full"]),
-        "failed": (pool_message("thin-pool-failed"), {}, ["error thin-pool-failed"]),
-        "extended since": (pool_message("thin-pool-full", is_over=True), {}, []),
-        "an earlier pool had its number": (pool_message("thin-pool-full", is_former=True), {}, []),
-        "a pool on a local disk": (pool_message("thin-pool-full", "252:9"), {}, []),
-        "full on a silent node": (FULL, {"online": False}, ["error thin-pool-full"]),
-        "full before a shutdown": (FULL, {"online": False, "info": SHUT_DOWN}, []),
-    },
-)
-def test_a_thin_pool_is_a_problem_while_the_message_of_the_kernel_holds(event, state, expected):
-    assert problems(holding("a", thin_pool(), events=[event], **state)) == expected

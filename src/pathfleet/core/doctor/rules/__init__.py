@@ -28,6 +28,7 @@ from pathfleet.core.doctor.rules import (
     settings,
     shared_wwids,
     sizes,
+    thin_pools,
     upkeep,
 )
 from pathfleet.core.doctor.rules.current import broken_luns, cluster, last_report, san, unknown_nodes
@@ -78,6 +79,7 @@ RULES = _CURRENT_FAILURES + _rules(
     failed_io,
     identity,
     lun_contents,
+    thin_pools,
     lvm,
     logins,
     compared,

@@ -1,24 +1,21 @@
-"""Rules about what lies on a LUN: two writers, stale devices and stopped thin pools. All paths can be up."""
+"""Rules about what lies on a LUN: two writers and stale devices. All paths can be up."""
 
 from __future__ import annotations
 
 import shlex
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from pathfleet.core.doctor.findings import COMPARED, Examined, Match, rule
 from pathfleet.core.doctor.rules.captures import apart
-from pathfleet.core.logs.kinds import THIN_POOL_FAILED, THIN_POOL_FULL, as_evidence
-from pathfleet.core.matrix.published import Published
-from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.lun_contents import THIN_POOL, ZFS_POOL, LunObject
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.core.text.pasted_commands import argument
 from pathfleet.core.text.remedy import Step, is_plain, step, verbatim
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.text.words import count, listed
-from pathfleet.core.use.contents import described, failed_pools, full_pools
+from pathfleet.core.use.contents import described
 from pathfleet.core.use.reports import is_current
 from pathfleet.core.use.stale_devices import Device, Stale, leftovers
 from pathfleet.core.use.writers import Claim, conflicts, current_contents, last_contents
@@ -27,8 +24,6 @@ STALE_DEVICE: Final = "stale-device"
 MOVED_WHILE_OPEN: Final = "moved-while-open"
 #: A command names no more devices. The problem then lasts, with the next ones.
 _MOST_IN_COMMAND: Final = 8
-#: dmeventd can extend a pool within this time, and writes wait twice as long before they fail.
-_EXTENSION_SECONDS: Final = 30
 #: Within this time, a node reports that a guest has left it.
 _DEPARTURE_SECONDS: Final = 45
 
@@ -87,15 +82,15 @@ def _conflict(claims: Sequence[Claim], examined: Examined, verb: str) -> Match:
     leaving = max(reversed(claims), key=lambda claim: _is_dispensable(claim, claims))
     item = leaving.item
     what = f"{described(item)} on LUN {listed(map(examined.label, item.luns))}"
-    seen = "; ".join(_use_in_words(claim) for claim in claims) + _if_silent(nodes, examined)
+    seen = "; ".join(_use_in_words(claim) for claim in claims) + if_silent(nodes, examined)
     captures = examined.captures or {}
     time_gap = apart({node: captures[node] for node in nodes if node in captures})
     if time_gap:
         seen += f". {time_gap} A failover in between looks the same"
-    names = _pool_names(item) | {"NODE": leaving.node}
+    names = pool_names(item) | {"NODE": leaving.node}
     return Match(
         "cluster",
-        _subject(item),
+        subject_of(item),
         seen,
         nodes,
         names,
@@ -106,13 +101,13 @@ def _conflict(claims: Sequence[Claim], examined: Examined, verb: str) -> Match:
     )
 
 
-def _if_silent(nodes: Sequence[str], examined: Examined) -> str:
+def if_silent(nodes: Sequence[str], examined: Examined) -> str:
     """Return a clause that names those of the nodes that no longer report, or an empty text."""
     silent = [node for node in nodes if not is_current(examined.columns[node])]
     return f", by the last report of {listed(silent)}" if silent else ""
 
 
-def _subject(item: LunObject) -> str:
+def subject_of(item: LunObject) -> str:
     """Return the subject of the problem of an object. Each has an alert of its own, also beside others on its LUN."""
     luns, name = item.identity
     return f"{luns[0]}:{name}"
@@ -138,7 +133,7 @@ def _use_in_words(claim: Claim) -> str:
     return f"{claim.node} has mounted it {mode} {place}"
 
 
-def _pool_names(item: LunObject) -> dict[str, str]:
+def pool_names(item: LunObject) -> dict[str, str]:
     if item.kind == ZFS_POOL:
         return {"POOL": item.name}
     if item.kind != THIN_POOL:
@@ -267,50 +262,3 @@ def volume_active_elsewhere(examined: Examined) -> Iterator[Match]:
             luns=tuple(sorted({wwid for device in devices for wwid in device.item.luns})),
             key=group,
         )
-
-
-@rule(
-    THIN_POOL_FULL,
-    "error",
-    "A thin pool of LVM has no space left. Writes that need space wait and then fail, and QEMU pauses their guests.",
-    "On NODE, run `lvextend --extents +20%lv GROUP/POOL`. If the group has no free space, first grow its LUN. Then "
-    "resume the paused guests.",
-    action="extend the pool",
-    delay=_EXTENSION_SECONDS,
-    error_if="failed-io",
-)
-def thin_pool_full(examined: Examined) -> Iterator[Match]:
-    return _of_pools(examined, full_pools, "is full", "the kernel has found no free block in it")
-
-
-@rule(
-    THIN_POOL_FAILED,
-    "error",
-    "A thin pool of LVM cannot write its metadata, because that is full or its LUN has failed I/O. Writes that need "
-    "space fail, or all I/O does, even after the paths have returned.",
-    "If `lvs GROUP` on NODE shows that its metadata is full, run `lvextend --poolmetadatasize +32M GROUP/POOL` there. "
-    "Otherwise, or if this problem stays, stop the guests and mounts in the pool. Once its LUN works, run `lvchange "
-    "-an --select 'lv_name=POOL || pool_lv=POOL' GROUP` and `lvchange -ay --select 'lv_name=POOL || pool_lv=POOL' "
-    "GROUP`. If LVM cannot activate the pool, repair it as lvmthin(7) describes. Then check the guests.",
-    action="check the pool's metadata",
-    error_if="failed-io",
-)
-def thin_pool_failed(examined: Examined) -> Iterator[Match]:
-    return _of_pools(examined, failed_pools, "has failed", "the kernel has stopped writing its metadata")
-
-
-def _of_pools(
-    examined: Examined, find: Callable[[Published], dict[LunObject, Event]], state: str, seen: str
-) -> Iterator[Match]:
-    for node in last_contents(examined.columns.values()):
-        for pool, event in find(examined.columns[node].published).items():
-            yield Match(
-                "cluster",
-                _subject(pool),
-                f"{seen}, on LUN {listed(map(examined.label, pool.luns))}{_if_silent([node], examined)}",
-                (node,),
-                _pool_names(pool),
-                title=f"The {described(pool)} {state} on {node}",
-                luns=pool.luns,
-                events=(as_evidence(node, event),),
-            )
