@@ -60,8 +60,8 @@ def _by_kind() -> Iterator[list[Case]]:
             continue
         if name == "reuse":  # only an examination finds it, so `maps` differs from the matrix; the histories have it
             continue
-        # these change no path, and test_peers.py and test_lun_contents.py have them
-        if name in ("speed", "routed", "mount", "thin", "exhausted", "stale"):
+        # these change no path, and test_peers.py, test_lun_contents.py and test_paused_guests.py have them
+        if name in ("speed", "routed", "mount", "thin", "exhausted", "stale", "werror"):
             continue
         if name == "detach":  # the LUN is then rightly absent if it is on demand; the histories have it
             continue

@@ -152,12 +152,18 @@ Find out why a guest is slow:
 
 
 def _storages(cluster: Demo) -> str:
-    """Return commands for the first storage with guests, empty without one."""
+    """Return commands for the first storage and its first guest, empty without one."""
     if not cluster.groups.by_name:
         return ""
     name, group = next(iter(cluster.groups.by_name.items()))
     lun = next(lun for lun in cluster.san.topology.luns if lun.wwid in group.disks)
+    guest = next(volume.owner for volume in group.volumes.values() if volume.guest)
     return f"""\
+Find a guest that stays paused on healthy paths:
+  pathfleet lab pause-guest {guest} --io-error
+  pathfleet status                    # names it within a minute, with the command that resumes it
+  pathfleet lab resume-guest {guest}      # stands in for `qm resume {guest}`
+
 Use the storages on its LUNs:
   pathfleet storage status
   pathfleet storage allocate {name} 1G --vmid 200

@@ -196,6 +196,25 @@ def start_guest(guest: int, host: str, control: Path) -> None:
     click.echo(f"started VM {guest}")
 
 
+@lab.command("pause-guest")
+@_guest
+@click.option("--io-error", is_flag=True, help="Pause it as QEMU does after an I/O error.")
+@_directory
+def pause_guest(guest: int, control: Path, *, io_error: bool) -> None:
+    """Pause a guest, as `qm suspend` does."""
+    _change_guest(control, GuestChange("set-status", guest, status="io-error" if io_error else "paused"))
+    click.echo(f"paused VM {guest}")
+
+
+@lab.command("resume-guest")
+@_guest
+@_directory
+def resume_guest(guest: int, control: Path) -> None:
+    """Resume a guest, as `qm resume` does. If its writes still fail, it pauses again."""
+    _change_guest(control, GuestChange("set-status", guest, status="running"))
+    click.echo(f"resumed VM {guest}")
+
+
 def _change_guest(control: Path, change: GuestChange) -> None:
     ask(control, Question("guest", guest=change))
 

@@ -21,12 +21,13 @@ DEADLINE_SECONDS = 10.0
 class GuestChange(Struct, frozen=True, forbid_unknown_fields=True):
     """A change of a guest, with the arguments of that method of `Workload`."""
 
-    do: Literal["start", "stop", "add-disk", "move-disk"]
+    do: Literal["start", "stop", "add-disk", "move-disk", "set-status"]
     guest: int
     host: str = ""
     lun: str = ""
     source: str = ""
     by_plugin: bool = False
+    status: Literal["running", "paused", "io-error"] = "running"
 
 
 class Question(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):

@@ -107,6 +107,8 @@ class Control:
                 workload.start(change.guest, change.host)
             case "stop":
                 workload.stop(change.guest)
+            case "set-status":
+                workload.process(change.guest).status = change.status
             case "add-disk":
                 workload.add_disk(change.guest, lun, by_plugin=change.by_plugin)
             case "move-disk":

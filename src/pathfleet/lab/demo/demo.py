@@ -156,6 +156,7 @@ class Demo:
                 hosts += [tasks.create_task(self._show_sysfs(node)) for node in self.san.nodes.values()]
             try:
                 await self._fill_store()
+                hosts.append(tasks.create_task(self.workload.hypervisor.run()))
                 yield
             finally:
                 for host in hosts:

@@ -16,7 +16,7 @@ from pathfleet.lab.fabric.topology import Applied
 from pathfleet.lab.host.node import Node
 from pathfleet.lab.host.startup import CONNECTS, LINES, UNITS, disk_of, line_of
 from pathfleet.lab.maps.server import Manner
-from pathfleet.lab.use import contents, plugin
+from pathfleet.lab.use import contents, plugin, qemu
 from pathfleet.system.maps.uevents import Uevent
 
 #: Kinds of components of the fabric. Further kinds: `way` (`PORT>PORT`), `host`, `lun`, `path` (`HOST:sda`), `store`.
@@ -280,6 +280,7 @@ FAULTS: Mapping[str, Fault] = {
     contents.STALE: Fault(
         "HOST keeps an old device of a guest's volume, if the LUN has one", ("lun",), contents.require_host, "HOST"
     ),
+    qemu.WERROR: Fault("the LUN's guests have werror=stop: each I/O error pauses them", ("lun",), lambda *_: None),
     "lag": Fault("it delays I/O, but all paths stay usable", (*PARTS, "way", "lun"), _lag),
     "noisy": Fault("a guest on HOST floods the LUN, which slows its other guests", ("lun",), _flood, "HOST"),
     "detach": Fault("a plug-in closes the LUN on HOST, deletes its disks and unmaps it", ("lun",), _detach, "HOST"),

@@ -121,6 +121,13 @@ class Groups:
         whole = [disk.owner for disk in self.whole_luns if disk.wwid == wwid and host in disk.active]
         return whole + [volume.owner for volume in self.volumes_on(wwid, host) if volume.guest]
 
+    def guest_disks(self) -> list[tuple[Volume | WholeLun, str]]:
+        """Return the disks of all guests, each with the WWID of its LUN."""
+        disks: list[tuple[Volume | WholeLun, str]] = [(disk, disk.wwid) for disk in self.whole_luns]
+        for group in [*self.by_name.values()]:
+            disks += [(volume, wwid) for volume in [*group.volumes.values()] if volume.guest for wwid in group.disks]
+        return disks
+
     def programs_on(self, wwid: str, host: str) -> list[str]:
         """Return the programs of a host that have opened a LUN."""
         return sorted(program.name for program in [*self.programs] if (program.wwid, program.host) == (wwid, host))

@@ -10,6 +10,7 @@ from pathfleet.errors import SettingsError
 from pathfleet.lab.fabric.san import San
 from pathfleet.lab.storage.lvm import EXTENT, Group, Groups, Program, Volume, WholeLun
 from pathfleet.lab.use import plugin
+from pathfleet.lab.use.qemu import Hypervisor, Qemu
 
 _DISK_BYTES: Final = 16 * EXTENT
 
@@ -26,6 +27,11 @@ class Workload:
         self._san = san
         self._groups = groups
         self._stopped_on: dict[int, str] = {}
+        self.hypervisor = Hypervisor(san, groups)
+
+    def process(self, guest: int) -> Qemu:
+        """Return the process of a running guest. Set its status to pause or resume it."""
+        return self.hypervisor.process(guest, self._running_host(guest))
 
     def add_disk(self, guest: int, lun: str, host: str = "", *, by_plugin: bool = False) -> None:
         """Give a running guest a volume of the group on a LUN, or else the whole LUN. A new guest starts on `host`.
@@ -117,11 +123,7 @@ class Workload:
 
     def _disks(self, guest: int) -> list[tuple[Disk, str]]:
         """Return the disks of a guest, each with the WWID of its LUN."""
-        disks: list[tuple[Disk, str]] = [(disk, disk.wwid) for disk in self._groups.whole_luns if disk.owner == guest]
-        for group in self._groups.by_name.values():
-            volumes = [volume for volume in group.volumes.values() if volume.guest and volume.owner == guest]
-            disks += [(volume, wwid) for volume in volumes for wwid in group.disks]
-        return disks
+        return [(disk, wwid) for disk, wwid in self._groups.guest_disks() if disk.owner == guest]
 
     def _running_host(self, guest: int) -> str:
         hosts = [host for disk, _ in self._disks(guest) for host in disk.active]
