@@ -290,7 +290,10 @@ TABLE = {
     NotRun(_NO_PROXMOX, "pvesm(1)"): [
         "pvesm alloc", "pvesm free", "pvesm set … --content none", "pvesm set … --nodes …",
     ],
-    NotRun(_NO_PROXMOX, "qm(1)"): ["qm delsnapshot", "qm disk resize"],
+    NotRun(_NO_PROXMOX, "qm(1)"): [
+        "qm delsnapshot", "qm disk resize", "qm resume …", "qm stop … && qm wait … && qm start …",
+    ],
+    NotRun("the guest has no libvirt", "virsh(1)"): ["virsh resume …", "virsh destroy … && virsh start …"],
     NotRun(_NO_ETCD, "Debian's etcd-server, etcd.service"): ["systemctl restart etcd"],
     NotRun(_NO_ETCD, "etcdctl 3.4, --help of each command"): [
         "etcdctl alarm disarm", "etcdctl compact --physical …", "etcdctl defrag", "etcdctl member remove …",

@@ -21,7 +21,7 @@ ERP, WIKI = User(GUEST, "VM 100 (erp)", frozenset({DB})), User(GUEST, "VM 101 (w
 QUEUEING = MapDetail(("queueing",), endless=True)
 
 
-def host(*running, db="uuuu", web="uuuu", of_db=None, failed=None, age=0):
+def host(*running, db="uuuu", web="uuuu", of_db=None, failed=None, age=0, states=users.GuestStates()):  # noqa: B008 - it is frozen
     """Return the values of a node with these users. A LUN with None has no map. `of_db` is a `MapDetail`."""
     luns = {wwid: letters for wwid, letters in {DB: db, WEB: web}.items() if letters}
     published = column(luns=luns, pairs=fc()).published
@@ -34,13 +34,18 @@ def host(*running, db="uuuu", web="uuuu", of_db=None, failed=None, age=0):
     if failed:
         contents[failed_io.KEY] = failed_io.content(failed)
     values = {key: stamp(content, NOW - age) for key, content in contents.items()}
-    values[users.KEY] = users.encode_report(users.Users(1, running, by_open_devices=True))
+    values[users.KEY] = users.encode_report(users.Users(1, running, by_open_devices=True, states=states))
     values[examination.KEY] = examination.encode(Examination(1, traits={MOUNTS: trait({})}))
     return values
 
 
 def _content(fabric):
     return {key: value for key, value in msgspec.to_builtins(fabric).items() if key != "time"}
+
+
+def stuck(*guests, reason=users.PAUSED, since=NOW - 30):
+    """Return the states of a node on which these guests do no I/O."""
+    return users.GuestStates(tuple(users.Stuck(guest.name, reason, since) for guest in guests))
 
 
 def failure(*of, lost_paths=True):

@@ -32,15 +32,16 @@ from pathfleet.core.doctor.problems.outputs import (
 )
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.rules.current.last_report import lost_by_last_report
+from pathfleet.core.doctor.rules.guests import STUCK_CODES, stuck_in
 from pathfleet.core.fabric.model.graph import Testimony, set_of
 from pathfleet.core.fabric.model.ids import Mode, mode_of
 from pathfleet.core.matrix.causes import WITHOUT_IO, Effect, LunsByNode, add_luns, luns_by_node
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.matrix import Cell, State
-from pathfleet.core.report.cause_users import Blocked, UsedDisk, UsedLuns, guests_among, incomplete, users_on
+from pathfleet.core.report.cause_users import Blocked, NodeUser, UsedDisk, UsedLuns, guests_among, incomplete, users_on
 from pathfleet.core.report.examination import EMPTY
 from pathfleet.core.report.fabric import NO_PATH, STANDBY, USABLE, FabricReport, Initiator
-from pathfleet.core.report.users import BEFORE_BOOT, STARTING, User
+from pathfleet.core.report.users import BEFORE_BOOT, GUEST, STARTING, User
 from pathfleet.core.use.reports import UNNAMED, has_all_openers, last_reported
 
 _OUTAGES: Final = ("no-path", "no-map", "stalled")
@@ -198,6 +199,12 @@ class Harmed:
 
     def _with_effect(self, effect: Effect) -> Victims:
         return Victims(luns_by_node(cells for cells in self.problem.cells if cells.reason == effect), self._examined)
+
+    @property
+    def stuck(self) -> UsedLuns:
+        """The guests that it has stopped, each with all its LUNs. These LUNs and their other users are not harmed."""
+        guests = stuck_in(self._examined, self.problem.code) if self.problem.code in STUCK_CODES else ()
+        return {NodeUser(guest.node, GUEST, guest.name): guest.luns for guest in guests}
 
     @property
     def disks(self) -> tuple[UsedDisk, ...]:

@@ -16,6 +16,7 @@ from pathfleet.core.doctor.harm import harm
 from pathfleet.core.doctor.impacts import impacts
 from pathfleet.core.doctor.problems.outputs import Harm, Problem, ProblemImpact, Unchecked
 from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.doctor.rules.guests import STUCK_CODES
 from pathfleet.core.fabric.answers.lookup import by_label, find_lun
 from pathfleet.core.fabric.answers.lun_paths import LunPath
 from pathfleet.core.facts.vendors import REQUIREMENTS
@@ -259,6 +260,8 @@ def _concerns(problem: Problem, lun: Lun, nodes: Collection[str], examined: Exam
     """Return whether a problem names a LUN, or names none and is about the cluster or one of its nodes."""
     if problem.subject == lun.wwid or any(lun.wwid in each.luns for each in problem.cells):
         return True
+    if problem.code in STUCK_CODES:
+        return False
     if problem.kind == "cause":
         causes = (each for each in examined.causes if each.id == problem.cause)
         return any(lun.wwid in (*each.luns, *(disk.wwid for disk in each.disks)) for each in causes)

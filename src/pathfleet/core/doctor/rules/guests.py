@@ -1,0 +1,146 @@
+"""Rules about guests that do no I/O until an admin acts. Each is one problem for the cluster, so it pages once.
+
+These problems have no LUNs, because the disk that has stopped a guest can be on any storage.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator
+from datetime import UTC, datetime
+from typing import Final, NamedTuple
+
+from pathfleet.core.doctor.findings import ITEMS, Examined, Match, rule
+from pathfleet.core.doctor.problems.outputs import listed
+from pathfleet.core.matrix.matrix import State
+from pathfleet.core.report.users import DEAD_DISK, GUEST, User, number_of
+from pathfleet.core.text.pasted_commands import argument
+from pathfleet.core.text.remedy import step, verbatim
+from pathfleet.core.text.typed_names import in_order, natural
+from pathfleet.core.text.words import count
+from pathfleet.core.use.contents import described, failed_pools, full_pools
+from pathfleet.core.use.guests.run_state import stuck_guests
+from pathfleet.core.use.reports import last_reported
+
+GUEST_PAUSED: Final = "guest-paused"
+GUEST_DEAD_DISK: Final = "guest-dead-disk"
+STUCK_CODES: Final = (GUEST_PAUSED, GUEST_DEAD_DISK)
+#: A remedy has the commands for no more guests. The problem then lasts, with the next ones.
+_MOST_COMMANDS: Final = 50
+#: Guests pause one after the other, and Proxmox VE publishes that every 10 s.
+_GATHER_SECONDS: Final = 20
+_IF_PAUSED_AGAIN: Final = (
+    "A guest pauses again if any of its disks still fails or is full, even one that is on no LUN."
+)
+_AS_POWER_LOSS: Final = "For the guest, that is a power loss. A reboot or a reset keeps the dead disk."
+
+
+class StuckGuest(NamedTuple):
+    """A guest with the `code` of its problem. `luns`: all that it uses, whether or not they have stopped it."""
+
+    node: str
+    name: str
+    code: str
+    since: int
+    luns: frozenset[str]
+
+
+def stuck_in(examined: Examined, code: str) -> list[StuckGuest]:
+    """Return the guests of one of the two problems, the latest first."""
+    guests = []
+    for node, column in examined.columns.items():
+        if not (of_node := stuck_guests(column)):
+            continue
+        report = examined.last_users.get(node) or last_reported(column)  # without those that run elsewhere now
+        luns = {user.name: user.luns for user in report.users if user.kind == GUEST}
+        for stuck in of_node:
+            own_code = GUEST_DEAD_DISK if stuck.reason == DEAD_DISK else GUEST_PAUSED
+            if own_code == code and stuck.guest in luns:
+                guests.append(StuckGuest(node, stuck.guest, code, stuck.since, luns[stuck.guest]))
+    return sorted(guests, key=lambda guest: (-guest.since, natural(guest.name)))
+
+
+def commands_for(guests: Collection[tuple[str, str]], code: str) -> str:
+    """Return the sentences that resume or restart guests, which are given as nodes and names."""
+    by_node = defaultdict[str, list[str]](list)
+    for node, name in [*guests][:_MOST_COMMANDS]:
+        by_node[node].append(command_for(name, code))
+    sentences = [f"On {node}, run `{'; '.join(by_node[node])}`." for node in in_order(by_node)]
+    if len(guests) > _MOST_COMMANDS:
+        sentences.append("`pathfleet status` then has the commands for the others.")
+    return " ".join(sentences)
+
+
+def command_for(guest: str, code: str) -> str:
+    """Return the command that resumes a guest, or that gives it a new process."""
+    number = number_of(User(GUEST, guest, frozenset()))
+    if number is None:
+        name = argument(guest.partition(" ")[2], "NAME")
+        return f"virsh resume {name}" if code == GUEST_PAUSED else f"virsh destroy {name} && virsh start {name}"
+    if code == GUEST_PAUSED:
+        return f"qm resume {number}"
+    # with HA, `qm stop` only requests the stop, and that request would override an early start
+    return f"qm stop {number} && qm wait {number} && qm start {number}"
+
+
+@rule(
+    GUEST_PAUSED,
+    "error",
+    "QEMU has paused a guest after an I/O error. It stays paused after the repair, until you resume it.",
+    f"Repair the storage. Then run `qm resume ID` or `virsh resume NAME` on the guest's node. {_IF_PAUSED_AGAIN}",
+    action="resume the guests",
+    delay=_GATHER_SECONDS,
+    groups=(ITEMS,),
+    error_if="failed-io",
+)
+def guest_paused(examined: Examined) -> Iterator[Match]:
+    if guests := stuck_in(examined, GUEST_PAUSED):
+        state = "is paused" if len(guests) == 1 else "are paused"
+        yield _match(guests, f"{state} after an I/O error", "resume", _IF_PAUSED_AGAIN, examined)
+
+
+@rule(
+    GUEST_DEAD_DISK,
+    "error",
+    "A guest holds a disk that the kernel has removed. Even if the LUN is back, only a new QEMU process can use it.",
+    "Restore the LUN. Then run `qm stop ID && qm wait ID && qm start ID` or `virsh destroy NAME && virsh start NAME` "
+    f"on the guest's node. {_AS_POWER_LOSS}",
+    action="restart the guests",
+    delay=_GATHER_SECONDS,
+    groups=(ITEMS,),
+    error_if="failed-io",
+)
+def guest_dead_disk(examined: Examined) -> Iterator[Match]:
+    if guests := stuck_in(examined, GUEST_DEAD_DISK):
+        state = "holds a dead disk" if len(guests) == 1 else "hold dead disks"
+        yield _match(guests, state, "restart", _AS_POWER_LOSS, examined)
+
+
+def _match(guests: list[StuckGuest], state: str, verb: str, caution: str, examined: Examined) -> Match:
+    """Return the match of all guests. Its evidence begins with the latest, so an acknowledgment covers no further."""
+    nodes = tuple(in_order({guest.node for guest in guests}))
+    who = guests[0].name if len(guests) == 1 else count(len(guests), "guest")
+    steps = [verbatim(commands_for([(guest.node, guest.name) for guest in guests], guests[0].code)), step(caution)]
+    action = f"{verb} {who}"
+    if broken := listed(dict.fromkeys(part for guest in guests for part in _broken_below(guest, examined))):
+        steps.insert(0, verbatim(f"First repair {broken.replace('`', '?')}."))
+        action = f"repair the storage, then {action}"
+    seen = listed(f"{guest.name} since {_moment(guest.since)}" for guest in guests)
+    title = f"{who} on {listed(nodes)} {state}"
+    return Match("cluster", "cluster", seen, nodes, title=title, action=action, steps=tuple(steps))
+
+
+def _moment(time: int) -> str:
+    return f"{datetime.fromtimestamp(min(time, 1 << 36), UTC):%Y-%m-%d %H:%M:%S} UTC"
+
+
+def _broken_below(guest: StuckGuest, examined: Examined) -> Iterator[str]:
+    """Yield the LUNs of a guest that have no path now, and the thin pools on its LUNs that take no writes."""
+    cells = examined.troubled_cells(guest.node)
+    for wwid in sorted(guest.luns & cells.keys()):
+        if cells[wwid].state in (State.FAILED, State.MISSING):
+            yield f"LUN {examined.label(wwid)}"
+    published = examined.columns[guest.node].published
+    for pool in full_pools(published) | failed_pools(published):
+        if not guest.luns.isdisjoint(pool.luns):
+            yield f"the {described(pool)}"
