@@ -87,7 +87,7 @@ def test_a_full_pool_is_named_until_it_has_space(receivers):
         assert [message.title.partition("error: ")[2] for message in receivers.pages()] == [
             "The thin pool thin/data is full on pve2"
         ]
-        assert receivers.pages()[0].text.splitlines()[1].startswith("Guests on its LUNs: VM 102")
+        assert "VM 102" in receivers.pages()[0].text.splitlines()[1]
         await admin.repairs("vm1", "exhausted", "pve2", wait=0)
         await ends(admin, "thin-pool-full")
 

@@ -82,6 +82,7 @@ _ROWS: Final[Mapping[_Rule, str]] = {
     ("_end", "_word"): "Capture.groups Capture.attachments",
     ("_wwid", "group"): "unlisted activated",
     ("user", "_word"): "obstacles",
+    ("_word", "user"): "pool_users",
     ("_wwid", "pv"): "physical_volumes",
     ("_part", "_reason"): "BootFacts.unread",
     ("_word", "_reason"): "Failover.unread",

@@ -10,17 +10,19 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.failed_io_condition import details_of, led_by_first, worst_incidents
 from pathfleet.core.alerts.impact import Impact, awaits_use, impact_of
-from pathfleet.core.alerts.record import Expected, Item
+from pathfleet.core.alerts.record import Expected, Guest, Item
 from pathfleet.core.doctor.diagnosis import joined_matches
 from pathfleet.core.doctor.findings import PATHS, Examined
 from pathfleet.core.doctor.harm import harm
-from pathfleet.core.doctor.harmed import Harmed, Victims
+from pathfleet.core.doctor.harmed import Harmed
 from pathfleet.core.doctor.problems import routine
 from pathfleet.core.doctor.problems.assembly import ForAlerts, for_alerts, id_of, share_of
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, LAST_REPORT_FAILED, Harm, Problem
 from pathfleet.core.doctor.problems.same_fact import partners
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE, RULES
 from pathfleet.core.doctor.rules.current.last_report import lost_by_last_report
+from pathfleet.core.doctor.rules.failed_io import unaccepted
+from pathfleet.core.doctor.rules.guests import STUCK_CODES
 from pathfleet.core.fabric.maintenance.window_status import STOP_REMEDY
 from pathfleet.core.fabric.model.ids import LOGIN, CauseId, Mode, mode_of
 from pathfleet.core.logs.kinds import THIN_POOL_FAILED, THIN_POOL_FULL
@@ -70,6 +72,8 @@ class Condition(Struct, frozen=True, kw_only=True):
     impact: Impact | None = None
     #: One for each failure of I/O, or for each guest without a path.
     marks: tuple[str, ...] = ()
+    #: The guests that it leaves without I/O. Its end has their states.
+    victims: tuple[Guest, ...] = ()
 
     # When it is due. Times are epoch seconds.
     #: None if it is older than the agent.
@@ -191,7 +195,7 @@ def while_rolling(conditions: Iterable[Condition]) -> tuple[Condition, ...]:
 
 
 def _while_rolling(condition: Condition) -> Condition:
-    if condition.kind == "duplicate-wwid" or (condition.impact and condition.impact.users):
+    if condition.kind in ("duplicate-wwid", *STUCK_CODES) or (condition.impact and condition.impact.users):
         return condition
     return replace(condition, delay=max(condition.delay, _ROLLOUT_SECONDS), impact=None)
 
@@ -421,12 +425,16 @@ def _with_victims(condition: Condition, examined: Examined, earlier: Mapping[str
         return replace(condition, guests=_probable_guests(harmed)) if condition.kind == IO_FAILED else condition
     impact = impact_of(harmed, examined, earlier)
     settled = condition.settled and not awaits_use(harmed, examined)  # its impact keeps the deadline
-    condition = replace(condition, impact=impact, settled=settled)
+    victims = tuple((user.node, user.name) for user in _without_io(condition, harmed, examined, earlier))
+    condition = replace(condition, impact=impact, settled=settled, victims=victims)
+
+    if condition.kind in STUCK_CODES:
+        stuck = _located(harmed.stuck)
+        names = tuple(name for _, name in victims)
+        return replace(condition, guests=_sentence("Guests", stuck), guest_names=names, marks=tuple(map(mark, stuck)))
 
     if condition.kind in (THIN_POOL_FULL, THIN_POOL_FAILED):  # their paths work, so no line of harm has the guests
-        on_luns = Victims(dict.fromkeys(condition.nodes, frozenset(condition.luns)), examined)
-        sentence = _sentence("Guests on its LUNs", _located(on_luns.guests))
-        return replace(condition, effect=f"{sentence} {condition.effect}".strip(), guests=sentence)
+        return replace(condition, guests=_sentence("Guests in the pool", _located(harmed.pool_users)))
 
     is_past = condition.kind == LAST_REPORT_FAILED
     probable = "" if is_past else _probable_guests(harmed)
@@ -447,6 +455,21 @@ def _with_victims(condition: Condition, examined: Examined, earlier: Mapping[str
     else:
         sentence = idle_sentence(harmed.cut_off.luns.items(), examined.evidence_of_use, examined.label)
     return replace(condition, guests=f"{sentence} {probable}".strip())
+
+
+def _without_io(
+    condition: Condition, harmed: Harmed, examined: Examined, earlier: Mapping[str, Column]
+) -> list[NodeUser]:
+    """Return the guests whose I/O an error stops."""
+    users: Iterable[NodeUser] = harmed.stuck
+    if condition.kind == IO_FAILED:
+        failures = unaccepted(examined).items()
+        users = (NodeUser(node, user.kind, user.name) for node, failure in failures for user in failure.users)
+    elif condition.cause or condition.kind == LAST_REPORT_FAILED:
+        users = harmed.cut_off.possible(earlier) | harmed.stalled.possible(earlier)
+    elif makes_luns_unusable(condition) or condition.kind in (THIN_POOL_FULL, THIN_POOL_FAILED):
+        users = harmed.everyone.possible(earlier)
+    return [user for user in users if user.kind == GUEST]
 
 
 def _probable_guests(harmed: Harmed) -> str:

@@ -33,6 +33,7 @@ from pathfleet.core.doctor.problems.outputs import (
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.rules.current.last_report import lost_by_last_report
 from pathfleet.core.doctor.rules.guests import STUCK_CODES, stuck_in
+from pathfleet.core.doctor.rules.thin_pools import users_of_pool
 from pathfleet.core.fabric.model.graph import Testimony, set_of
 from pathfleet.core.fabric.model.ids import Mode, mode_of
 from pathfleet.core.matrix.causes import WITHOUT_IO, Effect, LunsByNode, add_luns, luns_by_node
@@ -205,6 +206,11 @@ class Harmed:
         """The guests that it has stopped, each with all its LUNs. These LUNs and their other users are not harmed."""
         guests = stuck_in(self._examined, self.problem.code) if self.problem.code in STUCK_CODES else ()
         return {NodeUser(guest.node, GUEST, guest.name): guest.luns for guest in guests}
+
+    @property
+    def pool_users(self) -> UsedLuns:
+        """The users of its full or failed thin pool. The other users of these LUNs are not harmed."""
+        return users_of_pool(self.problem, self._examined)
 
     @property
     def disks(self) -> tuple[UsedDisk, ...]:

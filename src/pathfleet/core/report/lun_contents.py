@@ -67,6 +67,8 @@ class LunObject(Struct, frozen=True, rename="kebab", omit_defaults=True):
     since: int = 0
     #: The `since` of the conflicting claims of other nodes that the agent knew before it saw this one again.
     rivals: tuple[int, ...] = ()
+    #: For a thin pool, the kinds and names of the users of its volumes. None if they are unknown.
+    pool_users: tuple[tuple[str, str], ...] | None = None
     #: It changes when the file system is mounted anew, and is not published.
     instance: str = ""
 
@@ -127,6 +129,7 @@ class _Columns(Struct, frozen=True):
     number: list[_Text]
     since: list[Time]
     rivals: list[tuple[Time, ...]]
+    pool_users: list[tuple[tuple[str, str], ...] | None] = []
 
 
 def encode(contents: LunContents, limit: int = wire.VALUE_LIMIT) -> bytes:
@@ -184,6 +187,7 @@ def decode(value: bytes) -> LunContents:
 
 def _objects(columns: _Columns) -> Iterator[LunObject]:
     end = 0
+    columns = msgspec.structs.replace(columns, pool_users=columns.pool_users or [None for _ in columns.kind])
     shared_luns: dict[Sequence[str], tuple[str, ...]] = {}
     for kind, name, wwids, uuid, rows, *rest in zip(*msgspec.structs.astuple(columns), strict=True):
         if not wwids:

@@ -35,7 +35,7 @@ _LINEAR: Final = re.compile(r"^(.+): [0-9]+ ([0-9]{1,19}) linear ([0-9]+:[0-9]+)
 
 
 class Placed(Struct, frozen=True, gc=False):
-    """A LUN or a device on LUNs, with its `MAJOR:MINOR`. `is_open` None: unknown."""
+    """A LUN or a device on LUNs, with its `MAJOR:MINOR`. `users`: the kinds and names of its own. None: unknown."""
 
     layer: Layer
     number: str
@@ -43,6 +43,7 @@ class Placed(Struct, frozen=True, gc=False):
     is_lun: bool
     is_open: bool | None = None
     guest: str = ""
+    users: tuple[tuple[str, str], ...] | None = None
 
 
 def is_local_map(sysfs: Sysfs, paths: Sequence[str], model: Sequence[str | None] = ()) -> bool:
@@ -71,7 +72,18 @@ def read_objects(
     for name, item in objects.items():
         if item.is_open is False and sysfs.names(f"block/{name}/holders"):
             objects[name] = replace(item, is_open=True)
+    users = {device.layer.name: device.users for device in devices if device.users is not None}
+    for name, item in objects.items():
+        if item.kind == lun_contents.THIN_POOL and name in users:
+            objects[name] = replace(item, pool_users=tuple(sorted(set(_users_above(sysfs, name, users)))))
     return [*_with_one_device_per_pool(sysfs, objects), *_zfs_pools(sysfs, devices)]
+
+
+def _users_above(sysfs: Sysfs, name: str, users: Mapping[str, Iterable[tuple[str, str]]]) -> Iterator[tuple[str, str]]:
+    """Yield the users of all devices on top of one. `users` has those of each device by the kernel's name."""
+    for holder in sysfs.names(f"block/{name}/holders") or ():
+        yield from users.get(holder, ())
+        yield from _users_above(sysfs, holder, users)
 
 
 def _object_of(device: Placed, ranges: Iterable[Range]) -> LunObject:

@@ -29,10 +29,11 @@ from pathfleet.core.report.users import (
     UNTRUSTED,
     FileSystem,
     GuestDisk,
+    GuestStates,
     User,
     Users,
 )
-from pathfleet.core.storage.tasks import LinearTables, OpenDisk, Opener, ReadLinearTables
+from pathfleet.core.storage.tasks import LinearTables, OpenDevices, OpenDisk, Opener, ReadLinearTables
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.system.disks.dead_disks import dead_disks
 from pathfleet.system.facts.failover_files import used_by_sbd
@@ -51,6 +52,7 @@ from pathfleet.system.storage.stack import (
 from pathfleet.system.storage.zfs import Pools
 from pathfleet.system.use import openers
 from pathfleet.system.use.contents import ContentsReader, Placed, is_local_map
+from pathfleet.system.use.guest_watch import GuestWatch
 from pathfleet.system.use.guests import Guest, guests, used_devices
 from pathfleet.system.use.mount_changes import superblock
 from pathfleet.system.use.openers import DiskNames
@@ -80,7 +82,7 @@ class LunUsers:
     """Reads them again and again. `proc` and `run` are beside `sysfs`.
 
     Without an answer from `ask`, the disks of guests are inferred. `unusable` returns the LUNs without a path.
-    `ask_tables` tells where volumes lie.
+    `ask_tables` tells where volumes lie. Without a `watch`, the users have no states.
     """
 
     def __init__(
@@ -90,7 +92,11 @@ class LunUsers:
         unusable: Callable[[], Collection[str]] = tuple,
         clock: Callable[[], float] = time.monotonic,
         ask_tables: Callable[[ReadLinearTables], LinearTables] | None = None,
+        *,
+        watch: GuestWatch | None = None,
     ) -> None:
+        self._watch = watch
+        self._dead_disks = set[OpenDisk]()
         self._scans = openers.Scans(ask, clock)
         self._unusable = unusable
         self._latecomers = openers.Latecomers()
@@ -179,7 +185,25 @@ class LunUsers:
             pools=frozenset(self._zfs.guids),
             guest_disks=self._guest_disks,
             contents=self._contents.read(self._placed, mounts, self._zfs.guids),
+            states=self._states(self._watch, scan) if self._watch else None,
         )
+
+    def _states(self, watch: GuestWatch, scan: OpenDevices) -> GuestStates:
+        """Return the states of the virtual machines. No error pauses a container."""
+        names = {pid: guest.title for pid, guest in self._running.items() if guest.title.startswith("VM ")}
+        dead = {
+            disk
+            for opener in scan.openers
+            if opener.pid in names
+            for disk in filter(self._names.is_dead, opener.disks)
+        }
+        if not dead <= self._dead_disks:
+            # a plug-in detaches a disk right after its close, so only a scan after the removal counts
+            earlier, scan = scan, self._scans.current(with_counts=False)
+            if scan is earlier:
+                return watch.read(names, {})
+        self._dead_disks = dead
+        return watch.read(names, {opener.pid: not dead.isdisjoint(opener.disks) for opener in scan.openers})
 
     def _find(
         self, luns: Mapping[str, str], mounts: list[MountEntry], of_guests: _OpenDisks, *, knows_openers: bool
@@ -377,12 +401,14 @@ def _placed(device: _Device, users: Iterable[User], *, is_lun: bool, knows_opene
     """Return a device with whether one of its own users has it open."""
     is_open = False if knows_openers else None
     guest = ""
+    names = []
     for user in users:
         if user.kind != GROUP:
             is_open = True
+            names.append((user.kind, user.name))
         if user.kind == GUEST:
             guest = user.name
-    return Placed(device.layer, device.names[0], tuple(sorted(device.luns)), is_lun, is_open, guest)
+    return Placed(device.layer, device.names[0], tuple(sorted(device.luns)), is_lun, is_open, guest, tuple(names))
 
 
 def _candidate(name: str, device: _Device, users: Iterable[User]) -> FileSystem:
