@@ -103,6 +103,7 @@ from pathfleet.system.process import memory
 from pathfleet.system.process.supervise import Body
 from pathfleet.system.services.executor import Executor, instead_of_executor, is_enabled
 from pathfleet.system.services.sd_notify import Notifier
+from pathfleet.system.use.guest_watch import GuestWatch
 from pathfleet.system.use.users import LunUsers
 
 
@@ -135,7 +136,9 @@ class Member:
         if users is None:
             sysfs = Sysfs(Path(settings.sysfs))
             ask = self._executor.do_in_thread
-            users = LunUsers(sysfs.root, ask, self._unusable_luns, ask_tables=ask).read
+            watch = GuestWatch(ask, self._state, collector.boot[0])
+            users = LunUsers(sysfs.root, ask, self._unusable_luns, ask_tables=ask, watch=watch).read
+            self._beside["guest-states"] = lambda: watch.follow(own_report.may_pause_guests, own_report.read_again)
             self._beside["unmounts"] = partial(follow_unmounts, self._failures.last_users, self._snapshot, sysfs)
         self._add_loads(collector)
         own_report = OwnReport(

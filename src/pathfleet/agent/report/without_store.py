@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from pathfleet.agent.io_errors.failed_io import Failures
 from pathfleet.agent.report.loop import Agent
 from pathfleet.agent.use.publisher import READ_SECONDS, Reader
+from pathfleet.core.logs.kinds import THIN_POOL_FAULTS
 from pathfleet.core.maps.health import Health
 from pathfleet.core.report import examination, failed_io, node, users
 from pathfleet.core.report import log as _log
@@ -91,6 +92,17 @@ class OwnReport:
                 self._has_blocked_writer(snapshot),
             )
         )
+
+    def may_pause_guests(self) -> bool:
+        """Return whether I/O may fail on this node, or has failed lately."""
+        log = self._log()
+        events = log.events if log else ()
+        return self.may_have_impact or any(event.kind in THIN_POOL_FAULTS and not event.is_over for event in events)
+
+    def read_again(self) -> None:
+        """Have the users read and published now, whether or not the store and multipathd work."""
+        self._users_expire_at = 0.0
+        self.has_new_users.set()
 
     def _has_blocked_writer(self, snapshot: Snapshot) -> bool:
         """Return whether a LUN is read-only under a user that writes to it."""

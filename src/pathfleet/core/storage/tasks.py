@@ -5,7 +5,7 @@ A task is sent as a JSON document `{"task": NAME, …}`, see `core.storage.messa
 
 from __future__ import annotations
 
-from typing import Annotated, ClassVar, Final, Generic, TypeVar, get_args
+from typing import Annotated, ClassVar, Final, Generic, Literal, TypeVar, get_args
 
 from msgspec import Meta, Struct
 
@@ -214,6 +214,19 @@ class OpenDevices(Struct, frozen=True, rename="kebab"):
     openers: tuple[Opener, ...] = ()
     is_complete: bool = False
     counts: dict[str, int] | None = None
+
+
+class GuestSample(Struct, frozen=True):
+    """The state of a QEMU at a `time`. `other` is any pause that no I/O error has caused."""
+
+    status: Literal["running", "io-error", "other"]
+    time: int
+
+
+class GuestSamples(Struct, frozen=True, rename="kebab"):
+    """The last sample of each QEMU that has one, by process id."""
+
+    by_process: dict[str, GuestSample] = {}
 
 
 class LinearTables(Struct, frozen=True, rename="kebab"):
@@ -524,6 +537,12 @@ class FindOpenDevices(Task[OpenDevices], frozen=True, tag="open-devices"):
     with_counts: bool = False
 
 
+class ReadGuestSamples(Task[GuestSamples], frozen=True, tag="guest-samples"):
+    """Read the states that Proxmox VE and libvirt publish of their guests. It opens no monitor of QEMU."""
+
+    deadline_seconds = 3.0
+
+
 class ReadLinearTables(Task[LinearTables], frozen=True, tag="linear-tables"):
     """Read where volumes and partitions lie. The kernel has that in memory."""
 
@@ -578,6 +597,7 @@ AnyTask = (
     | OpenMaps
     | AllOpeners
     | FindOpenDevices
+    | ReadGuestSamples
     | ReadLinearTables
     | CountPaths
     | ReadSetup
@@ -601,6 +621,7 @@ READING = (
     OpenMaps,
     AllOpeners,
     FindOpenDevices,
+    ReadGuestSamples,
     ReadLinearTables,
     CountPaths,
     ReadSetup,

@@ -38,6 +38,7 @@ from pathfleet.executor.server.task_locks import TaskLocks
 from pathfleet.executor.storage.group_tasks import GroupWork
 from pathfleet.executor.storage.map_tasks import MapWork
 from pathfleet.executor.storage.retired import Retirements
+from pathfleet.executor.use.guest_samples import GuestSamplesWork
 from pathfleet.executor.use.open_devices import OpenDevicesWork
 from pathfleet.system.facts.node_files import files_to_send
 from pathfleet.system.maps.sysfs import Sysfs
@@ -65,6 +66,7 @@ _WITHOUT_STORAGE: Final = (
     tasks.ReadSetup,
     tasks.ReadTopology,
     tasks.ReadFiles,
+    tasks.ReadGuestSamples,
     ChangeProxmox,
     TrySettings,
     EndTrial,
@@ -76,6 +78,7 @@ _KernelTask = (
     | tasks.AllOpeners
     | tasks.CountPaths
     | tasks.FindOpenDevices
+    | tasks.ReadGuestSamples
     | tasks.ReadLinearTables
     | tasks.ReadTopology
 )
@@ -118,6 +121,7 @@ class Executor:
         self._proxmox = proxmox
         self._retired = retired
         self._open_devices = OpenDevicesWork(root / "proc", maps.open_counts)
+        self._guest_samples = GuestSamplesWork(root)
         self._locks = TaskLocks()
         self._boot_changes = BootChanges(root)
 
@@ -181,6 +185,8 @@ class Executor:
                 return tasks.Topology(await self._maps.topology(), kernel or "")
             case tasks.FindOpenDevices():
                 return await self._open_devices.do(task)
+            case tasks.ReadGuestSamples():
+                return await self._guest_samples.do()
 
     async def _checked(self, found: tasks.Discovered) -> tasks.Discovered:
         retired = await self._retired.luns() if self._retired else ()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise
@@ -96,6 +97,11 @@ def start_ticks(proc: Sysfs, pid: str) -> str:
     if len(fields) <= _START_FIELD:
         return ""
     return fields[_START_FIELD].decode(errors="replace")
+
+
+def age_seconds(ticks: int) -> float:
+    """Return the age of a process from its `start_ticks`."""
+    return time.clock_gettime(time.CLOCK_BOOTTIME) - ticks / os.sysconf("SC_CLK_TCK")
 
 
 def is_trusted(process: Path) -> bool:

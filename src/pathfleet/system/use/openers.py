@@ -157,6 +157,15 @@ class DiskNames:
         name = disk.path.removeprefix("/dev/").partition("p")[0]
         return name in self._namespace_of or (self._sysfs.root / "block" / name).exists()
 
+    def is_dead(self, disk: OpenDisk) -> bool:
+        """Return whether the kernel has removed an open namespace. No other disk gets its number while it is open.
+
+        The path tells nothing: libvirt gives QEMU a /dev of its own, in which the node stays.
+        """
+        if disk.number is None or not disk.path.startswith("/dev/nvme"):
+            return False
+        return self._sysfs.device_numbered(disk.number) is None
+
     def of(self, disk: OpenDisk) -> list[str]:
         """Return the numbers or paths by which the LUNs of an open disk are found."""
         if not disk.path.startswith("/dev/"):

@@ -20,7 +20,7 @@ from pathfleet.core.storage.tasks import OpenDevices, OpenDisk, Opener
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.storage.stack import mount_entries
 from pathfleet.system.use.descriptors import GONE, open_disk, targets
-from pathfleet.system.use.guests import QEMU_NAMES, is_firmware, is_trusted, scope_of, start_ticks
+from pathfleet.system.use.guests import QEMU_NAMES, age_seconds, is_firmware, is_trusted, scope_of, start_ticks
 
 #: Programs that only examine disks, and the services that start such programs. They hang in a map that queues.
 _PROBES: Final = re.compile(
@@ -140,7 +140,7 @@ class Scanner:
         closing = () if is_probe or len(found) >= _MANY else ("socket:",) if is_guest else ("socket:", "pipe:", "/")
         watched = {key: target for key, target in found.items() if key in disks or target.startswith(closing)}
         ticks = start_ticks(self._files, pid) if disks else ""
-        is_young = ticks.isdecimal() and _age(int(ticks)) < YOUNG_SECONDS
+        is_young = ticks.isdecimal() and age_seconds(int(ticks)) < YOUNG_SECONDS
         title = name.removesuffix(b"\n").decode(errors="replace")
         opener = Opener(pid, title, frozenset(disks.values()), ticks, is_probe=is_probe, is_young=is_young)
         return _Process(opener, sign, watched, {key: found[key] for key in disks}, scope, is_guest)
@@ -186,10 +186,6 @@ def _has_new_disk(process: _Process, before: _Process | None) -> bool:
     if not opener.disks or process.is_guest or opener.is_probe or opener.is_young:
         return False
     return before is None or not opener.disks <= before.opener.disks
-
-
-def _age(ticks: int) -> float:
-    return time.clock_gettime(time.CLOCK_BOOTTIME) - ticks / os.sysconf("SC_CLK_TCK")
 
 
 def _mounted_disks(mountinfo: bytes) -> frozenset[OpenDisk]:
