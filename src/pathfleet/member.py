@@ -111,6 +111,7 @@ class Member:
     """A node of the cluster. `agent` runs all of it. `operations` are those of the API.
 
     `tidy` frees memory after an examination. Without a `standby`, each alert starts a new program.
+    Simulated `users` bring the `watch` that they read.
     """
 
     def __init__(
@@ -122,6 +123,7 @@ class Member:
         notifier: Notifier,
         operations: Iterable[Operation] = OPERATIONS,
         users: Reader | None = None,
+        watch: GuestWatch | None = None,
         tidy: Callable[[], None] = memory.release,
         standby: Standby | None = None,
     ) -> None:
@@ -138,8 +140,9 @@ class Member:
             ask = self._executor.do_in_thread
             watch = GuestWatch(ask, self._state, collector.boot[0])
             users = LunUsers(sysfs.root, ask, self._unusable_luns, ask_tables=ask, watch=watch).read
-            self._beside["guest-states"] = lambda: watch.follow(own_report.may_pause_guests, own_report.read_again)
             self._beside["unmounts"] = partial(follow_unmounts, self._failures.last_users, self._snapshot, sysfs)
+        if watch:
+            self._beside["guest-states"] = lambda: watch.follow(own_report.may_pause_guests, own_report.read_again)
         self._add_loads(collector)
         own_report = OwnReport(
             lambda: self.agent,
