@@ -27,7 +27,7 @@ from pathfleet.cluster.alerts.node_view import OwnView, overdue_among
 from pathfleet.cluster.alerts.sender import ClusterSender
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts import node_impact, outbox, record
-from pathfleet.core.alerts.aftermath import aftermath_of
+from pathfleet.core.alerts.aftermath import aftermath_of, run_states
 from pathfleet.core.alerts.conditions import Condition, expected_of
 from pathfleet.core.alerts.decision import follow
 from pathfleet.core.alerts.log_lines import log_lines
@@ -230,6 +230,7 @@ class OwnAlerts:
             harm=partial(own.harm, now=time.time()),
             queue=partial(own.queue, now=time.time()),
             aftermath=partial(aftermath_of, columns=own.view.matrix.columns, offsets={}),
+            run_states=partial(run_states, columns=own.view.matrix.columns),
         )
         self._state = replace(self._state, record=follow(before, now))
         self._log(before, own)

@@ -25,6 +25,7 @@ from pathfleet.cluster.alerts.store_failure import Outage
 from pathfleet.cluster.platform.platform import platform_of
 from pathfleet.cluster.view.live import Live
 from pathfleet.core.alerts import deliveries, grouping, node_impact, outbox, record, routes, rows
+from pathfleet.core.alerts.aftermath import run_states
 from pathfleet.core.alerts.conditions import Condition, heir
 from pathfleet.core.alerts.deadline import undelivered_outages, waiting_outages
 from pathfleet.core.alerts.decision import follow
@@ -359,6 +360,7 @@ class ClusterSender:
             replaced=self._live.fabric.stored_notes.replaced,
             has_clock_stepped=self.has_clock_stepped(),
             watched=self.conditions.onsets.watched,
+            run_states=lambda guests: run_states(guests, columns),
         )
 
     def _page(self, name: str) -> str | None:

@@ -1,4 +1,4 @@
-"""Whether I/O has failed during an outage, as far as its nodes can know."""
+"""Whether I/O has failed during an outage, and whether its guests run, as far as its nodes can know."""
 
 from __future__ import annotations
 
@@ -9,9 +9,12 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.record import LUNS_KEPT, Interruption
+from pathfleet.core.alerts.record import LUNS_KEPT, Guest, Interruption
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.failed_io import FailedIo, both
+from pathfleet.core.report.users import GUEST
+from pathfleet.core.use.guests.run_state import RunState, run_state
+from pathfleet.core.use.reports import current_users
 
 #: A node can notice failed I/O this long before the cluster has its cause.
 _EARLY_SECONDS: Final = 15
@@ -46,6 +49,15 @@ def aftermath_of(interruption: Interruption, columns: Mapping[str, Column], offs
         elif suspects or not (_has_watched_since(column, start) and _has_paths(column, interruption.luns)):
             unwatched.append(node)
     return Aftermath(failed, tuple(unwatched))
+
+
+def run_states(guests: Collection[Guest], columns: Mapping[str, Column]) -> dict[Guest, RunState]:
+    """Return the states of some guests. One that has moved since has its new node."""
+    reports = current_users(columns.values()).items()
+    present = {(node, user.name) for node, report in reports for user in report.users if user.kind == GUEST}
+    by_name = {name: (node, name) for node, name in sorted(present)}
+    located = (guest if guest in present else by_name.get(guest[1], guest) for guest in guests)
+    return {(node, name): run_state(name, columns.get(node)) for node, name in located}
 
 
 def luns_of(interruption: Interruption, node: str) -> Collection[str] | None:

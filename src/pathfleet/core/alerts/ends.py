@@ -37,8 +37,9 @@ def ended(rows: Rows, now: Now) -> tuple[Rows, list[Message]]:
 
     after = {name: row for name, row in rows.items() if name not in closed}
     for name, row in lowered.items():
+        guests = row.guests if row.kind == IO_FAILED else ()  # that warning is still about them
         # `spread` gives the message about a further error an id of its own
-        after[name] = replace(in_state(row, State.OPEN, now.time), spread=now.time, interruption=None)
+        after[name] = replace(in_state(row, State.OPEN, now.time), spread=now.time, interruption=None, guests=guests)
     for name, row in after.items():
         if row.part_of in closed or (row.part_of in lowered and row.severity == "error"):
             after[name] = _released(name, row, now)

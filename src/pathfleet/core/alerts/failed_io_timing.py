@@ -9,14 +9,15 @@ from msgspec.structs import replace
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert
 from pathfleet.core.doctor.problems.outputs import IO_FAILED
+from pathfleet.core.doctor.rules.guests import STUCK_CODES
 
 #: The words of its end, which is no repair.
 PREFIX: Final = "Not repeated: "
 ENDING: Final = (
-    "It has not happened again, so the alert is closed. pathfleet cannot see whether the guests and mounts have "
-    "recovered. Check those in the earlier message, unless you have."
+    "It has not happened again, so the alert is closed. Check the file systems of the guests and mounts in the "
+    "earlier message, unless you have."
 )
-#: Further failures on the same nodes are announced at most this often.
+#: Further failures on the same nodes, and further paused guests, are announced at most this often.
 _REPEATED_SECONDS: Final = 300
 #: The same for all other news.
 _PAUSE: Final = 60
@@ -56,5 +57,6 @@ def due_at(condition: Condition, alert: Alert) -> int:
         return alert.since + condition.delay
     if _begins_anew(alert):
         return alert.waits + condition.delay
-    is_repeated = alert.kind == IO_FAILED and bool(alert.to) and {*alert.nodes}.issuperset(condition.nodes)
+    is_on_same_nodes = bool(alert.to) and {*alert.nodes}.issuperset(condition.nodes)
+    is_repeated = alert.kind in STUCK_CODES or (alert.kind == IO_FAILED and is_on_same_nodes)
     return max(alert.waits + condition.delay, (alert.marked or 0) + (_REPEATED_SECONDS if is_repeated else _PAUSE))

@@ -32,6 +32,8 @@ _ITEMS_KEPT: Final = 100
 #: An item lists this number of LUNs.
 LUNS_KEPT: Final = 50
 
+#: A guest as its node and its name.
+Guest = tuple[str, str]
 Event = Literal["begin", "end", "reminder", "test"]
 #: For each LUN of an item: how many of its nodes expect it, how many have it, and the paths that these expect in all.
 #: Empty if that is unknown.
@@ -128,6 +130,8 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     other_lun: str = ""
     #: It is from before an upgrade, and no problem has had its id since. So its problem may go on under another id.
     is_inherited: bool = False
+    #: Those that have been without I/O, until a message has their outcome.
+    guests: tuple[Guest, ...] = ()
 
 
 class Failover(Struct, frozen=True):
@@ -247,7 +251,7 @@ def encode(record: Record) -> bytes:
     """
     if len(msgspec.json.encode(record)) > _SIZE_LIMIT:
         alerts = {
-            name: replace(each, items=_bare(each.items), expected=(), impact="", interruption=None)
+            name: replace(each, items=_bare(each.items), expected=(), impact="", interruption=None, guests=())
             for name, each in record.alerts.items()
         }
         messages = tuple(replace(each, alerts=_bare(each.alerts[:_ITEMS_KEPT])) for each in record.messages)

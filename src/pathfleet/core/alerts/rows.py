@@ -16,17 +16,18 @@ from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_har
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item
 from pathfleet.core.alerts.situation import OF_COMPARISON, Now, given_up, item_of, unknown_for
 from pathfleet.core.alerts.state import CLOSING, Sighting, State, entered, in_state, moved, state_of
-from pathfleet.core.alerts.text import outcome
+from pathfleet.core.alerts.text import guest_outcome, outcome
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.doctor.rules.failed_io import POOL_NEARLY_FULL
+from pathfleet.core.doctor.rules.guests import STUCK_CODES
 from pathfleet.core.fabric.model.ids import CauseId, Mode, mode_of
 
 #: Rows by name, which is the id of their problem.
 Rows = dict[str, Alert]
 
-#: These end after a time, whether or not their nodes report.
-_ENDING_WITH_TIME: Final = (IO_FAILED, POOL_NEARLY_FULL)
+#: These end whether or not their nodes report: after a time, or because their guests run on another node.
+_ENDING_IN_SILENCE: Final = (IO_FAILED, POOL_NEARLY_FULL, *STUCK_CODES)
 
 
 def titled(row: Alert, condition: Condition) -> Alert:
@@ -66,7 +67,7 @@ def _while_present(row: Alert | None, condition: Condition, now: Now) -> Alert |
     if row is None or _is_of_replaced_part(row, condition):
         start = min(now.time, condition.since or now.time)
         row = Alert("", condition.kind, condition.severity, start)
-    row = replace(row, is_inherited=False)
+    row = replace(row, is_inherited=False, guests=guest_outcome.remembered(row, condition))
     if condition.muted:
         return _while_muted(row, condition, now)
     if row.message:
@@ -149,7 +150,7 @@ def _sighting_of_absent(name: str, row: Alert, now: Now) -> Sighting:
 
 def _is_hidden_by_silence(row: Alert, now: Now) -> bool:
     """Return whether the problem of a row would be out of sight, because nodes do not report."""
-    if row.kind in _ENDING_WITH_TIME or not row.nodes:
+    if row.kind in _ENDING_IN_SILENCE or not row.nodes:
         return False
     silent = unknown_for(row.kind, now)
     if row.kind in OF_COMPARISON:

@@ -12,14 +12,16 @@ from msgspec import Struct
 
 from pathfleet.core.alerts.aftermath import Aftermath
 from pathfleet.core.alerts.conditions import NVME_GONE, Condition, makes_luns_unusable
-from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Expected, Interruption, Item
+from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Expected, Guest, Interruption, Item
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import COMPARED, SILENCE
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, Harm, ProblemImpact
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import POOL_NEARLY_FULL
+from pathfleet.core.doctor.rules.guests import STUCK_CODES
 from pathfleet.core.doctor.rules.lun_contents import MOVED_WHILE_OPEN, STALE_DEVICE
 from pathfleet.core.fabric.model.ids import LOGIN, CauseId, Mode, PartId, mode_of
+from pathfleet.core.use.guests.run_state import RunState
 
 #: The kinds of problems that each node finds by itself.
 LOCAL: Final = frozenset(rule.code for rule in RULES if rule.is_local)
@@ -46,7 +48,7 @@ class Now(Struct, frozen=True):
     `history_page`: the address of the incidents in the web UI. `queue` returns what happens to the I/O of some
     conditions, and `aftermath` what is known of the I/O of an interruption. `replaced`: by id, when an admin marked
     a part as replaced. `has_clock_stepped`: the time of day of this node has just been set. `watched`: as in
-    `Onsets`.
+    `Onsets`. `run_states` returns those of some guests.
     """
 
     time: int
@@ -69,6 +71,7 @@ class Now(Struct, frozen=True):
     replaced: Mapping[str, int] = {}
     has_clock_stepped: bool = False
     watched: Mapping[str, int] = {}
+    run_states: Callable[[Collection[Guest]], Mapping[Guest, RunState]] = lambda _: {}
 
 
 class Ending(Enum):
@@ -89,6 +92,7 @@ class Ending(Enum):
     UPGRADED = auto()
     UNCONTRADICTED = auto()
     MAYBE_MOVED = auto()
+    NOT_RUNNING = auto()
 
 
 #: The kinds of alerts whose evidence also disappears without a repair.
@@ -171,6 +175,8 @@ def ending_of(alert: Alert, now: Now) -> Ending:
         return Ending.REMOVED if all(map(now.is_removed, alert.nodes)) else Ending.UNSURE
     if alert.kind == "last-report-failed" and _has_unusable_luns(alert.nodes, now):
         return Ending.STILL_FAILED
+    if alert.kind in STUCK_CODES and set(now.run_states(alert.guests).values()) != {"runs"}:
+        return Ending.NOT_RUNNING
     # error counters need no I/O, but latency does
     if alert.is_slow and any(now.is_unmeasured(item.id) for item in alert.items[:1]):
         return Ending.UNMEASURED

@@ -15,6 +15,7 @@ from pathfleet.core.alerts.onsets import CATCH_UP_SECONDS
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Interruption
 from pathfleet.core.alerts.situation import Now
 from pathfleet.core.alerts.state import CLOSING, State, entered, state_of
+from pathfleet.core.alerts.text import guest_outcome
 from pathfleet.core.doctor.problems.outputs import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import to_check
 from pathfleet.core.fabric.model.ids import Mode, mode_of
@@ -31,10 +32,14 @@ _APART_SECONDS: Final = 10
 
 
 class Outcome(NamedTuple):
-    """The first lines of an end. `headline`: what its subject must add, because the admin is not done."""
+    """The first lines of an end. `headline`: what its subject must add, because the admin is not done.
+
+    `lead`: how its subject must begin, because guests still do no I/O.
+    """
 
     sentences: tuple[str, ...] = ()
     headline: str = ""
+    lead: str = ""
 
 
 def interruption_of(condition: Condition, row: Alert, now: Now) -> Interruption | None:
@@ -189,8 +194,15 @@ def _continued(condition: Condition, row: Alert, ended: Iterable[Interruption]) 
     return None
 
 
-def of(rows: Iterable[Alert], now: Now) -> Outcome:
+def of(rows: Collection[Alert], now: Now) -> Outcome:
     """Return the outcome of the outage of some rows, which is empty if they had none."""
+    of_io = _of_io(rows, now)
+    by_state = guest_outcome.by_state(rows, now)
+    sentences = (*of_io.sentences, *guest_outcome.sentences(by_state, rows))
+    return Outcome(sentences, of_io.headline, guest_outcome.lead(by_state))
+
+
+def _of_io(rows: Iterable[Alert], now: Now) -> Outcome:
     interrupted = [row for row in rows if row.interruption]
     if not interrupted:
         return Outcome()

@@ -69,6 +69,7 @@ _ENDINGS: Final = {
             "Back up the volume on the node that has it open before you stop or migrate its guest"
         ),
     ),
+    Ending.NOT_RUNNING: ("Closed: ", "This no longer shows: {title}"),
     Ending.NO_NOTICE: (
         failed_io_timing.PREFIX,
         "{title}.\nUnless you have added space, the pool is still nearly full",
@@ -172,8 +173,9 @@ def end(
 
     parts = [_end(alert, now) for alert in (*[*alerts.values()][:_SHOWN], *lasting[:_SHOWN])]
     parts[0] = "\n".join((*result.sentences, parts[0]))
-    message = _message("end", alerts, (_ENDINGS[ending][0] if ending else _EASED) + topic, parts, now)
-    if ending is Ending.REPAIRED:
+    prefix = _clean(result.lead) + (_ENDINGS[ending][0] if ending else _EASED)
+    message = _message("end", alerts, prefix + topic, parts, now)
+    if ending is Ending.REPAIRED and not result.lead:
         message = replace(message, topic=topic, is_resolved=True)
     return replace(message, to=to)
 

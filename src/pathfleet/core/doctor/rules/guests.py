@@ -6,7 +6,7 @@ These problems have no LUNs, because the disk that has stopped a guest can be on
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
@@ -19,12 +19,13 @@ from pathfleet.core.text.remedy import step, verbatim
 from pathfleet.core.text.typed_names import in_order, natural
 from pathfleet.core.text.words import count
 from pathfleet.core.use.contents import described, failed_pools, full_pools
-from pathfleet.core.use.guests.run_state import stuck_guests
+from pathfleet.core.use.guests.run_state import RunState, stuck_guests
 from pathfleet.core.use.reports import last_reported
 
 GUEST_PAUSED: Final = "guest-paused"
 GUEST_DEAD_DISK: Final = "guest-dead-disk"
-STUCK_CODES: Final = (GUEST_PAUSED, GUEST_DEAD_DISK)
+CODE_OF_STATE: Final[Mapping[RunState, str]] = {"paused": GUEST_PAUSED, "dead-disk": GUEST_DEAD_DISK}
+STUCK_CODES: Final = tuple(CODE_OF_STATE.values())
 #: A remedy has the commands for no more guests. The problem then lasts, with the next ones.
 _MOST_COMMANDS: Final = 50
 #: Guests pause one after the other, and Proxmox VE publishes that every 10 s.
