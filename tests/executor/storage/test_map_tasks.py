@@ -247,6 +247,16 @@ async def test_a_volume_that_vanishes_does_not_hide_the_tables_of_others(host):
         await host.maps.linear_tables()
 
 
+@table(("blocks", "has_space"), {"resumed while full": ("128/128", False), "trimmed": ("90/128", True)})
+@simulated
+async def test_a_writable_thin_pool_has_space_only_with_a_free_block(host, blocks, has_space):
+    status = f"0 16384 thin-pool 3 11/512 {blocks} - rw discard_passdown queue_if_no_space - 128 \n"
+    host.tools.ends["dmsetup"] = [Ended(0, status, ""), Ended(0, "0 16384 thin-pool Fail\n", "")]
+    assert await host.maps.has_pool_space("252:6") is has_space
+    with pytest.raises(CannotTell):
+        await host.maps.has_pool_space("252:6")
+
+
 @table(("others", "deleted"), {"there is room for both": (1, ["sda", "sdb"]), "the oldest is forgotten": (2, ["sdb"])})
 @simulated
 async def test_a_path_without_a_wwid_is_deleted_only_while_its_flush_is_remembered(host, others, deleted, monkeypatch):

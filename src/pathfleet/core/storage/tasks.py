@@ -549,6 +549,13 @@ class ReadLinearTables(Task[LinearTables], frozen=True, tag="linear-tables"):
     deadline_seconds = 8.0
 
 
+class HasPoolSpace(Task[bool], frozen=True, tag="pool-space"):
+    """Return whether the thin pool with this `MAJOR:MINOR` has a free block. It can wait for the pool's LUNs."""
+
+    deadline_seconds = 8.0
+    number: Annotated[str, Meta(pattern=r"^[0-9]{1,4}:[0-9]{1,7}$(?!\n)")]
+
+
 class CountPaths(Task[PathCounts], frozen=True, tag="count-paths"):
     """Count the valid paths of each map in the kernel, without multipathd. It opens no map."""
 
@@ -599,6 +606,7 @@ AnyTask = (
     | FindOpenDevices
     | ReadGuestSamples
     | ReadLinearTables
+    | HasPoolSpace
     | CountPaths
     | ReadSetup
     | ReadTopology
@@ -623,6 +631,7 @@ READING = (
     FindOpenDevices,
     ReadGuestSamples,
     ReadLinearTables,
+    HasPoolSpace,
     CountPaths,
     ReadSetup,
     ReadTopology,

@@ -63,6 +63,7 @@ _WITHOUT_STORAGE: Final = (
     tasks.Examine,
     tasks.ExamineWithoutLvm,
     tasks.CheckIdentities,
+    tasks.HasPoolSpace,
     tasks.ReadSetup,
     tasks.ReadTopology,
     tasks.ReadFiles,
@@ -79,6 +80,7 @@ _KernelTask = (
     | tasks.CountPaths
     | tasks.FindOpenDevices
     | tasks.ReadGuestSamples
+    | tasks.HasPoolSpace
     | tasks.ReadLinearTables
     | tasks.ReadTopology
 )
@@ -180,6 +182,8 @@ class Executor:
                 return await self._check_identities(task) if self._check_identities else tasks.Identities()
             case tasks.ReadLinearTables():
                 return tasks.LinearTables(await self._maps.linear_tables())
+            case tasks.HasPoolSpace():
+                return await self._maps.has_pool_space(task.number)
             case tasks.ReadTopology():
                 kernel = await asyncio.to_thread(Sysfs(self._root / "proc").text, "sys/kernel/osrelease")
                 return tasks.Topology(await self._maps.topology(), kernel or "")

@@ -301,6 +301,17 @@ class MapWork:
             raise CannotTell(f"cannot read the tables of volumes; dmsetup printed {tables.said}")
         return tables.out
 
+    async def has_pool_space(self, number: str) -> bool:
+        """Return whether a thin pool has a free block. With `--noflush`, it commits nothing. Raises CannotTell."""
+        major, _, minor = number.partition(":")
+        status = await run_tool(
+            self._run, "dmsetup", "status", "--noflush", "-j", major, "-m", minor, seconds=_LOOK_SECONDS
+        )
+        blocks = re.search(r" thin-pool \d+ \d+/\d+ (?P<used>\d+)/(?P<total>\d+) ", status.out)
+        if blocks is None:
+            raise CannotTell(f"cannot read the space of the thin pool {number}; dmsetup printed {status.said}")
+        return int(blocks["used"]) < int(blocks["total"])
+
     async def opened(self) -> Opened:
         """Return the maps that are open, by the kernel's counts. Raises CannotTell."""
         counts = await self.open_counts()
