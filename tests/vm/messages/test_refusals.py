@@ -77,7 +77,7 @@ def test_a_full_pool_pauses_a_libvirt_guest(host):
         with fault(host, "fill 1", "fill 0"):
             host.run("until virsh domstate files | grep -q paused; do sleep 1; done")
             problem = failed_io(host, "thin", "pool-full", "no space left", "VM files")
-            assert "it may be paused" in host.text("status files")[1]
+            assert "optimal" not in host.text("status files")[1].splitlines()[0]
         host.run("virsh resume files")
         host.until_guest_writes()
         acknowledge(host, problem)

@@ -48,8 +48,8 @@ _OF_LOST_PATHS: Final = (
 _TITLE: Final = "I/O to {luns} in use failed on {nodes}"
 _POOL_FULL: Final = "pool-full"
 _REMEDY: Final = (
-    "Look for I/O errors in the logs of the guests and the node. Then resume or restart the guests, and check the "
-    f"file systems. After {SHOWN_SECONDS // 60} minutes, the error becomes a warning. That ends when they were "
+    "Look for I/O errors in the logs of the guests and the node. Then check their file systems. "
+    f"After {SHOWN_SECONDS // 60} minutes, the error becomes a warning. That ends when they were "
     "restarted, or after `pathfleet accept {id} --acknowledge`. "
     "A longer `no_path_retry`, or for NVMe `ctrl_loss_tmo` without `fast_io_fail_tmo`, queues I/O for longer."
 )

@@ -187,10 +187,7 @@ def _checks(failed: _Failures, stopped: str, pools: Sequence[tuple[str, str]]) -
         yield f"Then unmount {names}, check the file system, and mount it again."
     if any(io.has_cluster_stop for _, io in failed):
         yield "Check GFS2 or OCFS2 only while no node has it mounted."
-    yield (
-        "Look for I/O errors in the logs of the guests and the node. Then resume or restart the guests, "
-        "and check the file systems."
-    )
+    yield "Look for I/O errors in the logs of the guests and the node. Then check their file systems."
 
 
 def _evidence(failed: _Failures, examined: Examined) -> tuple[LogEvent, ...]:
