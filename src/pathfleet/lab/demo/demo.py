@@ -61,19 +61,24 @@ from pathfleet.lab.site import days, history, samples, story
 from pathfleet.lab.storage import executor
 from pathfleet.lab.storage.lvm import Groups
 from pathfleet.lab.storage.volume_devices import VolumeDevices
+from pathfleet.lab.use import pvestatd
 from pathfleet.lab.use.workload import Workload
 from pathfleet.member import Member
 from pathfleet.settings import API_PORT, Endpoint, Settings
 from pathfleet.store import open_store
 from pathfleet.system.maps.multipathd import Multipathd
 from pathfleet.system.services.sd_notify import Notifier
+from pathfleet.system.use.guest_watch import GuestWatch
+from pathfleet.system.use.hypervisors import read_samples
 
 #: Labs with more path devices write no sysfs trees, because that takes too long.
 _SHOWN_PATHS = 2_000
 #: Valid host names: they become file names.
 _HOST = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,62}")
+#: The root of the files that have the states of guests.
+_GUESTS = "guests"
 #: Names of other entries in the directory.
-_TAKEN = frozenset(("control", "etc", "store", "store.kept", "store.new"))
+_TAKEN = frozenset((_GUESTS, "control", "etc", "store", "store.kept", "store.new"))
 #: The longest path of a socket in bytes (unix(7): 108 with the closing NUL).
 _ADDRESS_LIMIT = 107
 #: The delay until an agent follows the power state of its host, and until commands see changed devices.
@@ -156,7 +161,7 @@ class Demo:
                 hosts += [tasks.create_task(self._show_sysfs(node)) for node in self.san.nodes.values()]
             try:
                 await self._fill_store()
-                hosts.append(tasks.create_task(self.workload.hypervisor.run()))
+                hosts.append(tasks.create_task(pvestatd.run(self.workload.hypervisor, self._directory / _GUESTS)))
                 yield
             finally:
                 for host in hosts:
@@ -288,13 +293,16 @@ class Demo:
         collector = collector_of(node, self._directory / node.name, samples=node.name in self._ports)
         settings = self._settings(node.name)
         if node.name in self._ports:
+            root, hypervisor = self._directory / _GUESTS, self.workload.hypervisor
+            watch = GuestWatch(lambda _: read_samples(root), self._directory / node.name, collector.boot[0])
             return Member(
                 settings,
                 collector,
                 uevents=node.uevents,
                 notifier=Notifier(None),
                 operations=(*OPERATIONS, *panel.operations(self._control, self.san, self.link)),
-                users=self._volumes[node.name].users,
+                users=pvestatd.with_states(self._volumes[node.name].users, hypervisor, node.name, watch, root),
+                watch=watch,
                 tidy=lambda: None,  # each host would scan the memory of all hosts
             ).agent
         store = open_store(settings.store_url, node=node.name)

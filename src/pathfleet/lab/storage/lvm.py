@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.lun_contents import Range
-from pathfleet.core.report.users import GROUP, GUEST, MOUNT, PROGRAM, User, Users, guest
+from pathfleet.core.report.users import GROUP, GUEST, MOUNT, PROGRAM, GuestStates, User, Users, guest
 from pathfleet.core.storage import storagecfg, volumes
 from pathfleet.errors import BadRequest
 from pathfleet.lab.fabric.topology import Lun, Topology
@@ -254,7 +254,7 @@ class Tools:
             openers = (User(user.kind, user.name, frozenset([wwid])) for user in users if user.kind != GROUP)
             on_devices.append((name, tuple(openers)))
         with_luns = tuple(replace(user, luns=frozenset(wwids)) for user, wwids in luns_by_user.items())
-        return Users(users=with_luns, by_open_devices=True, on_devices=tuple(on_devices))
+        return Users(users=with_luns, by_open_devices=True, on_devices=tuple(on_devices), states=GuestStates())
 
     def _users_of(self, wwid: str) -> list[User]:
         groups, host = self._groups, self._kernel.host
