@@ -75,6 +75,8 @@ class Kernel:
         self.mounts: dict[Path, str] = {}
         #: By WWID, where a fault has mounted a map or namespace.
         self.lun_mounts: dict[str, str] = {}
+        #: The device numbers of the thin pools without a free block.
+        self.full_pools: set[str] = set()
         #: When iscsid was last restarted, by the clock of the lab.
         self.iscsid_started: float | None = None
         self.boots = 0

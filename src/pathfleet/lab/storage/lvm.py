@@ -209,6 +209,9 @@ class Tools:
     ) -> Ended:
         if program == "dmsetup" and "minor,open" in arguments:
             return Ended(0, "".join(f"{each.minor}:{each.open:d}\n" for each in [*self._kernel.maps.values()]), "")
+        if program == "dmsetup" and arguments[:3] == ("status", "--noflush", "-j"):
+            used = 100 if f"{arguments[3]}:{arguments[5]}" in self._kernel.full_pools else 80
+            return Ended(0, f"0 12800 thin-pool 1 10/1024 {used}/100 - rw discard_passdown queue_if_no_space -\n", "")
         if program == "dmsetup" and "status" in arguments:
             return Ended(0, self._map_status(), "")
         if program != "lvm":

@@ -42,6 +42,8 @@ def fill_pool(san: San, lun: str, host: str, is_full: bool) -> None:
     number = _pool_number(san, san.fabric.lun(lun).wwid, host)
     if not number and is_full:
         raise SettingsError(f"host {host} has no map of LUN {lun!r}")
+    full_pools = san.node(host).kernel.full_pools
+    (full_pools.add if is_full else full_pools.discard)(number)
     san.node(host).journal.of_kernel(f"device-mapper: thin: {number}: switching pool to {_THIN_MODES[is_full]} mode")
 
 
