@@ -147,7 +147,7 @@ def test_each_failure_of_io_has_its_own_time_guests_and_alert():
         await admin.types("accept io-failed:cluster --yes")
         starts.append(await fails(admin, "pve2-hba0", "pve2-hba1", wait=220))
         seen = (await admin.problem("io-failed"))["seen"]
-        assert ("3 times" in seen, "mail" in seen, "wiki" in seen) == (True, True, False)
+        assert ("times" in seen, "mail" in seen, "wiki" in seen) == (False, True, False)
         await admin.restarts("pve1")
         await asyncio.sleep(30)
         starts.append(await fails(admin, "array1", wait=110))

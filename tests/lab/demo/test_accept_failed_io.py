@@ -58,8 +58,8 @@ def test_a_failure_after_an_accepted_one_is_told_apart():
         await fails("vm1")
         await admin.types("accept io-failed:cluster --yes")
         problem = await fails("vm2")
-        assert problem["title"] == "I/O to 2 LUNs in use failed on pve1, pve2, most recently to 1 of these LUNs"
-        assert "most recently on vm2." in problem["seen"]
+        assert problem["title"] == "I/O to LUN vm2 failed on pve1, pve2"
+        assert "vm1" not in problem["seen"]
 
     rehearse(site(hosts=2) + '[defaults]\nno_path_retry = "fail"', work)
 

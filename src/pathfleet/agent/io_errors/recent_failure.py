@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from pathfleet.agent.io_errors.failure_users import FailureUsers
 from pathfleet.agent.io_errors.unchecked_users import UncheckedUsers
+from pathfleet.core.doctor.io_errors.unchecked_users import by_first_hit
 from pathfleet.core.logs.failure import adds_to, fails_differently
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo, both, content, decode, joined_events
 from pathfleet.core.wire import wire
@@ -50,24 +51,32 @@ class RecentFailure:
             self._unacknowledged_at = now
 
     def add(self, new: FailedIo, now: int) -> None:
-        """Add a further failure."""
-        if self._is_acknowledged and new.lost_paths and self.value and self.value.events:
-            self.value = None  # its reasons do not explain a loss of paths
+        """Add a further failure. One that is acknowledged is closed, so it passes on no users, times or reasons."""
+        if self.value and self._is_acknowledged:
+            new = replace(new, end=max(new.end, self.value.end + 1))  # the serial must change
+            self.value = None
+        self._join(new, now, new.start)
+
+    def _join(self, new: FailedIo, now: int, hit_at: int) -> None:
         if old := self.value:
             is_same = new.start < old.end  # paths of one outage return one after the other
             last = new.last or (both(old.last or old, new) if is_same else replace(new, until=0))
             times = old.times + new.times - is_same
             new = replace(both(old, new), times=times, last=last if times > 1 else None)
         self.value = replace(new, until=now + SHOWN_SECONDS)
-        self._add_unchecked(self.value)
+        self._add_unchecked(self.value, hit_at)
         self._continued = None
         self._is_behind = False
         self._renewed_at = now
         self.see_acknowledgment(now, is_acknowledged=False)
 
-    def _add_unchecked(self, recent: FailedIo) -> None:
+    def _add_unchecked(self, recent: FailedIo, hit_at: int) -> None:
+        """Hand over the users of the last failure. Those that the recent one has not hit yet begin at `hit_at`."""
         as_read = decode(wire.stamp(content(recent), 0))  # readers count only the users that have room
-        self._unchecked.add(self._users.to_check(recent.last or recent), as_read.serial)
+        known = self._unchecked.value.failures if self._unchecked.value else ()
+        earlier = [failure for failure in known if failure.start >= recent.start]
+        for part in by_first_hit(self._users.to_check(recent.last or recent), earlier, hit_at):
+            self._unchecked.add(part, as_read.serial)
 
     def add_errors(self, new: FailedIo, now: int, *, is_news: bool = False) -> None:
         """Add logged errors. They may only continue the failure, unless the caller has found that they are news."""
@@ -79,14 +88,13 @@ class RecentFailure:
             self._continued = both(self._continued or new, new)
             self._is_behind = True
             if self._awaits_repair and self._unchecked.lacks(new.users):  # a restarted user needs its check again
-                self._add_unchecked(replace(old, last=new))
+                self._add_unchecked(replace(old, last=new), new.start)
             return
         new = replace(new, end=max(new.end, old.end + 1))  # the serial must change
         if self._goes_on(old, new):
-            new = replace(new, start=min(new.start, (old.last or old).start))
-        elif self._is_acknowledged:
-            self.value = None
-        self.add(new, now)
+            self._join(replace(new, start=min(new.start, (old.last or old).start)), now, new.start)
+        else:
+            self.add(new, now)
 
     def _is_news(self, old: FailedIo, new: FailedIo) -> bool:
         """Return whether errors need an alert, and end an acknowledgment."""

@@ -198,7 +198,8 @@ def _failed_io_lines(problems: Iterable[Problem], examined: Examined, only: str 
         if problem.code != IO_FAILED:
             continue
         by_line = defaultdict[tuple[Severity, str], list[NodeFailure]](list)
-        for failure in failures_of(examined.incidents_of(problem), examined):
+        wholes = failures_of(examined.incidents_of(problem), examined)
+        for failure in (piece for whole in wholes for piece in whole.by_user()):
             severity: Severity = "error" if failure.is_recent else "warning"
             excuse = _excuse(problem) or ("acknowledged" if failure.is_accepted else "")
             for io in without([failure.io], lambda user: only is not None and only not in user.luns):

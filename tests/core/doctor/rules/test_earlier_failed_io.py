@@ -30,4 +30,5 @@ def test_guests_are_counted_once_although_their_names_have_no_room(count):
 
     failures = open_failures(healthy(columns={"a": column(failed_io=decode(wire.stamp(content(value), 0)))}))
 
-    assert [len(failure.io.users) + failure.io.cut for failure in failures] == [count - 2, 2]
+    *recent, earlier = (len(failure.io.users) + failure.io.cut for failure in failures)
+    assert (sum(recent), earlier) == (count - 2, 2)

@@ -81,6 +81,15 @@ def with_failure(earlier: tuple[FailedIo, ...], new: FailedIo) -> tuple[FailedIo
     return tuple(failures)
 
 
+def by_first_hit(new: FailedIo, earlier: Iterable[FailedIo], hit_at: int) -> list[FailedIo]:
+    """Return a failure in parts, the oldest first. A user begins with its `earlier` failure, or else at `hit_at`."""
+    starts = {identity(user): failure.start for failure in earlier for user in failure.users}
+    by_start = defaultdict[int, list[User]](list)
+    for user in new.users:
+        by_start[starts.get(identity(user), hit_at)].append(user)
+    return [replace(new, start=start, users=tuple(by_start[start])) for start in sorted(by_start)]
+
+
 def is_new_instance(current: User, failed: User) -> bool:
     """Return whether a user has started afresh, and is not the instance whose I/O failed."""
     return current.instance not in ("", RESUMED, failed.instance)

@@ -56,12 +56,27 @@ _REMEDY: Final = (
 
 
 class NodeFailure(Struct, frozen=True):
-    """Failed I/O on a node. `is_recent`: it is still an error. `is_accepted`: an admin has acknowledged it."""
+    """Failed I/O on a node. `is_recent`: it is still an error. `is_accepted`: an admin has acknowledged it.
+
+    `parts`: the failures that tell when its users were hit.
+    """
 
     node: str
     io: FailedIo
     is_recent: bool
     is_accepted: bool
+    parts: tuple[FailedIo, ...] = ()
+
+    def by_user(self) -> Iterator[NodeFailure]:
+        """Yield it in pieces whose times are those of their users."""
+        rest = self.io
+        for part in self.parts:
+            hit = set(map(identity, part.users))
+            if own := tuple(user for user in rest.users if identity(user) in hit):
+                yield replace(self, io=replace(rest, start=part.start, end=part.end, users=own, cut=0), parts=())
+                rest = replace(rest, users=tuple(user for user in rest.users if identity(user) not in hit))
+        if rest.users or rest.cut:
+            yield replace(self, io=rest, parts=())
 
     @property
     def may_go_on(self) -> bool:
@@ -77,8 +92,8 @@ def failures(examined: Examined) -> dict[str, FailedIo]:
 
 
 def open_failures(examined: Examined) -> list[NodeFailure]:
-    """Return the recent failures of all incidents, then the earlier ones with their unchecked users."""
-    return failures_of(examined.io_incidents, examined)
+    """Return the recent failures of all incidents, then the earlier ones. Each has the times of its users."""
+    return [piece for failure in failures_of(examined.io_incidents, examined) for piece in failure.by_user()]
 
 
 def failed_cells(examined: Examined) -> frozenset[tuple[str, str]]:
@@ -94,7 +109,9 @@ def failures_of(incidents: Iterable[Incident], examined: Examined) -> list[NodeF
     for track in _tracks(incidents):
         accepted = not signs.isdisjoint(track.marks)
         if track.recent:
-            recent.append(NodeFailure(track.node, track.recent, is_recent=True, is_accepted=accepted))
+            known = filter(None, (*track.unchecked, track.recent.last))  # `last` also has restarted users
+            parts = tuple(part for part in known if part.start >= track.recent.start)
+            recent.append(NodeFailure(track.node, track.recent, is_recent=True, is_accepted=accepted, parts=parts))
         unchecked = _before(track.recent, track.unchecked) if track.recent else track.unchecked
         earlier += [NodeFailure(track.node, io, is_recent=False, is_accepted=accepted) for io in unchecked]
     return recent + earlier
@@ -111,6 +128,10 @@ def _by_node(failed: Iterable[tuple[str, FailedIo]]) -> dict[str, FailedIo]:
         old = by_node.get(node)
         by_node[node] = replace(both(old, io), cut=old.cut + io.cut) if old else io
     return {node: by_node[node] for node in in_order(by_node)}
+
+
+def _joined(failed: Iterable[NodeFailure]) -> dict[str, FailedIo]:
+    return _by_node((failure.node, failure.io) for failure in failed)
 
 
 def off_clock_failures(examined: Examined) -> dict[str, FailedIo]:
@@ -178,13 +199,12 @@ def at_one_time(found: Mapping[str, FailedIo]) -> list[dict[str, FailedIo]]:
 
 def unaccepted(examined: Examined) -> dict[str, FailedIo]:
     """Return by node the recent failures that are not acknowledged, or else all."""
-    return _unaccepted(open_failures(examined))
+    return _joined(_unaccepted(failures_of(examined.io_incidents, examined)))
 
 
-def _unaccepted(failed: Iterable[NodeFailure]) -> dict[str, FailedIo]:
+def _unaccepted(failed: Iterable[NodeFailure]) -> list[NodeFailure]:
     recent = [failure for failure in failed if failure.is_recent]
-    unchecked = [failure for failure in recent if not failure.is_accepted]
-    return _by_node((failure.node, failure.io) for failure in unchecked or recent)
+    return [failure for failure in recent if not failure.is_accepted] or recent
 
 
 def marks_of(found: Mapping[str, FailedIo]) -> tuple[str, ...]:
@@ -257,12 +277,6 @@ def _from_to(start: datetime, end: datetime, now: int) -> str:
     return f"at {first} UTC" if first == last else f"from {first} to {last} UTC"
 
 
-def _last_luns(found: Mapping[str, FailedIo]) -> list[str]:
-    """Return the LUNs of the most recent failure."""
-    last = at_one_time({node: failed.last or failed for node, failed in found.items()})[-1]
-    return sorted({wwid for failed in last.values() for user in failed.users for wwid in user.luns})
-
-
 def _utc(time: int) -> datetime:
     return datetime.fromtimestamp(min(time, 1 << 36), UTC)
 
@@ -286,7 +300,7 @@ def io_failed(examined: Examined) -> Iterator[Match]:
 
 def _of_incident(incident: Incident, examined: Examined) -> Match:
     failed = failures_of([incident], examined)
-    recent = [failure for failure in failed if failure.is_recent]
+    recent = _unaccepted(failed)
     earlier = [failure for failure in failed if not (failure.is_recent or failure.is_accepted)]
     match = _without_words(incident, failed, examined)
     array = array_in_title(incident, examined) if match.arrays else ""
@@ -407,7 +421,7 @@ def _as_logged_error(
     title = _on_array(title, array)
     if all(_is_above_lun(failure.io) for failure in recent):
         title = f"A volume on {_luns_in_short(labels)} had errors on {listed(_nodes(recent))}"
-    seen = f"I/O failed on {listed(labels)}, {when}. Check {_names(_unaccepted(recent).items())}"
+    seen = f"I/O failed on {listed(labels)}, {when}. Check {_names(_joined(recent).items())}"
     if earlier:
         seen += f". I/O also failed {_to_check_since(earlier, examined.now)}"
     return replace(match, title=f"{title}{users}, {when}", seen=seen)
@@ -432,21 +446,17 @@ def _to_check_since(failed: Collection[NodeFailure], now: int) -> str:
 def _as_error(
     match: Match, failed: Collection[NodeFailure], earlier: Collection[NodeFailure], array: str, examined: Examined
 ) -> Match:
-    recent = _by_node((failure.node, failure.io) for failure in failed)
+    recent = _joined(failed)
     start, end = _utc(min(io.start for io in recent.values())), _utc(max(io.end for io in recent.values()))
     times = sum(max(io.times for io in group.values()) for group in at_one_time(recent))
     how_often = f" {count(times, 'time')}" if times > 1 else ""
     labels = _labels(failed, examined)
     where, title = listed(labels), _on_array(_title(labels, recent), array)
-    # accepted LUNs stay listed, because a report does not show whether they failed again before the last failure
-    if acknowledged_marks(examined.mutes) and not match.mute and 0 < len(last := _last_luns(recent)) < len(labels):
-        where += f", most recently on {listed(map(examined.label, last))}"
-        title += f", most recently to {len(last)} of these LUNs"
     if match.key:  # only the users tell several incidents apart
-        title += f": {users_in_short([failure for failure in failed if not failure.is_accepted] or failed)}"
+        title += f": {users_in_short(failed)}"
     seen = (
         f"I/O failed{how_often} between {start:%H:%M:%S} and {end:%H:%M:%S} UTC on {where}. "
-        f"Check {_names(_unaccepted(failed).items())}"
+        f"Check {_names(recent.items())}"
     )
     if earlier:
         seen += f". I/O also failed {_to_check_since(earlier, examined.now)}"
