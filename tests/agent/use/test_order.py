@@ -16,6 +16,7 @@ from pathfleet.core.logs.reader import Message
 from pathfleet.core.logs.tally import Tally
 from pathfleet.core.maps.maps import Daemon
 from pathfleet.core.report import report, users
+from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.report.snapshot import Snapshot
@@ -43,7 +44,7 @@ LINES = {
     "rescan": "nvme nvme1: rescanning namespaces.",
     "disconnect": 'nvme nvme1: Removing ctrl: NQN "nqn.a"',
     "stop": "EXT4-fs (DISK): shut down requested (2)",
-    "failed-read": "I/O error, dev nvme0c1n2, sector 8 op 0x0:(READ) flags 0x0 phys_seg 1 prio class 0",
+    "failed-read": "I/O error, dev PATH, sector 8 op 0x0:(READ) flags 0x0 phys_seg 1 prio class 0",
     "failed-request": "block DISK: no available path - failing I/O",
     "lost-write": "Buffer I/O error on dev DISK, logical block 0, lost sync page write",
     "no-path": "data: remaining active paths: 0",
@@ -90,14 +91,15 @@ async def play(last_users, steps, user=SRV, disk=NAMESPACE, ended=list):
             waits.append(asyncio.create_task(notice()))
             await asyncio.sleep(0.1)
         elif line := LINES.get(step.removesuffix("+")):
-            tally.read(Message(line.replace("DISK", disk), time=int(time.time())))
+            text = line.replace("DISK", disk).replace("PATH", disk.replace("nvme0n", "nvme0c1n"))
+            tally.read(Message(text, time=int(time.time())))
             assert not tally.is_empty
             if not step.endswith("+"):
                 last_users.order.hear(tally.events())
                 tally = Tally()
         else:
             await asyncio.sleep(float(step))
-    return await waits[0]
+    return await waits[0] if waits else 0
 
 
 def is_outage(steps, **options):
@@ -172,11 +174,38 @@ def test_a_mount_on_a_map(steps, expected):
         pytest.param("read disconnect close remove loss 1 failed-read", True, id="the line of its error is late"),
         pytest.param("read close 1 read remove rescan loss", True, id="another writer has closed it"),
         pytest.param("read close remove loss", True, id="no journal"),
+        pytest.param(
+            "read failed-read close 0.7 remove rescan loss", True, id="the disk outlasts its exit on an error"
+        ),
+        pytest.param("read failed-read close 2 read-none 30 remove rescan loss", True, id="it does so for long"),
+        pytest.param("read failed-read read-none 2 remove rescan loss", True, id="no uevent tells of a reader's exit"),
+        pytest.param("read failed-read close 3 read-none failed-read remove loss", True, id="a probe fails too"),
+        pytest.param("read close 0.7 remove rescan loss", False, id="the disk outlasts a clean close"),
+        pytest.param("read close 2 rescan failed-read remove loss", False, id="a probe fails after a clean close"),
+        pytest.param("read failed-read 30 close 2 remove rescan loss", False, id="it closes long after an error"),
+        pytest.param("read failed-read read-none 1 read 30 close 1 remove loss", False, id="it has started again"),
         pytest.param("add 9 failed-read 60 read close remove rescan loss", True, id="it outlives its error"),
     ],
 )
 def test_a_program_on_a_namespace(steps, expected):
     assert is_outage(steps, user=LEDGER) == expected
+
+
+@pytest.mark.parametrize(
+    ("steps", "is_hit"), [("read failed-read close 1", True), ("read close 2 failed-read", False)]
+)
+def test_a_failed_read_counts_although_its_program_has_exited_and_the_lun_works(steps, is_hit):
+    async def work():
+        failures = Failures()
+        await play(failures.last_users, f"{steps} read-none", user=LEDGER, disk=MAP)
+        now = int(time.time())
+        error = Event("request-failed", MAP, "I/O", first=now, last=now, luns=(WWID,), operation="READ")
+        failures.hear_events([error], now)
+        failures.logged.see_users(Users(), now)
+        failures.see(working(MAP), Users(), now + 1)
+        return failures.found.users if failures.found else ()
+
+    assert timelapse.run(work()) == ((LEDGER,) if is_hit else ())
 
 
 @pytest.mark.parametrize(("order", "is_released"), [("unmount rescan", True), ("rescan unmount", False)])

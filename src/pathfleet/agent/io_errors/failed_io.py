@@ -15,6 +15,7 @@ from pathfleet.agent.io_errors.path_losses import Loss, PathLosses
 from pathfleet.agent.io_errors.tracks import Hit, SavedTrack, Track, Tracks
 from pathfleet.agent.use.last_users import LastUsers
 from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.logs.failure import users_of
 from pathfleet.core.logs.lun_errors import LunError
 from pathfleet.core.report.failed_io import FailedIo, Unchecked
 from pathfleet.core.report.log_events import Event
@@ -137,7 +138,9 @@ class Failures:
 
     def _counted(self, errors: Iterable[LunError]) -> list[Hit]:
         """Return the errors that are more than a failed probe, each with its users."""
-        with_users = ((error, self._users.hit_by(error, self.logged.users)) for error in errors)
+        exited = Users(users=tuple(self.last_users.failed_programs))
+        latest = self.logged.users
+        with_users = ((error, self._users.hit_by(error, latest) + users_of(error, exited)) for error in errors)
         return [(error, users) for error, users in with_users if error.counts(users)]
 
     def _see_errors(self, errors: list[LunError], snapshot: Snapshot, pathless: set[str], now: int) -> None:

@@ -18,8 +18,17 @@ from pathfleet.core.maps.maps import Map
 from pathfleet.core.report.log_events import Event
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import CRASHED, FORMER, GROUP, GUEST, PROGRAM, FileSystem, User, Users
-from pathfleet.core.use.ended import Memory, remembered, unusable_luns, with_mounts, with_released, without_records
-from pathfleet.core.use.order import JOURNAL_SECONDS, KEPT_SECONDS, Departure, Lines, came_first, with_events
+from pathfleet.core.use.ended import (
+    Memory,
+    raw_programs,
+    remembered,
+    unusable_luns,
+    with_failed,
+    with_mounts,
+    with_released,
+    without_records,
+)
+from pathfleet.core.use.order import JOURNAL_SECONDS, KEPT_SECONDS, Departure, Exit, Lines, came_first, with_events
 from pathfleet.system.maps.sysfs import Sysfs
 from pathfleet.system.maps.uevents import Uevent
 from pathfleet.system.process.state_file import KeptFile
@@ -81,11 +90,23 @@ class LastUsers:
         #: By device, until when a reading of the maps may lack its failure.
         self._failing_until: dict[str | None, float] = {}
         self._overtaken: dict[str | None, _Overtaken] = {}
+        self._exits: dict[User, Exit] = {}
         #: The last reading of the maps, which may not be published yet.
         self._collected: Snapshot | None = None
         #: Whether a disk exists now.
         self.is_alive: Callable[[str], bool] = lambda _: True
         self.order = Order(lambda user: user in self.memory.released, self._release)
+
+    @property
+    def failed_programs(self) -> frozenset[User]:
+        """The programs that have lately exited after a failed read."""
+        return frozenset(user for user, exit_ in self._exits.items() if exit_.follows_failed_read(self.order.lines))
+
+    def _note_exits(self, programs: Iterable[User], snapshot: Snapshot | None, now: float) -> None:
+        """Note that programs are gone, unless that is known. The caller has the lock."""
+        devices = snapshot.devices if snapshot else {}
+        exits = {user: Exit(now, frozenset(filter(None, map(devices.get, user.luns)))) for user in programs}
+        self._exits = exits | {user: exit_ for user, exit_ in self._exits.items() if now - exit_.time < KEPT_SECONDS}
 
     def hear(self, event: Uevent) -> None:
         """Add a uevent."""
@@ -110,6 +131,8 @@ class LastUsers:
         if not (event.device and leaving and self._have_working_luns(leaving)):
             return
         if event.is_close:
+            with self._lock:
+                self._note_exits(leaving & raw_programs(self.memory.last), self._snapshot, time.monotonic())
             self.order.note_close(event.device, leaving, seen_at)
             if not is_gone:  # otherwise only the journal can tell
                 later = asyncio.get_running_loop().call_later
@@ -132,7 +155,7 @@ class LastUsers:
     def _release(self, users: Iterable[User]) -> None:
         """Note that users have left their LUNs in time, and ask for a second look."""
         with self._lock:
-            self.memory = with_released(self.memory, users, time.monotonic())
+            self.memory = with_released(self.memory, set(users) - self.failed_programs, time.monotonic())
         self.wants_reading.set()
 
     async def wait_for_order(self, snapshot: Snapshot, ended: Ended) -> None:
@@ -183,7 +206,14 @@ class LastUsers:
             if self._lacks_former:
                 self.memory, self._lacks_former = without_records(snapshot), False
             began = began or time.monotonic()
-            self.memory = remembered(self.memory, users, snapshot, began, failing + removed)
+            running = raw_programs(users)
+            self._exits = {
+                user: exit_ for user, exit_ in self._exits.items() if user not in running or began < exit_.time
+            }
+            self._note_exits(raw_programs(last) - running, snapshot, time.monotonic())
+            self.memory = remembered(
+                with_failed(self.memory, self.failed_programs), users, snapshot, began, failing + removed
+            )
             self.order.see_users(users, began)
             return self.memory.last
 
@@ -226,7 +256,7 @@ class Order:
         self._mounted: dict[FileSystem, float] = {}
         #: By device, the closes that their LUNs have not outlasted yet.
         self._closes: dict[str, Departure] = {}
-        self._lines: Lines = {}
+        self.lines: Lines = {}
         self._undecided: list[Departure] = []
         self._has_news = asyncio.Event()
 
@@ -252,7 +282,7 @@ class Order:
     def hear(self, events: Iterable[Event]) -> bool:
         """Add events of the journal, and return whether they have released users."""
         now = time.monotonic()
-        self._lines = with_events(self._lines, events, time.time() - now, now)
+        self.lines = with_events(self.lines, events, time.time() - now, now)
         self._has_news.set()
         return self._decide()
 
@@ -292,7 +322,7 @@ class Order:
         has_released = False
         undecided = []
         for departure in self._undecided:
-            is_first = came_first(departure, self._lines, time.monotonic())
+            is_first = came_first(departure, self.lines, time.monotonic())
             if is_first:
                 log.info("left-before-loss device=%s", departure.device)
                 self._release(departure.users)

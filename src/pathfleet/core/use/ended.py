@@ -10,6 +10,8 @@ has it again, if
 - the journal shows this order, as `order` describes, or
 - its ZFS pool is exported at the first reading of the outage. A failure suspends a pool, but never exports it.
 
+But a program on a raw device has ended if it left just after a failed read, however long the LUN outlasts that.
+
 After a boot, the users of the last 15 minutes are `FORMER` users of each LUN that is not back.
 """
 
@@ -73,6 +75,18 @@ def with_released(memory: Memory, users: Iterable[User], now: float) -> Memory:
     return replace(memory, released={**memory.released, **dict.fromkeys(users, now)})
 
 
+def with_failed(memory: Memory, users: frozenset[User]) -> Memory:
+    """Return the memory in which these users have ended, even if they seemed to leave in time."""
+    released = {user: time for user, time in memory.released.items() if user not in users}
+    return replace(memory, last=replace(memory.last, ended=(*memory.last.ended, *users)), released=released)
+
+
+def raw_programs(reading: Users) -> set[User]:
+    """Return the programs on devices without a file system."""
+    raw = (users for _, users in reading.on_devices if not any(user.kind in (MOUNT, POOL) for user in users))
+    return {user for users in raw for user in users if user.kind == PROGRAM}
+
+
 def with_mounts(memory: Memory, places: Container[str], works: Callable[[str], bool], now: float) -> Memory:
     """Return the memory after a look at the mount points. `works` tells whether a LUN has outlasted that look."""
     released = dict(memory.released)
@@ -115,8 +129,10 @@ def remembered(memory: Memory, current: Users, snapshot: Snapshot, now: float, f
     seen_at |= {_plain(user): now for user in last.users + last.ended if user.kind != GROUP}
 
     last_guests = _last_guests(memory.last_guests, current, snapshot)
-    of_lost = _luns_by_user(User(GUEST, name, unusable & {wwid}) for wwid, name in last_guests.items())
-    last = replace(last, last_guests=tuple(User(*key, luns) for key, luns in of_lost.items() if luns))
+    # also of working ones, because readers learn of a loss before the next reading
+    idle = (wwid for wwid in last_guests if wwid in unusable or wwid not in current.used_luns)
+    by_guest = _luns_by_user(User(GUEST, last_guests[wwid], frozenset([wwid])) for wwid in idle)
+    last = replace(last, last_guests=tuple(User(*key, luns) for key, luns in by_guest.items()))
     return Memory(last, seen_at, since, released, last_guests)
 
 
@@ -141,7 +157,13 @@ def without_released(reading: Users, released: Iterable[User], unusable: frozens
             if luns := user.luns - (left[user.kind, user.name] & unusable):
                 yield replace(user, luns=luns)
 
-    return replace(reading, users=tuple(narrowed(reading.users)), ended=tuple(narrowed(reading.ended)))
+    last_guests = list(reading.last_guests)
+    for user in reading.users:
+        namespaces = frozenset(filter(is_namespace, user.luns & left[user.kind, user.name] & unusable))
+        if user.kind == GUEST and namespaces:
+            last_guests.append(User(GUEST, user.name, namespaces))
+    users, ended = tuple(narrowed(reading.users)), tuple(narrowed(reading.ended))
+    return replace(reading, users=users, ended=ended, last_guests=tuple(last_guests))
 
 
 def _of_exported_pools(memory: Memory, current: Users) -> Iterator[User]:

@@ -64,8 +64,11 @@ def with_events(lines: Lines, events: Iterable[Event], booted: float, now: float
     for event in events:
         line = _line_of(event)
         if line and event.last is not None:
-            result.pop(line, None)
-            result[line] = (event.first or event.last) - booted, event.last - booted
+            first = (event.first or event.last) - booted
+            earlier = result.pop(line, None)
+            if earlier and line.meaning == _FAILED_READ:  # a later probe must not hide the read that ended a program
+                first = earlier[0]
+            result[line] = first, event.last - booted
     return {line: (first, last) for line, (first, last) in result.items() if now - last < KEPT_SECONDS}
 
 
@@ -82,6 +85,18 @@ def _line_of(event: Event) -> Line | None:
     if kind_of(event).role == "harm":
         return Line(_FAILED_READ if event.operation == "READ" else _HARM, _CONTROLLER_IN_PATH.sub("", event.device))
     return None
+
+
+class Exit(NamedTuple):
+    """A program has left the `disks` of its LUNs by this monotonic `time`."""
+
+    time: float
+    disks: frozenset[str]
+
+    def follows_failed_read(self, lines: Lines) -> bool:
+        """Return whether a read of its disks had just failed. Then it has ended, although its LUNs may still work."""
+        spans = filter(None, (lines.get(Line(_FAILED_READ, disk)) for disk in self.disks))
+        return any(first <= self.time <= last + JOURNAL_SECONDS for first, last in spans)
 
 
 def came_first(departure: Departure, lines: Lines, now: float) -> bool | None:

@@ -135,6 +135,8 @@ def is_removed(wwid: str, node: str, evidence: Evidence) -> bool:
 def last_guests(wwid: str, node: str, evidence: Evidence) -> list[str]:
     """Return the stopped guests that used a lost namespace last, unless a plug-in detaches it after its use."""
     column = evidence.columns[node]
+    if wwid in column.maps and column.maps[wwid].paths_active:
+        return []
     names = [guest.name for guest in reports.last_reported(column).last_guests if wwid in guest.luns]
     return [] if names and evidence.demand.covers(node, wwid, column.targets(wwid)) else names
 
