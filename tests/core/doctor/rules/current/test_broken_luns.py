@@ -5,6 +5,7 @@ from pathfleet.core.doctor.impacts import queue_of
 from pathfleet.core.doctor.rules.current.broken_luns import luns_degraded
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.examination import Examination, LocalMatch
 from pathfleet.core.report.fabric import digest
 from pathfleet.core.report.users import GROUP, MOUNT, User, Users
 from pathfleet.core.storage import storagecfg
@@ -51,6 +52,7 @@ def test_the_remedy_lists_the_nodes_that_keep_a_storage_only_if_all_are_known(cl
     assert ("nodes=n1`" in problem.remedy) == has_command
 
 
+MISLED = Examination(1, (LocalMatch("path-of-another-lun", "error", "lun", "lun", ""),))
 FIRST_IS_DOWN = {"nexuses": ((0, 0, "down"), (0, 1, "up"), (1, 2, "up"), (1, 3, "up"))}
 
 
@@ -58,6 +60,7 @@ FIRST_IS_DOWN = {"nexuses": ((0, 0, "down"), (0, 1, "up"), (1, 2, "up"), (1, 3, 
     ("node", "waits"),
     {
         "a path is returning": (column(luns={"lun": "ruuu"}), True),
+        "it leads to another LUN": (column(luns={"lun": "ruuu"}, examination=MISLED), False),
         "it has failed": (column(luns={"lun": "duuu"}), False),
         "its connection is down": (column(luns={"lun": "ruuu"}, reported=FIRST_IS_DOWN), False),
         "only one of two LUNs gets it back": (column(luns={"lun": "ruuu", "other": "duuu"}), False),

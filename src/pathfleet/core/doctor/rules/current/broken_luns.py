@@ -36,6 +36,7 @@ from pathfleet.core.fabric.model.untried import changes, with_luns
 from pathfleet.core.matrix.causes import CHECK_POOL, PASSES_CHECK, REMOVE_DELETED
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.cause_users import summary
+from pathfleet.core.report.examination import mark
 from pathfleet.core.report.fabric import RETURNING, UP, profiles_of
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.text.pasted_commands import argument
@@ -152,7 +153,7 @@ def _are_returning(cells: Sequence[Broken], examined: Examined) -> bool:
 
 
 def _returning_luns(column: Column | None) -> set[str]:
-    """Return the LUNs of a node that have a returning path over a connection that is up."""
+    """Return the LUNs of a node that have a returning path over a connection that is up, and none to another LUN."""
     if column is None:
         return set()
     report = column.published.fabric
@@ -163,7 +164,7 @@ def _returning_luns(column: Column | None) -> set[str]:
     for path_states, luns in profiles_of(report, column.counted_by(report) or ()):
         if (RETURNING, UP) in zip(path_states, connection_states, strict=True):
             returning.update(luns)
-    return returning
+    return {wwid for wwid in returning if mark(wwid) not in column.misled}
 
 
 def _login_remedy(cells: Sequence[Broken]) -> str:
