@@ -20,7 +20,8 @@ from pathfleet.core.history.changes import Query
 from pathfleet.core.history.document import Change, Entry, History
 from pathfleet.core.history.episodes import CauseState
 from pathfleet.core.history.faults import Wanted
-from pathfleet.core.report import report
+from pathfleet.core.history.incidents.grouping import grouped
+from pathfleet.core.report import report, users
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.wire import wire
 from pathfleet.errors import StoreError
@@ -334,6 +335,45 @@ async def test_a_step_of_the_clock_adds_no_time_to_an_outage(cluster, steps, unr
         found = await recorder.availability(Selection(start, start + DAY))
     assert found.until - start - found.recorded_seconds == pytest.approx(unrecorded, abs=10)
     assert found.luns[0].without_io_seconds == pytest.approx(30, abs=10)
+
+
+async def test_the_time_of_a_paused_guest_equals_a_stopwatch_across_a_restart(cluster):
+    guests = tuple(users.User(users.GUEST, name, frozenset([WWID])) for name in ("VM 100", "VM 101"))
+    start = int(cluster.now)
+    pause = users.Stuck("VM 100", users.PAUSED, start + 40)
+
+    async def publish(second, paths, *stuck):
+        cluster.now = start + second
+        async with MemoryStore("a", cluster.memory) as store:
+            await store.put(users.KEY, users.encode_report(users.Users(0, guests, states=users.GuestStates(stuck))))
+        await cluster.reports(paths)
+
+    async def figures(recorder):
+        await cluster.live.read()
+        cluster.live.review()
+        await until(lambda: recorder.outages(Wanted(0, 0)), lambda found: not found.unseen, seconds=DEADLINE)
+        found = await recorder.availability(Selection(start, start + DAY))
+        return {uptime.name: uptime.without_io_seconds for uptime in (*found.guests, *found.luns)}
+
+    await publish(0, 0)
+    async with cluster.recording() as recorder:
+        await recorded(recorder, lambda found: found.entries and not found.unseen)
+        await publish(81, 4)
+        await figures(recorder)
+        await publish(105, 4, pause)
+        await figures(recorder)
+        await publish(150, 4, pause)
+        assert await figures(recorder) == {"VM 100": 150, "VM 101": 81, WWID: 81}
+    await publish(500, 4, pause)
+    async with cluster.recording() as recorder:
+        await recorded(recorder, lambda found: not found.unseen)
+        await publish(544, 4)
+        await figures(recorder)
+        await publish(600, 4)
+        assert await figures(recorder) == {"VM 100": 544, "VM 101": 81, WWID: 81}
+        past = await recorder.outages(Wanted(0, start + DAY))
+    (incident,) = grouped(fault for fault in past.outages if fault.severity == "error")
+    assert incident.faults[-1].title == "VM 100 on a is paused after an I/O error"
 
 
 @pytest.mark.parametrize("wrong", [365 * DAY, -365 * DAY])

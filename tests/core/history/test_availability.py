@@ -35,6 +35,10 @@ def report(*record, watched=((0, 2000),), copied=(), unreported=None, **selected
             [harm("no-path", (1100, 1200), is_planned=True), harm("stalled", (1170, 1200))],
             {"planned_seconds": 70},
         ),
+        "a pause after planned work is not planned": (
+            [harm("no-path", (1100, 1200), is_planned=True), harm("paused", (1150, 1600))],
+            {"without_io_seconds": 500, "planned_seconds": 50},
+        ),
         "single failed requests": (
             [harm("io-failed", (1100, 1100), (1500, 1500))],
             {"without_io_seconds": 2, "failed_io_count": 2},
@@ -57,6 +61,29 @@ def report(*record, watched=((0, 2000),), copied=(), unreported=None, **selected
 def test_the_figures_of_a_guest(record, figures):
     (uptime,) = report(*record).guests
     assert {name: getattr(uptime, name) for name in figures} == figures
+
+
+@table("kind", {kind: kind for kind in ("paused", "dead-disk", "thin-pool-full", "thin-pool-failed")})
+def test_harm_above_a_lun_counts_only_for_its_guests(kind):
+    figures = report(harm(kind, (1900, None)))
+    assert ([guest.without_io_seconds for guest in figures.guests], figures.luns) == ([100], ())
+
+
+@table(
+    ("record", "unobserved"),
+    {
+        "queued I/O pauses no guest": ([harm("no-path", (1100, 1200))], ()),
+        "failed I/O": ([harm("io-failed", (1100, 1100))], ("VM 100",)),
+        "a full pool": ([harm("thin-pool-full", (1100, 1200))], ("VM 100",)),
+        "its state was known": ([harm("io-failed", (1100, 1100)), harm("observed", (1100, 1100))], ()),
+        "but not at the next failure": (
+            [harm("io-failed", (1100, 1110), (1500, 1510)), harm("observed", (1100, 1110))],
+            ("VM 100",),
+        ),
+    },
+)
+def test_a_pause_is_ruled_out_only_by_an_observed_state(record, unobserved):
+    assert report(*record).unobserved_guests == unobserved
 
 
 WITHOUT_STORE = harm("unknown", (1500, 2000), cause="store")

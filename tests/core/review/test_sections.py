@@ -76,6 +76,12 @@ def test_other_guests_are_unknown_if_an_outage_did_not_have_all_guests():
     assert row[1] == "unknown"
 
 
+def test_a_guest_that_may_have_been_paused_unnoticed_is_named():
+    record = replace(RECORD, guests=(uptime("VM 3", 81),), unobserved_guests=("VM 3",))
+    doubt = "May have stayed paused for longer, because the state was unknown: VM 3."
+    assert doubt in blocks("Availability", availability=record)
+
+
 def test_a_long_table_keeps_the_other_guests_and_counts_what_it_leaves_out():
     record = replace(RECORD, guests=tuple(uptime(f"VM {number}", 100 - number) for number in range(20)))
     assert rows("Availability", availability=record)[-1][0] == "2 others running now"

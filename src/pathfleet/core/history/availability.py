@@ -11,21 +11,28 @@ from typing import Final, NamedTuple
 from msgspec import Struct
 
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, PROBABLY_HIT
-from pathfleet.core.history.document import Availability, Uptime
+from pathfleet.core.history.document import STUCK, Availability, Uptime
 from pathfleet.core.history.episodes import STORE
 from pathfleet.core.history.hits import Reach, Share, seconds_by_name
 from pathfleet.core.history.spans import Span, Timeline, closed, joined, length, uncovered, within, without
+from pathfleet.core.logs.kinds import THIN_POOL_FAULTS
 from pathfleet.core.text.typed_names import in_order
 
+#: The kinds of harm that stop some guests of a LUN, while the LUN itself works.
+_ABOVE_LUN: Final = (*STUCK, *THIN_POOL_FAULTS)
 #: The kinds of harm that stop I/O. Failed I/O counts with them, from its first error to its last.
-_STOPPED: Final = ("no-path", "no-map", "no-disk", "stalled", "suspended")
+_STOPPED: Final = ("no-path", "no-map", "no-disk", "stalled", "suspended", *_ABOVE_LUN)
 WITHOUT_IO: Final = (*_STOPPED, IO_FAILED)
 _UNKNOWN: Final = ("unknown", PROBABLY_HIT)
 _LAST_PATH: Final = "last"
 #: The kind that stands for all harm of an episode that has lost it.
 DAMAGED: Final = "damaged"
+#: The kinds of harm after which QEMU can pause a guest.
+MAY_PAUSE: Final = (IO_FAILED, *THIN_POOL_FAULTS)
+#: The kind that marks the guests whose state was known during such harm. It is no harm, and no timeline shows it.
+OBSERVED: Final = "observed"
 #: The kinds of harm that the figures need.
-KINDS: Final = (*WITHOUT_IO, *_UNKNOWN, _LAST_PATH, DAMAGED)
+KINDS: Final = (*WITHOUT_IO, *_UNKNOWN, _LAST_PATH, DAMAGED, OBSERVED)
 
 
 class Selection(Struct, frozen=True):
@@ -92,7 +99,8 @@ def availability(
                 unsure.update(guests_unknown if kind in WITHOUT_IO else ())
         if reach and by_state:
             luns_by_node = reach.luns_of(reach.node_groups, partial(_has_node, selection), selection.luns)
-            luns.add(luns_by_node, by_state)
+            if of_luns := {state: spans for state, spans in by_state.items() if state.kind not in _ABOVE_LUN}:
+                luns.add(luns_by_node, of_luns)
             guests.add(_guests_by_node(reach, selection), by_state)
             incomplete |= unsure.intersection(luns_by_node)
     for node, times in unreported.items():
@@ -109,13 +117,14 @@ def availability(
         guests=guests.uptimes(unrecorded, until - since),
         luns=luns.uptimes(unrecorded, until - since),
         incomplete_nodes=tuple(in_order(incomplete)),
+        unobserved_guests=tuple(in_order(guests.unobserved())),
     )
 
 
 def _lasting_spans(kind: str, share: Share, now: int) -> list[Span]:
     """Return the spans of a harm. A single failed request counts as a second."""
     spans = closed(share.spans, now)
-    return [(start, max(end, start + 1)) for start, end in spans] if kind == IO_FAILED else spans
+    return [(start, max(end, start + 1)) for start, end in spans] if kind in (IO_FAILED, OBSERVED) else spans
 
 
 def _has_node(selection: Selection, node: str) -> bool:
@@ -146,6 +155,12 @@ class _Harms:
 
     def _where(self, fits: Callable[[_State], bool]) -> list[Timeline]:
         return [timeline for state, timelines in self._timelines.items() if fits(state) for timeline in timelines]
+
+    def unobserved(self) -> Iterable[str]:
+        """Return the guests that can have been paused without a record of that."""
+        observed = self._where(lambda state: state.kind == OBSERVED)
+        at_risk = self._where(lambda state: state.kind in MAY_PAUSE)
+        return seconds_by_name([*observed, *at_risk]) - seconds_by_name(observed)
 
     def uptimes(self, unrecorded: Sequence[Span], range_seconds: int) -> tuple[Uptime, ...]:
         everyone = frozenset[str]().union(*self._by_node.values())

@@ -13,7 +13,9 @@ from pathfleet.core.history.incidents.document import Incident
 from pathfleet.core.history.no_alert import NoAlertReason
 from pathfleet.core.history.spans import OpenSpan, Span
 from pathfleet.core.load.slow_times import SlowTime
+from pathfleet.core.logs.kinds import THIN_POOL_FAILED, THIN_POOL_FULL
 from pathfleet.core.report.log_events import LogEvent
+from pathfleet.core.report.users import DEAD_DISK, PAUSED
 from pathfleet.core.wire.wire import Severity
 
 Told = Literal["sent", "partly", "unconfirmed", "waiting", "given-up", "none", "not-recorded"]
@@ -27,6 +29,10 @@ HARMS: Final[Mapping[str, tuple[Severity, str]]] = {
     "no-map": ("error", "no map"),
     "no-disk": ("error", "lost disk without a map"),
     "stalled": ("error", "stalled I/O"),
+    THIN_POOL_FAILED: ("error", "failed thin pool"),
+    THIN_POOL_FULL: ("error", "full thin pool"),
+    DEAD_DISK: ("error", "dead disk"),
+    PAUSED: ("error", "paused after an I/O error"),
     "other-lun": ("error", "paths to another LUN"),
     "one-path": ("error", "used without multipath"),
     PROBABLY_HIT: ("error", "probably no I/O (last known guests)"),
@@ -40,6 +46,8 @@ HARMS: Final[Mapping[str, tuple[Severity, str]]] = {
     UNUSED: ("warning", "unusable, no known user"),
     "unknown": ("warning", "unknown state"),
 }
+#: The kinds of harm that follow from another fault, and last until an admin acts.
+STUCK: Final = (PAUSED, DEAD_DISK)
 
 
 class HarmIntervals(Struct, frozen=True, rename="kebab"):
@@ -238,7 +246,8 @@ class Availability(Struct, frozen=True, rename="kebab"):
 
     All others were available for the `recorded-seconds`, whose share (0 to 1) is `recorded`. In the `unrecorded`
     spans, no agent recorded, the cluster store was away, or a clock skipped the time.
-    `incomplete-nodes` had an outage without reporting all their guests.
+    `incomplete-nodes` had an outage without reporting all their guests. `unobserved-guests` had failed I/O or a
+    stopped thin pool while their state was unknown, so their figures can lack a pause.
     """
 
     since: int
@@ -249,3 +258,4 @@ class Availability(Struct, frozen=True, rename="kebab"):
     guests: tuple[Uptime, ...] = ()
     luns: tuple[Uptime, ...] = ()
     incomplete_nodes: tuple[str, ...] = ()
+    unobserved_guests: tuple[str, ...] = ()

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import delay_of
 from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.harmed import Harmed, Victims
+from pathfleet.core.doctor.harmed import Harmed, Victims, used_luns
 from pathfleet.core.doctor.io_errors.incidents import Incident
 from pathfleet.core.doctor.problems import routine
 from pathfleet.core.doctor.problems.outputs import (
@@ -23,20 +23,29 @@ from pathfleet.core.doctor.problems.outputs import (
 )
 from pathfleet.core.doctor.rules import OF_STORE
 from pathfleet.core.doctor.rules.failed_io import array_in_title, at_one_time
+from pathfleet.core.doctor.rules.guests import GUEST_DEAD_DISK, GUEST_PAUSED, stuck_in
+from pathfleet.core.history.availability import MAY_PAUSE, OBSERVED
 from pathfleet.core.history.document import HARMS
 from pathfleet.core.history.episodes import PASSING_SECONDS, STORE, CauseState, Episode, one_of_each_kind_first, titled
 from pathfleet.core.history.failed_io import evidence_of, going_on, one_per_node, own_events
-from pathfleet.core.history.hits import Hit, Part, Share, reach_of
+from pathfleet.core.history.hits import Hit, Part, Share, reach_of, retimed
 from pathfleet.core.history.no_alert import Alerting, Routing
 from pathfleet.core.history.spans import OpenSpan
-from pathfleet.core.logs.kinds import STOPPED, rank
+from pathfleet.core.logs.kinds import STOPPED, THIN_POOL_FAULTS, rank
 from pathfleet.core.matrix.causes import LunsByNode, add_luns
 from pathfleet.core.report.cause_users import UsedLuns, guests_among, users_on
 from pathfleet.core.report.failed_io import FAILURES_KEPT, SHOWN_SECONDS, FailedIo
+from pathfleet.core.report.users import DEAD_DISK, PAUSED
+from pathfleet.core.use.guests.run_state import run_state
 
 _USE_KNOWN_SECONDS: Final = 20
-#: A node with a wrong clock can date its failed I/O back by at most this time.
+#: A node with a wrong clock can date its failed I/O or another harm back by at most this time.
 _BACKDATED_SECONDS: Final = 86_400
+#: By the code of a problem about stuck guests, their kind of harm and the words after the name of one.
+_STUCK: Final = {
+    GUEST_PAUSED: (PAUSED, "is paused after an I/O error"),
+    GUEST_DEAD_DISK: (DEAD_DISK, "holds a dead disk"),
+}
 
 
 class Episodes:
@@ -69,11 +78,9 @@ class Episodes:
             if problem.code == IO_FAILED:
                 self.ended += self._new_failures(problem, examined, now)
             elif problem.cause or (problem.severity != "info" and problem.is_monitored):
-                new = self._with_alerting(_of_problem(problem, examined, now), problem, examined)
-                if new.id in before and _only_seemed_in_use(before[new.id], new):
-                    new = replace(new, start=before.pop(new.id).start)
-                goes_on = new.id in before and not _is_another_fault(before[new.id], new)
-                current.setdefault(new.id, before.pop(new.id).continued(new) if goes_on else new)
+                for seen, since in _with_onsets(problem, examined, now):
+                    new = self._with_alerting(seen, problem, examined)
+                    current.setdefault(new.id, _followed(new, since, before))
         self._has_looked = True
         self._failed = {key: seen for key, seen in self._failed.items() if seen[0].until > now - _BACKDATED_SECONDS}
         self.current = current  # at once, because a late write reads it from another thread
@@ -124,7 +131,8 @@ class Episodes:
             for group in groups:
                 failure = _of_failure(problem, group, now)
                 failure = replace(failure, reasons=incident.reasons, array=array_in_title(incident, examined))
-                yield self._with_alerting(_with_silent_guests(titled(failure), problem, examined), problem, examined)
+                failure = _with_silent_guests(titled(failure), problem, examined)
+                yield self._with_alerting(_with_observed_guests(failure, examined), problem, examined)
 
     def _new(self, incident: Incident, examined: Examined) -> Iterator[tuple[str, FailedIo]]:
         """Yield what has failed on each node since the last look. Failures that cannot be told apart are one."""
@@ -145,6 +153,51 @@ class Episodes:
             earlier = [failure for failure in failures if io.start <= failure.end and failure.start < new.start]
             failures[:] = [*earlier, new][-FAILURES_KEPT:]
             yield node, new
+
+
+def _with_onsets(problem: Problem, examined: Examined, now: int) -> Iterator[tuple[Episode, int]]:
+    """Yield the episodes of a problem as they are now, each with the time of its first evidence."""
+    episode = _of_problem(problem, examined, now)
+    if problem.code in _STUCK:  # guests get stuck by different faults, and are resumed one by one
+        kind, state = _STUCK[problem.code]
+        for guest in stuck_in(examined, problem.code):
+            hit = Hit.of(now, None, {guest.node: guest.luns}, {(guest.name, guest.node): guest.luns})
+            own_id = f"{problem.code}:{guest.node}/{guest.name}"
+            title = f"{guest.name} on {guest.node} {state}"
+            yield replace(episode, id=own_id, title=title, nodes=hit.nodes, hits={kind: hit}), guest.since
+    elif problem.code in THIN_POOL_FAULTS:
+        # the first message of an event can be about an earlier time in which the pool was full
+        logged_at = min((event.last for event in problem.events if event.last), default=now)
+        yield _with_observed_guests(episode, examined), logged_at
+    else:
+        yield episode, now
+
+
+def _followed(new: Episode, since: int, before: dict[str, Episode]) -> Episode:
+    """Return an episode with its past. One that it continues or replaces is removed from `before`."""
+    old = before.get(new.id)
+    if old and _only_seemed_in_use(old, new):
+        return replace(new, start=before.pop(new.id).start)
+    if old and not _is_another_fault(old, new):
+        return before.pop(new.id).continued(new)
+    if since >= new.start:
+        return new
+    since = max(since, new.start - _BACKDATED_SECONDS)
+    return replace(new, start=since, hits=retimed(new.hits, lambda _, end: [(since, end)]))
+
+
+def _with_observed_guests(episode: Episode, examined: Examined) -> Episode:
+    """Return an episode that marks those of its guests whose pause would be noticed."""
+    parts = []
+    for reach, share in (part for kind, hit in episode.hits.items() if kind in MAY_PAUSE for part in hit.parts):
+        guests = reach.luns_of(reach.guest_groups, lambda guest: _is_observed(*guest, examined))
+        if guests:
+            parts.append((reach_of({}, guests), share))
+    return replace(episode, hits={**episode.hits, OBSERVED: Hit.of_parts(parts)}) if parts else episode
+
+
+def _is_observed(guest: str, node: str, examined: Examined) -> bool:
+    return run_state(guest, examined.columns.get(node)) != "unknown"
 
 
 def _as_recorded(problem: Problem, examined: Examined) -> Problem:
@@ -257,6 +310,9 @@ def _of_problem(problem: Problem, examined: Examined, now: int) -> Episode:
         victims = Victims(luns, examined)
         hits[kind] = Hit.of_parts([_part(luns, victims.last_known if kind == PROBABLY_HIT else victims.guests, share)])
         guests_unknown |= victims.nodes_with_unknown_guests
+    if users := harmed.pool_users:
+        hits[problem.code] = Hit.of_parts([_part(used_luns(users), users, share)])
+        guests_unknown |= harmed.everyone.nodes_with_unknown_guests
     alert = problem.code if problem.is_by_lun and not problem.mute else problem.id
     return Episode(
         STORE if problem.code in OF_STORE else problem.id,

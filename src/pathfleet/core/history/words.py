@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 from typing import Final
 
 from pathfleet.core.doctor.problems.outputs import IO_FAILED
+from pathfleet.core.history.document import STUCK
 from pathfleet.core.history.incidents.document import SKEW_SECONDS, TOGETHER_SECONDS, Incident, IncidentHarm
 from pathfleet.core.text.words import and_more, count, listed
 
@@ -64,7 +65,7 @@ def short_impact(incident: Incident) -> str:
     notes = []
     for worst in incident.harm[:1]:
         if worst.guests:
-            notes.append(f"{_lasted(worst)}: {worst.guests[0]}{and_more(worst.guest_count - 1)}")
+            notes.append(_with_first_guest(worst))
         else:
             notes.append(harm_text(worst, incident, 1) + luns_text(worst, 1))
     return "; ".join((*notes, *_grave(incident)))
@@ -74,12 +75,19 @@ def _grave(incident: Incident) -> list[str]:
     """Return what no summary leaves out beside the worst harm."""
     # a guest in an unknown state needs a check too
     grave = [harm for harm in incident.harm[1:] if harm.severity == "error" or harm.kind == "unknown"]
-    notes = [f"also {_lasted(harm)}" for harm in grave]
+    notes = []
+    for harm in grave:
+        has_own_guests = harm.kind in STUCK and harm.guests
+        notes.append(f"also {_with_first_guest(harm) if has_own_guests else _lasted(harm)}")
     if incident.remaining_title:
         notes.append(f"ongoing: {incident.remaining_title}")
     if incident.is_incomplete:
         notes.append(INCOMPLETE)
     return notes
+
+
+def _with_first_guest(harm: IncidentHarm) -> str:
+    return f"{_lasted(harm)}: {harm.guests[0]}{and_more(harm.guest_count - 1)}"
 
 
 def _length(seconds: int) -> str:

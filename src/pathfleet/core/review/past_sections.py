@@ -109,8 +109,14 @@ def availability(report: SanReport, most: int) -> Iterator[Block | Detail]:
         yield Detail(_SHARES)
     if report.component:
         yield Detail("This covers the LUNs that have or had a path through the component, whatever caused an outage.")
+    yield from _doubts(report, record)
+
+
+def _doubts(report: SanReport, record: Availability) -> Iterator[str]:
     if record.incomplete_nodes:
         yield f"Further guests on {listed(record.incomplete_nodes)} may have had an outage."
+    if record.unobserved_guests:
+        yield f"May have stayed paused for longer, because the state was unknown: {listed(record.unobserved_guests)}."
     if report.guests_unknown:
         yield f"Not all guests on {listed(report.guests_unknown)} are known now."
 

@@ -24,5 +24,9 @@ def fault(name, start, end, harm="fewer", nodes=("pve2",), *, named=100, lost=()
     return replace(of_episode(found, named), **fields)
 
 
+def paused(name, start, end, **fields):
+    return fault(name, start, end, "paused", kind="problem", severity="error", alert="guest-paused:cluster", **fields)
+
+
 def failed_io(start, end, nodes=("pve2",), **fields):
     return fault("io-failed:cluster", start, end, "io-failed", nodes, kind="problem", first_over=end, **fields)

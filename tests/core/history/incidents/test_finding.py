@@ -5,7 +5,7 @@ import pytest
 from pathfleet.core.doctor.problems.short_ids import short_id_of
 from pathfleet.core.history.incidents.finding import with_id
 from tests.agent.outages import LUNS, delivery
-from tests.core.history.incidents.faults import failed_io, fault
+from tests.core.history.incidents.faults import failed_io, fault, paused
 
 FAULTS = (
     fault("switch:A/1", 1000, 1100),
@@ -13,6 +13,7 @@ FAULTS = (
     fault("luns-failed", 9000, 9100, "no-path", ["pve3"]),
     failed_io(9050, 9100, ["pve3"]),
     fault("store", 20_000, 20_100, "unknown"),
+    paused("guest-paused:pve2/VM 102 (mail)", 30_000, 30_100),
 )
 
 
@@ -33,6 +34,8 @@ FAULTS = (
         ("own-io:pve3", 9000, [9050]),
         ("io-failed:cluster", 9200, [9050]),
         ("io-failed:any", 9200, [9050]),
+        ("guest-paused:cluster", 30_020, [30_000]),
+        (short_id_of("guest-paused:cluster"), None, [30_000]),
         ("controller:early", 9000, [9000]),
         (short_id_of("controller:early"), None, [9000]),
     ],

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.history.incidents.grouping import grouped
 from tests.agent.outages import LUNS
-from tests.core.history.incidents.faults import POOL_FULL, failed_io, fault
+from tests.core.history.incidents.faults import POOL_FULL, failed_io, fault, paused
 
 WEEK = 7 * 86400
 SWITCH = fault("switch", 1, WEEK, lost=(5000, 5900))
@@ -63,6 +63,17 @@ CASES = {
             fault("b", 800, 900, "no-path"),
         ],
         ["b", "lun:1", "a io-failed:cluster"],
+    ),
+    "a guest pauses late in an outage": ([SWITCH, paused("vm", 5600, 9000)], ["switch vm"]),
+    "its node notices after the repair": ([fault("a", 100, 400, "no-path"), paused("vm", 420, None)], ["a vm"]),
+    "it pauses while it has paths": ([SWITCH, paused("vm", 9000, None)], ["vm", "switch"]),
+    "it pauses on other LUNs": (
+        [fault("a", 100, 400, "no-path", luns=LUNS[:5]), paused("vm", 300, None, luns=LUNS[5:])],
+        ["vm", "a"],
+    ),
+    "a paused guest explains nothing later": (
+        [paused("vm", 100, 9000), failed_io(5000, 5100), paused("other", 5050, 9000)],
+        ["io-failed:cluster other", "vm"],
     ),
     "better diagnosis": ([fault("a", 100, 900, part_of="b"), fault("b", 900, 999)], ["a b"]),
     "joined by a third": (

@@ -1,9 +1,10 @@
 """The facts of an incident."""
 
+from pathfleet.core.history import words
 from pathfleet.core.history.incidents.grouping import grouped
 from pathfleet.core.history.incidents.summary import incidents_of, lacks_names
 from tests.agent.outages import NODES
-from tests.core.history.incidents.faults import failed_io, fault
+from tests.core.history.incidents.faults import failed_io, fault, paused
 
 NOW = 10_000
 
@@ -38,6 +39,14 @@ def test_the_outages_of_different_guests_are_not_added_up():
     (harm,) = incident_of(fault("port", 90, 300, nodes=NODES), *turns).harm
     assert (harm.guests, harm.guest_seconds) == (("VM 101 (web)", "VM 102 (mail)"), (60, 40))
     assert (harm.shortest_seconds, harm.seconds) == (40, 60)
+
+
+def test_a_pause_is_told_under_the_outage_that_caused_it():
+    incident = incident_of(fault("port", 100, 181, "no-path"), paused("vm", 140, 644))
+    assert (incident.title, incident.other_titles, incident.end) == ("port", (), 644)
+    assert words.short_impact(incident) == (
+        "no path for 81 s: VM 102 (mail); also paused after an I/O error for 504 s: VM 102 (mail)"
+    )
 
 
 def test_a_lasting_outage_counts_until_now():

@@ -14,7 +14,14 @@ from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.history.document import Outage
 from pathfleet.core.history.episodes import STORE
 from pathfleet.core.history.incidents.document import TOGETHER_SECONDS
-from pathfleet.core.history.incidents.grouping import end_of, interruptions, is_failed_io, may_have_lun, nodes_of
+from pathfleet.core.history.incidents.grouping import (
+    end_of,
+    interruptions,
+    is_failed_io,
+    is_stuck,
+    may_have_lun,
+    nodes_of,
+)
 
 #: The time in the link of an alert is at most this far from its fault.
 LINK_SECONDS: Final = 900
@@ -47,6 +54,8 @@ def _distance(fault: Outage, time: int) -> float:
 
 def _has_alert(fault: Outage, alert_id: str) -> bool:
     """Return whether a fault is the subject of an alert whose id no problem has."""
+    if is_stuck(fault):  # one problem has all such guests
+        return stands_for(alert_id, fault.alert)
     code, _, subject = alert_id.partition(":")
     if alert_id == failed_io_id(subject):
         return is_failed_io(fault) and subject in fault.nodes

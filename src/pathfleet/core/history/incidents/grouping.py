@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from pathfleet.core.fabric.model.ids import LUN_KINDS, CauseId, Mode, mode_of
 from pathfleet.core.fabric.model.parts import AT_ARRAY
-from pathfleet.core.history.document import Outage, PastHarm
+from pathfleet.core.history.document import STUCK, Outage, PastHarm
 from pathfleet.core.history.faults import is_refusal
 from pathfleet.core.history.incidents.document import SKEW_SECONDS, TOGETHER_SECONDS
 
@@ -67,8 +67,13 @@ def is_planned(fault: Outage) -> bool:
 
 
 def interruptions(fault: Outage) -> list[PastHarm]:
-    """Return the harm of a fault that interrupted I/O, or put data at risk."""
-    return [harm for harm in fault.harm or () if harm.severity == "error"]
+    """Return the harm of a fault that interrupted I/O, or put data at risk. A stuck guest is only its result."""
+    return [harm for harm in fault.harm or () if harm.severity == "error" and harm.kind not in STUCK]
+
+
+def is_stuck(fault: Outage) -> bool:
+    """Return whether a fault is that guests are paused or hold a dead disk."""
+    return any(harm.kind in STUCK for harm in fault.harm or ())
 
 
 def nodes_of(fault: Outage) -> frozenset[str]:
@@ -134,6 +139,8 @@ def _belong_together(earlier: Outage, later: Outage) -> bool:
         return False
     if earlier.id == later.id:  # failed I/O has one id, whatever its reason
         return not is_failed_io(later) and _are_related(earlier, later)
+    if is_stuck(later) and _began_during_interruption(later, earlier):
+        return _are_related(earlier, later)
     if _gap(earlier, later) > SKEW_SECONDS or _stands_alone(earlier) or _stands_alone(later):
         return False
     if earlier.part_of == later.id or later.part_of == earlier.id:
@@ -189,6 +196,11 @@ def _explains(fault: Outage, failure: Outage) -> bool:
     if any(harm.start <= failure.start <= end_of(harm) + SKEW_SECONDS for harm in interruptions(fault)):
         return True
     return _began_together(fault, failure) or _recovered_together(fault, failure)
+
+
+def _began_during_interruption(stuck: Outage, fault: Outage) -> bool:
+    """Return whether guests got stuck while a fault interrupted I/O. Their node can notice that a little later."""
+    return any(harm.start <= stuck.start <= end_of(harm) + _DIAGNOSIS_SECONDS for harm in interruptions(fault))
 
 
 def _began_together(one: Outage, other: Outage) -> bool:

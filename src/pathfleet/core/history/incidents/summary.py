@@ -12,7 +12,16 @@ from pathfleet.core.history.actions import AdminAction
 from pathfleet.core.history.document import HARMS, Outage, PastHarm
 from pathfleet.core.history.faults import seconds_by_guest, seconds_by_node
 from pathfleet.core.history.incidents.document import SKEW_SECONDS, Incident, IncidentHarm
-from pathfleet.core.history.incidents.grouping import Group, Key, end_of, grouped, interruptions, is_failed_io, key_of
+from pathfleet.core.history.incidents.grouping import (
+    Group,
+    Key,
+    end_of,
+    grouped,
+    interruptions,
+    is_failed_io,
+    is_stuck,
+    key_of,
+)
 from pathfleet.core.history.incidents.handling import actions_about
 from pathfleet.core.text.typed_names import in_order
 
@@ -111,7 +120,7 @@ def _rank(harm: PastHarm) -> int:
 
 def _adds_a_fact(fault: Outage, main: Outage) -> bool:
     """Return whether the title of a fault has more than the main fault and the harm. A log can give a reason."""
-    if is_failed_io(fault) and not fault.events:
+    if is_stuck(fault) or (is_failed_io(fault) and not fault.events):
         return False
     return main.id not in (fault.id, fault.part_of)
 
