@@ -77,7 +77,8 @@ LOADS = Totals((LunTotal(LUN1, IO, IO._replace(read_ms=50)),), (DiskTotal(DISK, 
 
 
 def cluster(document: Document) -> metrics.Cluster:
-    return metrics.Cluster(document, FABRIC, (ALERT,), ROUTES, {ALERT.id: Alert(ALERT.title, "switch", "warning", 1)})
+    reported = {ALERT.id: Alert(ALERT.title, "switch", "warning", 1)}
+    return metrics.Cluster(document, FABRIC, (ALERT,), ROUTES, reported, [("VM 100 (web)", "a", "paused")])
 
 
 def scraped(
@@ -196,6 +197,7 @@ def test_the_number_of_series_is_limited(monkeypatch: pytest.MonkeyPatch) -> Non
         ("port",): 1,
         ("alert",): 0,
         ("alert-reported",): 0,
+        ("guest-stuck",): 0,
     }
 
 

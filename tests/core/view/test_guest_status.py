@@ -3,12 +3,12 @@
 import pytest
 
 from pathfleet.core.report.detail import MapDetail
-from pathfleet.core.report.users import GUEST, User
+from pathfleet.core.report.users import DEAD_DISK, GUEST, User
 from pathfleet.core.view.guest_status import find_guests
 from pathfleet.core.view.guest_table import GuestFilter, guest_table
 from tests.core.fabric.reports import NOW
 from tests.core.tables import table
-from tests.core.view.clusters import DB, ERP, QUEUEING, WEB, WIKI, cluster, failure, host
+from tests.core.view.clusters import DB, ERP, QUEUEING, WEB, WIKI, cluster, failure, host, stuck
 
 ON_BOTH = User(GUEST, ERP.name, frozenset({DB, WEB}))
 ON_WEB = User(GUEST, ERP.name, frozenset({WEB}))
@@ -70,6 +70,32 @@ def test_failed_io_follows_its_guest(n1, n2, errors, is_listed):
 
     assert (row.errors, status.io_failed) == (errors, errors == "open")
     assert any(problem.code == "io-failed" for problem in status.problems) == is_listed
+
+
+@table(
+    ("n1", "run_state", "words", "codes"),
+    {
+        "it runs": (host(ERP), "runs", "is started on n1: optimal", []),
+        "its neighbor is paused": (host(ERP, CROWD[0], states=stuck(CROWD[0])), "runs", ": optimal", []),
+        "paused": (host(ERP, states=stuck(ERP)), "paused", "on n1 is paused after an I/O error", ["guest-paused"]),
+        "a dead disk": (
+            host(ERP, failed=failure(ERP), states=stuck(ERP, reason=DEAD_DISK)),
+            "dead-disk",
+            "needs a restart",
+            ["guest-dead-disk", "io-failed"],
+        ),
+        "it runs after failed I/O": (host(ERP, failed=failure(ERP)), "runs", "UTC; it runs", ["io-failed"]),
+        "unknown after failed I/O": (host(ERP, failed=failure(ERP), states=None), "unknown", "UTC", ["io-failed"]),
+    },
+)
+def test_only_its_observed_state_shows_whether_a_guest_runs(n1, run_state, words, codes):
+    status, row = shown(cluster(n1=n1))
+
+    assert status.run_state == row.run_state == run_state
+    assert (status.state, status.health) == ("running", "optimal")
+    assert status.title.endswith(words)
+    assert ([problem.code for problem in status.problems], status.io_failed) == (codes, bool(codes))
+    assert bool(status.unknown) == (run_state == "unknown")
 
 
 @pytest.mark.parametrize(("guest", "cannot_write"), [(ERP, True), (READER, False)])
@@ -140,6 +166,11 @@ MIXED = {
     "after-errors": host(vm(4), failed=failure(vm(4))),
     "outage": host(vm(5), db="dddd", of_db=QUEUEING),
 }
+
+
+def test_a_paused_guest_is_among_the_worst():
+    view = cluster(a=host(vm(1), db="dduu"), b=host(vm(2), states=stuck(vm(2))))
+    assert [row.name for row in guest_table(view, GuestFilter(), NOW).guests] == ["VM 2", "VM 1"]
 
 
 @table(

@@ -89,7 +89,7 @@ def test_the_warning_outlasts_the_agent_and_ends_after_an_acknowledgment_that_is
 def test_a_full_pool_can_be_acknowledged_for_good_only_after_its_repair():
     async def work(admin):
         await admin.breaks("vm1", "full", wait=15)
-        assert "it may be paused" in (await admin.types("status web")).out
+        assert "optimal" not in (await admin.types("status web")).out.splitlines()[0]
         assert "had I/O errors; its paths are optimal" in (await admin.types("status vm1")).out
         await admin.types("accept io-failed:cluster --acknowledge --yes", code=None)
         await asyncio.sleep(45)

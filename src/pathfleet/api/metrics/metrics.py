@@ -35,6 +35,8 @@ from pathfleet.core.alerts.conditions import Condition, for_rules
 from pathfleet.core.alerts.document import RouteEntry
 from pathfleet.core.alerts.overview import entries
 from pathfleet.core.alerts.record import Alert
+from pathfleet.core.doctor.problems.examined import Examined
+from pathfleet.core.doctor.rules.guests import CODE_OF_STATE, stuck_in
 from pathfleet.core.fabric.answers.components import FabricDocument
 from pathfleet.core.fabric.model.ids import PartId
 from pathfleet.core.load.totals import Totals
@@ -53,6 +55,7 @@ LIMITS: Final = {
     "lun": 2000,
     "lun-node": 2000,
     "node": 1000,
+    "guest-stuck": 2000,
     "cause": 200,
     "alert": 200,
     "alert-reported": 200,
@@ -137,13 +140,19 @@ class Cluster(Struct, frozen=True):
     alerts: tuple[Condition, ...] = ()
     routes: tuple[RouteEntry, ...] = ()
     reported: Mapping[str, Alert] = {}
+    #: The name, node and state of each guest that is paused or holds a dead disk.
+    stuck: Sequence[tuple[str, str, str]] = ()
 
 
 def _cluster(call: Call) -> Cluster:
     live, alerts = call.service.live, call.service.alerts
     current = for_rules(alerts.conditions.current())
     routes = entries(alerts.record, alerts.routes)
-    return Cluster(live.document(), live.fabric.document(), current, routes, alerts.reported())
+    examined = Examined(int(time.time()), live.view.matrix.columns)
+    stuck: list[tuple[str, str, str]] = []
+    for state, code in CODE_OF_STATE.items():
+        stuck += [(guest.name, guest.node, state) for guest in stuck_in(examined, code)]
+    return Cluster(live.document(), live.fabric.document(), current, routes, alerts.reported(), stuck)
 
 
 def _format(accept: str) -> tuple[Callable[[Collector], bytes], str]:
@@ -207,8 +216,20 @@ class Scrape(Collector):
         if self._cluster is not None:
             document = self._cluster.document
             families += [*self._of_luns(document.luns), *self._of_nodes(document.nodes)]
-            families += [*self._of_fabric(self._cluster), *self._of_alerts(self._cluster)]
+            families += [
+                *self._of_fabric(self._cluster),
+                *self._of_alerts(self._cluster),
+                self._of_guests(self._cluster),
+            ]
         return families
+
+    def _of_guests(self, cluster: Cluster) -> Metric:
+        return gauge(
+            "pathfleet_guest_stuck",
+            "1 for each guest that is paused after an I/O error or holds a dead disk.",
+            ("guest", "node", "state"),
+            [(labels, 1) for labels in self._kept("guest-stuck", cluster.stuck, " ".join)],
+        )
 
     def _of_this_node(self) -> Iterator[Metric]:
         yield info("pathfleet_build", "The version of pathfleet.", (), [((), {"version": __version__})])

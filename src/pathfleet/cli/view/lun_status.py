@@ -89,6 +89,8 @@ def _print_guests(found: FoundGuests, asker: Asker, *, details: bool) -> None:
         style = STYLES[guest.health.value].removeprefix("bold ") if guest.health else ""
         if guest.io_failed and guest.health is State.OPTIMAL:
             style = STYLES["degraded"].removeprefix("bold ")
+        if guest.run_state in ("paused", "dead-disk"):
+            style = STYLES["failed"].removeprefix("bold ")
         lines = [*_text(guest.title, width, f"bold {style}".strip())]
         has_io = guest.state == "running" and guest.health in (State.OPTIMAL, State.DEGRADED) and not guest.io_failed
         diagnoses = diagnoses_of(asker, guest.name, guest.node) if has_io else []

@@ -461,13 +461,13 @@ def _without_io(
     condition: Condition, harmed: Harmed, examined: Examined, earlier: Mapping[str, Column]
 ) -> list[NodeUser]:
     """Return the guests whose I/O an error stops."""
-    users: Iterable[NodeUser] = harmed.stuck
+    users: Iterable[NodeUser] = harmed.stuck | harmed.pool_users
     if condition.kind == IO_FAILED:
         failures = unaccepted(examined).items()
         users = (NodeUser(node, user.kind, user.name) for node, failure in failures for user in failure.users)
     elif condition.cause or condition.kind == LAST_REPORT_FAILED:
         users = harmed.cut_off.possible(earlier) | harmed.stalled.possible(earlier)
-    elif makes_luns_unusable(condition) or condition.kind in (THIN_POOL_FULL, THIN_POOL_FAILED):
+    elif makes_luns_unusable(condition):
         users = harmed.everyone.possible(earlier)
     return [user for user in users if user.kind == GUEST]
 

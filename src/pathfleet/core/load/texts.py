@@ -41,9 +41,9 @@ def _answer(diagnosis: LoadDiagnosis, names: Names) -> str:
     if diagnosis.verdict == "stalled":
         return f"I/O to {lun} is stalled on {diagnosis.node}."
     if diagnosis.doubt == "failed-io":
-        return f"I/O to {lun} has recently failed on {diagnosis.node}, which can pause a guest."
+        return f"I/O to {lun} has recently failed on {diagnosis.node}."
     if diagnosis.doubt == "full-pool":
-        return f"A thin pool on {lun} is full or has failed on {diagnosis.node}, which can pause a guest."
+        return f"A thin pool on {lun} is full or has failed on {diagnosis.node}."
     if diagnosis.doubt == "no-samples":
         why = names.silent.get(diagnosis.node) or f"{diagnosis.node} has no samples of {lun} yet"
         return f"Cannot tell whether storage is slow: {why}."

@@ -13,19 +13,22 @@ from pathfleet.core.doctor.io_errors.unchecked_users import identity
 from pathfleet.core.doctor.problems.examined import Examined
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, Problem
 from pathfleet.core.doctor.rules.failed_io import NodeFailure, failures_of, open_failures, period
+from pathfleet.core.doctor.rules.guests import CODE_OF_STATE
 from pathfleet.core.fabric.answers import destinations
 from pathfleet.core.matrix.matrix import WORST_FIRST, State
-from pathfleet.core.report.cause_users import Destinations, GuestState
+from pathfleet.core.report.cause_users import Destinations, GuestState, NodeUser
 from pathfleet.core.report.users import GUEST, User
 from pathfleet.core.text.words import count, listed
 from pathfleet.core.use.guests.located import Located, Whereabouts
+from pathfleet.core.use.guests.run_state import RunState, run_state
 from pathfleet.core.view.lun_status import LunStatus, lun_status
 from pathfleet.core.view.view import View
 
 _LISTED: Final = 10
 _NO_LUN: Final = "needs no known LUN to run"
-#: A process does not show whether its guest runs: QEMU pauses one whose storage is full.
+#: A started guest can be paused by hand or for a backup.
 _WHERE: Final = {"running": " is started on", "stopped": " is stopped on", "unknown": " on"}
+_STUCK: Final = {"paused": "is paused after an I/O error", "dead-disk": "holds a dead disk and needs a restart"}
 
 
 class GuestStatus(Struct, frozen=True, rename="kebab"):
@@ -35,6 +38,7 @@ class GuestStatus(Struct, frozen=True, rename="kebab"):
     stopped guest whose storage is not enabled there. `elsewhere`: its `destinations` in sentences.
     `title`: its node and health in words. `unknown`: sentences about what is left out.
     `io-failed`: its I/O has failed, and it is not checked yet, or it cannot write. `health` is only about its paths.
+    `run-state`: whether it does I/O, as its node has observed it. `state` only shows whether it has a process.
     """
 
     name: str
@@ -49,6 +53,7 @@ class GuestStatus(Struct, frozen=True, rename="kebab"):
     elsewhere: tuple[str, ...]
     unknown: tuple[str, ...]
     io_failed: bool = False
+    run_state: RunState = "unknown"
 
 
 class FoundGuests(Struct, frozen=True):
@@ -75,7 +80,9 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
     is_partial = guest.is_partial or bool(guest.untraced) or len(known) < len(guest.luns)
     health = guest_health(guest, view)
     moves = view.fabric.destinations([guest.node], only=[guest.name])
-    problems = [problem for lun in luns for problem in lun.problems if problem.code != IO_FAILED]
+    running = run_state(guest.name, column)
+    problems = [problem for problem in view.problems(now) if problem.code == CODE_OF_STATE.get(running)]
+    problems += [problem for lun in luns for problem in lun.problems if problem.code != IO_FAILED]
     examined = view.examined(now)
     own_failures = [failure for failure in open_failures(examined) if is_named(guest, failure)]
     problems += [problem for problem in view.problems(now) if _may_have_failed_in(problem, guest, examined)]
@@ -83,22 +90,25 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
         for problem in view.problems(now):
             if not guest.luns.isdisjoint(Harmed(problem, examined).silent.luns.get(guest.node, ())):
                 problems.append(problem)
-    unchecked = [failure for failure in own_failures if not failure.is_accepted]
-    read_only = [lun.label for lun in luns if _cannot_write(guest, lun, view, now)]
-    state = "; ".join((_in_words(guest, health, unchecked, read_only, int(now)), *_remarks(guest)))
+    unchecked = [failure for failure in own_failures if not failure.is_accepted or running == "unknown"]
+    unwritable = [lun.label for lun in luns if _cannot_write(guest, lun, view, now)]
+    if any(NodeUser(guest.node, GUEST, guest.name) in Harmed(problem, examined).pool_users for problem in problems):
+        unwritable.append("its thin pool")
+    harm = _harm(unchecked, unwritable, int(now))
     return GuestStatus(
         guest.name,
         guest.node,
         guest.state,
         health,
-        f"{guest.name}{_WHERE[guest.state]} {guest.node}: {state}",
+        "; ".join((_title(guest, running, health, harm), *_remarks(guest))),
         luns,
         _once(problems),
         _once(problem for lun in luns for problem in lun.advice),
         moves[0] if moves else None,
         tuple(destinations.sentences(moves)),
-        tuple(_unknown(guest, is_heard=is_heard, is_partial=is_partial)),
-        io_failed=bool(unchecked or read_only),
+        tuple(_unknown(guest, running, is_heard=is_heard, is_partial=is_partial)),
+        io_failed=bool(harm) or running in _STUCK,
+        run_state=running,
     )
 
 
@@ -142,24 +152,26 @@ def _remarks(guest: Located) -> Iterator[str]:
         yield f"a plug-in attaches {count(len(guest.detached), 'LUN')} when it starts"
 
 
-def _in_words(
-    guest: Located, health: State | None, unchecked: list[NodeFailure], read_only: list[str], now: int
-) -> str:
+def _harm(unchecked: list[NodeFailure], unwritable: list[str], now: int) -> str:
     harms = []
-    if read_only:
-        harms.append(f"cannot write to {listed(read_only)}")
+    if unwritable:
+        harms.append(f"cannot write to {listed(unwritable)}")
     if unchecked:
         harms.append(f"had I/O errors {period(unchecked, now)}")
+    return " and ".join(harms)
+
+
+def _title(guest: Located, running: RunState, health: State | None, harm: str) -> str:
+    if running in _STUCK:
+        return f"{guest.name} on {guest.node} {_STUCK[running]}"
+    start = f"{guest.name}{_WHERE[guest.state]} {guest.node}"
     without_luns = "detached, which is normal" if guest.detached else _NO_LUN
     paths = health.value if health else without_luns
-    harm = " and ".join(harms)
     if not harm:
-        return paths
+        return f"{start}: {paths}"
     if health is not State.OPTIMAL:
-        return f"{paths}; it {harm}"
-    if read_only or any(failure.io.events for failure in unchecked):
-        return f"{harm}; it may be paused"
-    return f"{harm}; its paths work again"
+        return f"{start}: {paths}; it {harm}"
+    return f"{start}: {harm}; it runs" if running == "runs" else f"{start}: {harm}"
 
 
 def is_named(guest: Located, failure: NodeFailure) -> bool:
@@ -178,8 +190,10 @@ def _once(problems: Iterable[Problem]) -> tuple[Problem, ...]:
     return tuple({problem.id: problem for problem in problems}.values())
 
 
-def _unknown(guest: Located, *, is_heard: bool, is_partial: bool) -> Iterator[str]:
+def _unknown(guest: Located, running: RunState, *, is_heard: bool, is_partial: bool) -> Iterator[str]:
     if not is_heard:
         yield f"There is no current report of the LUNs on {guest.node}. The guest may still run there."
+    elif guest.state == "running" and running == "unknown":
+        yield f"{guest.node} does not report whether the guest runs or is paused."
     if is_partial:
         yield f"Cannot trace {listed(guest.untraced) or 'all its disks'} to a LUN that a node reports."

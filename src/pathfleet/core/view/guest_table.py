@@ -11,6 +11,7 @@ from msgspec import Meta, Struct
 from pathfleet.core.doctor.io_errors.unchecked_users import identity
 from pathfleet.core.doctor.problems.examined import Examined
 from pathfleet.core.doctor.rules.failed_io import NodeFailure, open_failures
+from pathfleet.core.doctor.rules.guests import CODE_OF_STATE
 from pathfleet.core.maps.health import Flag, Hold
 from pathfleet.core.matrix.cells import SIZE_ZERO
 from pathfleet.core.matrix.hold import hold_of
@@ -19,6 +20,7 @@ from pathfleet.core.report.cause_users import GuestState
 from pathfleet.core.report.users import GUEST, User, Users
 from pathfleet.core.text.typed_names import in_order
 from pathfleet.core.use.guests.located import Located, Whereabouts
+from pathfleet.core.use.guests.run_state import RunState, run_state
 from pathfleet.core.use.reports import current_users
 from pathfleet.core.view.guest_status import guest_health, is_named, may_be_unnamed
 from pathfleet.core.view.view import View
@@ -46,6 +48,7 @@ class GuestRow(Struct, frozen=True, rename="kebab"):
     `last-error`: when its I/O last failed (epoch seconds), as long as a node reports that.
     `may-be-ongoing`: there may be later errors, which a node reports within 5 minutes.
     `size-zero`: one of its LUNs has paths of size 0, which count as usable but carry no I/O.
+    `run-state`: whether it does I/O, as its node has observed it. `state` only shows whether it has a process.
     """
 
     name: str
@@ -60,6 +63,7 @@ class GuestRow(Struct, frozen=True, rename="kebab"):
     last_error: int | None
     may_be_ongoing: bool = False
     size_zero: bool = False
+    run_state: RunState = "unknown"
 
 
 class GuestTable(Struct, frozen=True):
@@ -139,6 +143,7 @@ def _row(guest: Located, view: View, examined: Examined, failures: _Failures) ->
         last_error,
         may_go_on,
         size_zero=any(SIZE_ZERO in cell.flags for cell in cells.values()),
+        run_state=run_state(guest.name, view.matrix.columns.get(guest.node)),
     )
 
 
@@ -169,12 +174,13 @@ def _hindrance(guest: Located, cells: Mapping[str, Cell], examined: Examined) ->
 
 def _matches(row: GuestRow, words: list[str]) -> bool:
     """Return whether a row has all words. A WWID counts only as a whole, because its digits would match any ID."""
-    text = " ".join((row.name, row.node, row.health or "", row.io or "", *row.luns.values())).casefold()
+    stuck = row.run_state if row.run_state in CODE_OF_STATE else ""
+    text = " ".join((row.name, row.node, row.health or "", row.io or "", stuck, *row.luns.values())).casefold()
     return all(word in text or word in row.luns for word in words)
 
 
 def _rank(row: GuestRow) -> int:
-    rank = _RANKS[row.health]
+    rank = _RANKS[State.FAILED if row.run_state in CODE_OF_STATE else row.health]
     if row.size_zero:
         rank = min(rank, _RANKS[State.DEGRADED])
     if row.io or row.errors == "open":

@@ -136,12 +136,13 @@ def _moment(time: int) -> str:
 
 
 def _broken_below(guest: StuckGuest, examined: Examined) -> Iterator[str]:
-    """Yield the LUNs of a guest that have no path now, and the thin pools on its LUNs that take no writes."""
+    """Yield the LUNs of a guest that have no path now, and its thin pools that take no writes."""
     cells = examined.troubled_cells(guest.node)
     for wwid in sorted(guest.luns & cells.keys()):
         if cells[wwid].state in (State.FAILED, State.MISSING):
             yield f"LUN {examined.label(wwid)}"
     published = examined.columns[guest.node].published
     for pool in full_pools(published) | failed_pools(published):
-        if not guest.luns.isdisjoint(pool.luns):
+        may_hold_guest = pool.pool_users is None or (GUEST, guest.name) in pool.pool_users
+        if may_hold_guest and not guest.luns.isdisjoint(pool.luns):
             yield f"the {described(pool)}"
