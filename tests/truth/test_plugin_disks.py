@@ -221,14 +221,20 @@ def test_the_outage_of_an_array_lasts_over_a_reboot_until_its_repair(transport, 
 
 @pytest.mark.long_table
 @pytest.mark.parametrize("transport", [ISCSI, NVME], ids=["iscsi", "nvme"])
-def test_the_outage_of_an_array_lasts_over_a_power_cut_of_two_nodes(transport):
+@pytest.mark.parametrize("is_open", [True, False], ids=["open on both", "attached to both"])
+def test_the_outage_of_an_array_lasts_over_a_power_cut_of_two_nodes(transport, is_open):
     async def work(admin, workload):
         workload.attach("other", "pve1")
+        await asyncio.sleep(5)
+        if is_open:
+            workload.open("qemu-img", "other", "pve1")
         await asyncio.sleep(35)
         for name in ("pve1", "pve2", "array2"):
             await admin.breaks(name, wait=0)
         await asyncio.sleep(30)
         workload.stop(200)
+        if is_open:
+            workload.close("qemu-img", "other", "pve1")
         await admin.repairs("pve2", wait=0)
         await admin.repairs("pve1", wait=200)
         assert (await admin.verdict(), await lacking(admin)) == ("CRITICAL", {"other"})

@@ -18,7 +18,7 @@ from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.leaving import plugin_luns
 from pathfleet.core.report.plugin_disks import PluginDisk
 from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import GUEST, Users
+from pathfleet.core.report.users import GUEST, RESUMED, Users
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.use.ended import unusable_luns
 from pathfleet.errors import StoreError
@@ -48,12 +48,15 @@ class _Content(Struct, frozen=True):
 def _works_since(wwid: str, lost_at: int, column: Column) -> bool:
     """Return whether a LUN has worked on a node since another lost it.
 
-    After a power cut, the last report of a node can still count as current. So it must be newer, or have the guest.
+    After a power cut, the last report of a node can still count as current, so it must be newer. But a node on which
+    a guest has booted with the LUN answers for it: if that node has crashed too, it keeps the outage itself.
     """
     if column.doubt or wwid not in column.maps or not column.maps[wwid].paths_active:
         return False
-    users = column.published.users
-    return (column.spoke_at or 0) > lost_at or (users is not None and wwid in users.used_luns)
+    if (column.spoke_at or 0) > lost_at:
+        return True
+    users = column.published.users or Users()
+    return any(user.kind == GUEST and wwid in user.luns and user.instance != RESUMED for user in users.users)
 
 
 class PluginDisks:
