@@ -221,15 +221,20 @@ SCANS = {
     "a namespace that works": ([[OpenDisk("/dev/nvme0n1", "259:0")]], GuestStates()),
     "a detach right after the close": ([[REMOVED], []], GuestStates()),
     "the same without a new scan": ([[REMOVED]], GuestStates()),
-    "an unplugged USB disk": ([[OpenDisk("/dev/sdz", "65:144")]] * 2, GuestStates()),
+    "a volume on a removed namespace": ([[OpenDisk("/dev/dm-5", "252:5")]] * 3, stuck(DEAD_DISK, 0)),
+    "a volume on a namespace that works": ([[OpenDisk("/dev/dm-6", "252:6")]] * 3, GuestStates()),
+    "a map that has lost a path": ([[OpenDisk("/dev/dm-0", "252:0")]] * 3, GuestStates()),
+    "an unplugged USB disk": ([[OpenDisk("/dev/sdz", "65:144")]] * 3, GuestStates()),
 }
 
 
 @pytest.mark.parametrize(("scans", "states"), SCANS.values(), ids=SCANS)
 def test_a_disk_is_dead_if_a_guest_holds_it_after_its_removal(tmp_path, scans, states):
-    host(tmp_path, ["kvm", "-id", "104"], {})
+    slaves = ("dm-5/slaves/nvme0n2", "dm-6/slaves/nvme0n1p1", "dm-0/slaves/nvme0n2")
+    host(tmp_path, ["kvm", "-id", "104"], {f"sys/block/{slave}": "" for slave in slaves})
     (tmp_path / "sys/dev/block").mkdir(parents=True)
-    (tmp_path / "sys/dev/block/259:0").symlink_to("../../block/nvme0n1")
+    for number, name in {"259:0": "nvme0n1", "252:0": "dm-0", "252:5": "dm-5", "252:6": "dm-6"}.items():
+        (tmp_path / "sys/dev/block" / number).symlink_to(f"../../block/{name}")
     answers = (OpenDevices((Opener("77", "kvm", frozenset(disks)),), is_complete=True) for disks in scans)
     reader = LunUsers(
         tmp_path / "sys", lambda _: next(answers, OpenDevices()), watch=GuestWatch(Source(("running", 0)))

@@ -102,9 +102,20 @@ async def _publish(
     # other nodes can still have a value that this one has cleared, and would wait for a new one
     if node.KEY in stored and (found != Users() or users.KEY in stored or store.clears_return):
         start = node.decode(stored[node.KEY]).start
-        value = users.encode_report(replace(found, start=start, users=_with_earlier_guests(found, stored)))
+        found = replace(found, start=start, users=_with_earlier_guests(found, stored))
+        value = users.encode_report(_with_stuck_guests(found, stored))
         if value != stored.get(users.KEY):
             await store.put(users.KEY, value)
+
+
+def _with_stuck_guests(current: Users, stored: Mapping[str, bytes]) -> Users:
+    """Add the stuck guests that only the store has on LUNs. A dead disk leads to no LUN once its namespace is back."""
+    stuck = {row.guest for row in current.states.stuck} if current.states else set()
+    missing = stuck.difference(user.name for user in current.users)
+    if not missing:
+        return current
+    earlier = (user for user in users.salvage(stored.get(users.KEY)).users if user.name in missing)
+    return replace(current, users=(*current.users, *earlier))
 
 
 def _with_earlier_guests(current: Users, stored: Mapping[str, bytes]) -> tuple[User, ...]:

@@ -158,13 +158,19 @@ class DiskNames:
         return name in self._namespace_of or (self._sysfs.root / "block" / name).exists()
 
     def is_dead(self, disk: OpenDisk) -> bool:
-        """Return whether the kernel has removed an open namespace. No other disk gets its number while it is open.
+        """Return whether an open disk is a namespace that the kernel has removed, or a volume on one.
 
-        The path tells nothing: libvirt gives QEMU a /dev of its own, in which the node stays.
+        No other disk gets its number while it is open. libvirt gives QEMU a /dev of its own, in which the node stays.
         """
-        if disk.number is None or not disk.path.startswith("/dev/nvme"):
+        if disk.number is None:
             return False
-        return self._sysfs.device_numbered(disk.number) is None
+        name = self._sysfs.device_numbered(disk.number)
+        if name is None:
+            return disk.path.startswith("/dev/nvme")
+        if not self._namespace_of or (self._sysfs.map_uuid(name) or "").startswith("mpath-"):
+            return False  # multipathd replaces the paths of a map
+        namespaces = (slave for slave in self._sysfs.map_slaves(name) or () if slave.startswith("nvme"))
+        return any(not (self._sysfs.root / "block" / slave.partition("p")[0]).exists() for slave in namespaces)
 
     def of(self, disk: OpenDisk) -> list[str]:
         """Return the numbers or paths by which the LUNs of an open disk are found."""
