@@ -426,9 +426,11 @@ KINDS: Final = (
     Kind(
         "wwid-changed",
         "reason",
-        "a disk leads to another LUN than before",
-        "The array has reused a LUN number. Stop the guests and mounts that use the old LUN, delete its disks, "
-        "and rescan.",
+        "multipathd has read another WWID from a disk than before",
+        # check_path_wwid_change compares udev's ID_SERIAL with its own choice from page 0x83, as for a SATA disk
+        "Compare the two WWIDs in multipathd's log. If their first characters differ, they are two types of name for "
+        "one disk, so set `recheck_wwid no` for that model. Otherwise the array has reused a LUN number. Then stop "
+        "the guests and mounts that use the old LUN, delete its disks, and rescan.",
         daemon=(rf"{PATH}path wwid (?:changed|change detected|appears to have changed)",),
     ),
     Kind(
