@@ -159,3 +159,21 @@ def test_a_stale_device_whose_evidence_is_gone_is_not_called_resolved(receivers)
         assert "Closed" in subject
 
     rehearse(site(), work)
+
+
+@pytest.mark.long
+def test_a_pool_on_a_queueing_map_is_advice_until_it_blocks_multipathd(receivers):
+    async def work(admin):
+        await add_pager(admin)
+        await admin.types("config import --yes")
+        await admin.types("config set --overrides no-path-retry=30 --yes")
+        await admin.breaks("vm1", "thin", "pve2", wait=200)
+        assert "under the thin pool thin/data on pve2" in (await admin.types("doctor", code=None)).out
+        assert not receivers.pages()
+        await admin.breaks("pve2", "hung", wait=5)
+        await admin.breaks("vm1", "unmap", "pve2", wait=100)
+        (page,) = (page.text for page in receivers.pages() if "error: " in page.title)
+        assert f"First step: once the LUN is back, run `dmsetup message {admin.wwid('vm1')} 0 reinstate_path" in page
+        assert "thin pool thin/data" in page
+
+    rehearse(site(hosts=2), work)

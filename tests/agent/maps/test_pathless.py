@@ -65,7 +65,7 @@ def test_a_reload_with_a_new_disk_ends_it(events, disks, wwids):
         for event in heard:
             maps.hear(event)
         maps.begin_reading()
-        maps.see_disks([MapDevice("dm-1", "one", slaves)])
+        maps.see_disks({"w": MapDevice("dm-1", "one", slaves)})
     assert maps.among(DEVICES) == wwids
 
 

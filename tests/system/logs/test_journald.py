@@ -42,3 +42,10 @@ def test_a_reader_hangs_if_it_is_blocked_and_has_not_run(tmp_path, state, waits,
 @pytest.mark.parametrize(("booted", "time"), [(999.9, 1010), (5000, 5010), (500, 510)])
 def test_the_time_of_an_entry_follows_a_step_of_the_clock(booted, time):
     assert Entry(1_010_000_000, uptime_microseconds=10_000_000).by_clock(booted).message.time == time
+
+
+@pytest.mark.parametrize(("level", "drops_info"), [("warning", True), ("5", True), ("info", False), ("", False)])
+def test_a_level_that_drops_the_messages_of_thin_pools(tmp_path, level, drops_info):
+    write(tmp_path, {MAIN: f"MaxLevelStore={level}"})
+    watch = JournaldWatch(tmp_path)
+    assert (watch.obstacle(None, 0), watch.drops_info) == (None, drops_info)

@@ -29,6 +29,19 @@ def test_volumes_partitions_and_mounts_are_read_and_tables_only_after_a_uevent(t
     assert not reader.read(LUNS).contents[0].ranges
 
 
+def test_a_thin_pool_has_the_users_of_its_volumes(tmp_path):
+    pool = {
+        "sys/block/dm-0/holders/dm-8": "",
+        "sys/block/dm-8/dev": "252:8",
+        "sys/block/dm-8/dm/name": "san--a-pool-tpool",
+        "sys/block/dm-8/dm/uuid": f"LVM-{'G' * 32}{'p' * 32}-tpool",
+    }
+    for volumes, expected in ({}, ()), ({"sys/block/dm-8/holders/dm-1": ""}, (("guest", "VM 104 (erp)"),)):
+        root = tmp_path / str(len(volumes))
+        reader = host(root, ("/usr/bin/kvm", "-id", "104", "-name", "erp"), FILES | pool | volumes)
+        assert [item.pool_users for item in reader.read(LUNS).contents if item.kind == "thin-pool"] == [expected]
+
+
 @pytest.mark.parametrize(
     ("bus", "vendor", "model", "is_local"),
     [

@@ -55,17 +55,15 @@ def test_a_thin_pool_after_an_outage(pool):
 
 def test_a_thin_pool_that_holds_multipathd(pool):
     """multipathd waits for the pool, and the pool for a path that only multipathd would reinstate."""
-    disk, pid = pool.disk(SPARE, A), pool.run("pidof multipathd")
+    pid = pool.run("pidof multipathd")
     with pool.unmapped(SPARE):
         pool.run(f"({WRITE_THIN}; echo $? > /run/written) > /dev/null 2>&1 &")
         # the connections stay up, so only the kernel's status shows the outage
         _, remedy = pool.remedies("status", "daemon-cannot-tell", "last-report-failed")
-    pool.follow(remedy, "systemctl kill")
     assert pool.succeeds(f"grep -q 'disk sleep' /proc/{pid}/task/*/status")
-    pool.follow(remedy, "/lib/udev/scsi_id", "dmsetup message", MAP=SPARE, DISK=disk)
-    pool.wait(f"test ! -e /proc/{pid}")
-    pool.follow(remedy, "systemctl start")
+    pool.follow(remedy, "/lib/udev/scsi_id", "dmsetup message")
     pool.until_whole()
+    assert pool.run("pidof multipathd") == pid
     pool.wait("grep -qx 0 /run/written")
     assert pool.has_ended("status", "daemon-cannot-tell", "last-report-failed")
 

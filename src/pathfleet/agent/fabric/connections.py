@@ -145,6 +145,7 @@ class Connections:
         self._content: Content = {}
         self._intact: frozenset[str] = frozenset()
         self._unusable: Mapping[str, frozenset[str]] = {}
+        self._pathless_disks: Sequence[object] = ()
         self._paths_expected: Mapping[str, int] = {}
         #: The LUN numbers, their text, and the `Facts.devices` for which they hold.
         self._numbers: tuple[Mapping[str, int | None], str, object] = {}, "", None
@@ -238,10 +239,11 @@ class Connections:
         if wwids != self._intact:
             self._intact, self._made_of = wwids, ()
 
-    def set_unusable(self, wwids_by_field: Mapping[str, frozenset[str]]) -> None:
+    def set_unusable(self, wwids_by_field: Mapping[str, frozenset[str]], pathless_disks: Sequence[object]) -> None:
         """Publish the faults of maps that the kernel shows while multipathd does not work."""
-        if wwids_by_field != self._unusable:
+        if (wwids_by_field, pathless_disks) != (self._unusable, self._pathless_disks):
             self._unusable, self._made_of = wwids_by_field, ()
+            self._pathless_disks = pathless_disks
 
     def set_paths_expected(self, paths: Mapping[str, int]) -> None:
         """Use these numbers by WWID instead of the baseline. With that many paths, a LUN has lost no connection."""
@@ -377,7 +379,7 @@ class Connections:
             if self._by_host:
                 self._log = self._log.excused(self._by_host.latest, now)
             self._content = found.content(self._returned, limit=VALUE_LIMIT, log=self._log)
-            self._add_decommissioned()
+            self._add("decommissioned", self._storage_ports.decommissioned)
             for field, wwids in self._unusable.items():
                 self._add_marks(field, wwids)
             self._add_marks("intact", self._intact)
@@ -386,6 +388,7 @@ class Connections:
             self._add_stalls()
             for field, cut_off in cut_off_luns(verdicts or (), facts, found.luns, failing).items():
                 self._add_marks(field, cut_off)
+            self._add("pathless_disks", self._pathless_disks)
             self._made_of = made_of
         return self._content
 
@@ -411,14 +414,13 @@ class Connections:
         if fits(more := {**self._content, "stalls": self._stalls.stalls(places)}, VALUE_LIMIT):
             self._content = more
 
-    def _add_decommissioned(self) -> None:
-        portals = self._storage_ports.decommissioned
-        if portals and fits(more := {**self._content, "decommissioned": portals}, VALUE_LIMIT):
+    def _add(self, field: str, value: object) -> None:
+        """Add a value to the content, if it is not empty and has room."""
+        if value and fits(more := {**self._content, field: value}, VALUE_LIMIT):
             self._content = more
 
     def _add_marks(self, field: str, wwids: Collection[str]) -> None:
-        if wwids and fits(more := {**self._content, field: marks(sorted(wwids))}, VALUE_LIMIT):
-            self._content = more
+        self._add(field, marks(sorted(wwids)))
 
     def _add_numbers(self, wwids: KeysView[str], verdicts: Iterable[Verdict], facts: Facts) -> None:
         """Add the LUN numbers to the content, if it has room. A LUN without paths keeps its last one."""

@@ -9,11 +9,12 @@ import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import cache, partial
-from typing import Final
+from typing import Any, Final
 
 from msgspec.structs import replace
 
 from pathfleet.agent.logs.devices import GONE_SECONDS, Devices
+from pathfleet.agent.logs.full_pools import FullPools
 from pathfleet.agent.maps.collector import Collector
 from pathfleet.core.fabric.observation import Portals
 from pathfleet.core.logs import selection
@@ -53,7 +54,7 @@ class LogWatch:
     def __init__(
         self,
         collector: Collector,
-        ask: Callable[[ReadLog], Awaitable[NewEvents]],
+        ask: Callable[[Any], Awaitable[Any]],
         on_harm: Callable[[], None],
     ) -> None:
         self._collector = collector
@@ -61,6 +62,7 @@ class LogWatch:
         self._on_harm = on_harm
         self._cursor = ""
         self._tally = Tally()
+        self._full_pools = FullPools(ask)
         self._snapshot: Snapshot | None = None
         self._has_snapshot = asyncio.Event()
         #: The last snapshot before devices went, and until when it is used.
@@ -89,7 +91,7 @@ class LogWatch:
         await self._has_snapshot.wait()
         while True:
             try:
-                news = await self._ask(ReadLog(self._cursor))
+                news: NewEvents = await self._ask(ReadLog(self._cursor))
             except PathfleetError:
                 await self._note_lack_of_executor()
                 await self._hear(())
@@ -97,6 +99,8 @@ class LogWatch:
                 continue
             self._cursor = news.cursor
             self._note_unread(news.unread)
+            if not news.unread:
+                self._change(replace(self._log, drops_info=news.drops_info))
             began = time.monotonic()
             if self._collector.failures.last_users.order.hear(news.events):
                 self._on_harm()
@@ -131,7 +135,13 @@ class LogWatch:
                 asyncio.get_running_loop().call_later(_JUDGED_SECONDS, self._on_harm)
         if events or self._log.events:
             selected = await deadlines.begun(partial(self._select, events, self._collector.portals()))
+            if await self._full_pools.check(self._has_path):
+                selected = await deadlines.begun(partial(self._current_events, self._collector.portals()))
             self._change(replace(self._log, events=selected))
+
+    def _has_path(self, wwid: str) -> bool:
+        verdicts = self._snapshot.luns.verdicts if self._snapshot else ()
+        return any(verdict.active for verdict in verdicts if verdict.map.uuid == wwid)
 
     def _devices(self, snapshot: Snapshot) -> Devices:
         now, uptime = time.time(), time.monotonic()
@@ -144,7 +154,10 @@ class LogWatch:
         for event in news:
             if kind_of(event).role == "mark" or selection.is_of_storage(event):
                 self._tally.add(event)
-        events = self._tally.events()
+        return self._current_events(portals)
+
+    def _current_events(self, portals: Portals) -> tuple[Event, ...]:
+        events = self._full_pools.held_open(self._tally.events())
         named = (replace(event, target=portals.name(event.target)) if event.initiator else event for event in events)
         offline = self._offline_disks() if any(event.code == OFFLINED for event in events) else ()
         return tuple(selection.selected(named, int(time.time()), offline))
@@ -157,6 +170,7 @@ class LogWatch:
         for event in bound([replace(event, luns=()) for event in faults], self._devices(self._snapshot).look_up):
             if not event.luns:
                 self._tally.add(Event("thin-pool-writable", event.device))
+                self._full_pools.end(event.device)
 
     def _offline_disks(self) -> set[str]:
         luns = self._snapshot.luns if self._snapshot else None

@@ -187,7 +187,7 @@ class Collector:
             verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None
             measured = await self._measured(found)
             self._connections.set_intact(frozenset() if maps.daemon is Daemon.RUNNING else self._known.intact())
-            self._connections.set_unusable(unusable)
+            self._connections.set_unusable(unusable, self.pathless.disks(unusable.get("pathless", ())))
             self._connections.set_paths_expected(self._nvme.paths_expected)
             content = self._connections.content(
                 verdicts, luns.facts, luns.gone, complete=not found.failing, measured=measured
@@ -332,7 +332,7 @@ class Collector:
 
     async def _kernel_devices(self) -> dict[str, str]:
         maps = await self._kernel.map_devices()
-        self.pathless.see_disks(maps.values())
+        self.pathless.see_disks(maps)
         return {wwid: device.dm for wwid, device in maps.items()}
 
     async def _collect(self, on_demand: OnDemand | None) -> Snapshot:

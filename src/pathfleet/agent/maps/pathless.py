@@ -14,6 +14,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from pathfleet.core.report.examination import mark
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.storage.tasks import CountPaths, PathCounts
 from pathfleet.errors import PathfleetError, Refused, Unreachable
@@ -52,6 +53,7 @@ class PathlessMaps:
         self._disks: dict[str, frozenset[str]] = {}
         self._changed: set[str] = set()
         self._heard_during_count: set[str] = set()
+        self._maps: Mapping[str, MapDevice] = {}
 
     def hear(self, event: Uevent) -> None:
         """Add a uevent. A plain change of a map proves no repair, because `udevadm trigger` also raises one."""
@@ -107,13 +109,14 @@ class PathlessMaps:
         if self._devices != before:
             wake()
 
-    def see_disks(self, maps: Iterable[MapDevice]) -> None:
+    def see_disks(self, maps: Mapping[str, MapDevice]) -> None:
         """Forget the maps that a reload gave a new disk. Its path is valid without a uevent (`multipath_ctr`).
 
         sysfs lists the disk once the table is loaded, but only the change shows that the kernel uses that table.
         """
+        self._maps = maps
         failed_earlier = self._devices - self._failed_during_reading
-        for map_ in maps:
+        for map_ in maps.values():
             if map_.dm not in failed_earlier or map_.slaves is None:
                 continue
             failed_disks = self._disks.setdefault(map_.dm, frozenset(map_.slaves))
@@ -133,6 +136,11 @@ class PathlessMaps:
     def among(self, devices: Mapping[str, str]) -> frozenset[str]:
         """Return the WWIDs of the maps without a path. `devices` has the device of each WWID."""
         return frozenset(wwid for wwid, device in devices.items() if device in self._devices)
+
+    def disks(self, wwids: Iterable[str]) -> tuple[tuple[str, str, tuple[str, ...]], ...]:
+        """Return the mark, the name and the disks of each of these maps that had disks at the last look."""
+        maps = ((wwid, self._maps[wwid]) for wwid in sorted(wwids))
+        return tuple((mark(wwid), map_.name or wwid, map_.slaves) for wwid, map_ in maps if map_.slaves)
 
     async def keep(self) -> None:
         """Write the maps if they have changed. Raises SettingsError, CannotTell."""

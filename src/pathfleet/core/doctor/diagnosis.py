@@ -22,6 +22,7 @@ from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.examination import mark
 from pathfleet.core.text.typed_names import hint, in_order
 from pathfleet.core.text.words import shortened
+from pathfleet.core.use.contents import unwatched_pools
 from pathfleet.errors import BadRequest, NotFound
 
 _MESSAGES: Final = "the kernel's messages"
@@ -153,6 +154,8 @@ def unchecked(examined: Examined) -> tuple[Unchecked, ...]:
         later = {each.code for each in found.matches if each.code not in BY_CODE} if found else ()
         gaps += [(f"the problem {shortened(code, 60)}", "only a later release has it") for code in sorted(later)]
         gaps += unread_messages(column)
+        if unwatched_pools(column.published):
+            gaps.append(("thin pools", "journald drops their messages, because its MaxLevelStore is below info"))
         for gap in gaps:
             nodes.setdefault(gap, []).append(node)
     return tuple(Unchecked(*gap, tuple(in_order(of))) for gap, of in nodes.items())

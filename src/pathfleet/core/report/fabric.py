@@ -258,6 +258,8 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     stalls: Annotated[tuple[Outage, ...], Meta(max_length=OUTAGES)] = ()
     #: The marks of the maps whose last path the kernel has failed since multipathd last responded.
     pathless: str = ""
+    #: For those of them that have disks left: the mark, the name of the map, and its disks.
+    pathless_disks: tuple[tuple[str, _Name, tuple[_Name, ...]], ...] = ()
     #: While multipathd does not work, the marks of the maps that have been suspended for long, and of read-only ones.
     suspended: str = ""
     protected: str = ""

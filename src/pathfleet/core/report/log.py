@@ -33,6 +33,8 @@ class NodeLog(Struct, frozen=True, rename="kebab", omit_defaults=True):
     lacks_executor: bool = False
     #: Since when it is `unread`. None on a node that is not meant to run an executor.
     fault_since: Time | None = None
+    #: journald drops the messages of the level `info`, and so those of thin pools.
+    drops_info: bool = False
 
     @property
     def is_executor_disabled(self) -> bool:

@@ -17,6 +17,8 @@ class NewEvents(Struct, frozen=True, rename="kebab"):
     cursor: str
     events: tuple[Event, ...] = ()
     unread: str | None = None
+    #: journald drops the messages of the level `info`.
+    drops_info: bool = False
 
 
 class ReadLog(Task[NewEvents], frozen=True, tag="log"):

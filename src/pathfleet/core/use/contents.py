@@ -76,6 +76,13 @@ def failed_pools(published: Published) -> dict[LunObject, Event]:
     return _pools_with(THIN_POOL_FAILED, published)
 
 
+def unwatched_pools(published: Published) -> list[LunObject]:
+    """Return the thin pools of a node whose journal drops the messages that show their faults."""
+    if published.contents is None or published.log is None or not published.log.drops_info:
+        return []
+    return [item for item in published.contents.claims.values() if item.kind == THIN_POOL]
+
+
 def _pools_with(kind: str, published: Published) -> dict[LunObject, Event]:
     if published.log is None or published.contents is None:
         return {}

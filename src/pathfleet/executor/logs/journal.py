@@ -33,6 +33,10 @@ _PAST_SECONDS: Final = 30.0
 class JournalSource(Protocol):
     """The journal of a host, or a simulation of it."""
 
+    @property
+    def drops_info(self) -> bool:
+        """Whether it keeps only messages above the level `info`."""
+
     def follow(self, cursor: str) -> AsyncGenerator[Sequence[bytes], None]:
         """Yield batches of lines of `journalctl -o json` forever. Raises PathfleetError.
 
@@ -132,7 +136,7 @@ class _Reading:
             return NewEvents(self.replied_cursor, unread=self._unread)
         tally, self._tally = self._tally, Tally()
         self.replied_cursor = self._cursor
-        return NewEvents(self._cursor, tuple(tally.events()))
+        return NewEvents(self._cursor, tuple(tally.events()), drops_info=self._source.drops_info)
 
     async def stop(self) -> None:
         """End the source."""

@@ -21,6 +21,8 @@ _ISCSID: Final = {"_TRANSPORT": "syslog", "SYSLOG_IDENTIFIER": "iscsid", "_SYSTE
 class Journal:
     """The latest entries of this boot. The cursor of an entry is its number."""
 
+    drops_info = False
+
     def __init__(self, kernel: Kernel) -> None:
         self._kernel = kernel
         self._entries = deque[tuple[int, bytes]](maxlen=_ENTRIES_KEPT)

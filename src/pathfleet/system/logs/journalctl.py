@@ -41,6 +41,8 @@ _DROPPING: Final = {
     "ReadKMsg": "0|no?|f|false|off",
     "MaxLevelStore": "[0-2]|emerg|alert|crit",
 }
+#: The further levels that drop the messages of thin pools, which have the level `info` (dm-thin.c).
+_BELOW_INFO: Final = "[3-5]|err|warning|notice"
 #: On the kernel's command line, it outranks the files.
 _LEVEL_AT_BOOT: Final = re.compile(r"(?<!\S)systemd\.journald\.max[_-]level[_-]store=(\S+)")
 _PROCESSES: Final = "sys/fs/cgroup/system.slice/systemd-journald.service/cgroup.procs"
@@ -58,6 +60,11 @@ class Journalctl:
         self._process: Process | None = None
         self._watch = JournaldWatch(Path("/"))
         self._environment = {**os.environ, "SYSTEMD_COLORS": "0"}
+
+    @property
+    def drops_info(self) -> bool:
+        """Whether journald dropped messages of the level `info` at the last check."""
+        return self._watch.drops_info
 
     async def follow(self, cursor: str) -> AsyncGenerator[Sequence[bytes], None]:
         """Yield the existing lines after a cursor, an empty batch, and then new lines. Raises PathfleetError."""
@@ -187,6 +194,7 @@ class JournaldWatch:
 
     def __init__(self, root: Path) -> None:
         self.checked_at = 0.0
+        self.drops_info = False
         self._root = root
         self._blocked = set[tuple[str, str, str]]()
 
@@ -211,6 +219,7 @@ class JournaldWatch:
             settings.update(_SETTING.findall(_text(file)))
         if levels := _LEVEL_AT_BOOT.findall(_text(self._root / "proc/cmdline")):
             settings["MaxLevelStore"] = levels[-1]
+        self.drops_info = bool(re.fullmatch(_BELOW_INFO, settings.get("MaxLevelStore", "").lower()))
         for name, values in _DROPPING.items():
             if re.fullmatch(values, settings.get(name, "").lower()):
                 source = "the kernel's command line" if levels and name == "MaxLevelStore" else "journald.conf"

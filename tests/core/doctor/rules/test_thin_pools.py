@@ -1,14 +1,22 @@
 """Problems of thin pools on a LUN."""
 
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.diagnosis import unchecked
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harmed import Harmed
 from pathfleet.core.doctor.problems.assembly import problem_of
 from pathfleet.core.doctor.rules import thin_pools as rules
+from pathfleet.core.doctor.rules.current.unknown_nodes import daemon_cannot_tell
+from pathfleet.core.report.examination import SETTINGS, Examination, mark, trait
+from pathfleet.core.report.fabric import FabricReport
+from pathfleet.core.report.log import NodeLog
+from pathfleet.core.report.node import Versions
 from pathfleet.core.report.users import User, Users
 from tests.core.matrix.columns import NOW
-from tests.core.matrix.reports import agent
+from tests.core.matrix.reports import MAP, agent, host
 from tests.core.tables import table
-from tests.core.use.objects import holding, pool_message, thin_pool
+from tests.core.use.objects import contents, holding, pool_message, thin_pool
 
 SHUT_DOWN = agent(stopped=True, shut_down=True)
 FULL = pool_message("thin-pool-full")
@@ -52,3 +60,63 @@ def test_a_full_pool_harms_only_its_own_users(pool_users, expected):
     problem = problem_of(rules.thin_pool_full, match, examined)
     assert {user.name for user in Harmed(problem, examined).pool_users} == expected
     assert ("VM 102" in problem.detail) == ("VM 102" in expected)
+
+
+@table(
+    ("objects", "drops_info", "warns"),
+    {
+        "a pool": ([thin_pool()], True, True),
+        "no pool": ([], True, False),
+        "a full journal": ([thin_pool()], False, False),
+    },
+)
+def test_a_journal_without_info_messages_leaves_pools_unexamined(objects, drops_info, warns):
+    column = host(report=MAP, contents=contents(*objects), log=NodeLog(1, drops_info=drops_info))
+    examined = Examined(NOW, {column.node: column})
+    assert bool([*rules.thin_pool_unwatched.matches(examined)]) == warns
+    assert any(gap.what == "thin pools" for gap in unchecked(examined)) == warns
+
+
+def with_tools(version, daemon="running"):
+    return replace(agent(daemon), versions=Versions("0.9", version))
+
+
+@table(
+    ("version", "retries", "warns"),
+    {
+        "it queues indefinitely": ("0.10.0", "queue", True),
+        "a limit does not help": ("0.15.1", "4", True),
+        "it fails at once": ("0.11.1", "fail", False),
+        "no retries": ("0.11.1", "0", False),
+        "this release reads only tables": ("0.9.9", "queue", False),
+        "an unknown release": (None, "queue", False),
+    },
+)
+def test_a_pool_on_a_map_that_queues_is_a_warning(version, retries, warns):
+    settings = trait({f"no_path_retry={retries};polling_interval=5": ["w"], "no_path_retry=12": ["other"]})
+    column = holding(
+        "a", thin_pool(), info=with_tools(version), examination=Examination(1, traits={SETTINGS: settings})
+    )
+    matches = rules.thin_pool_on_queueing_map.matches(Examined(NOW, {"a": column}))
+    assert [match.subject for match in matches] == ["w"] * warns
+
+
+@table(
+    ("version", "wwid", "name", "command"),
+    {
+        "the pool has no path": ("0.11.1", "w", "data", "dmsetup message data 0 reinstate_path /dev/sdb"),
+        "the agent began later": (None, "w", "data", "dmsetup message data 0 reinstate_path /dev/sdb"),
+        "a name that is unsafe": ("0.11.1", "w", "a;b", "dmsetup message MAP 0 reinstate_path /dev/sdb"),
+        "another LUN has no path": ("0.11.1", "other", "data", None),
+        "this release reads only tables": ("0.9.9", "w", "data", None),
+    },
+)
+def test_the_first_step_frees_a_multipathd_that_waits_for_a_pool(version, wwid, name, command):
+    fabric = FabricReport(NOW, pathless=mark(wwid), pathless_disks=((mark(wwid), name, ("sdb", "sdc")),))
+    column = holding("a", thin_pool(), info=with_tools(version, "not-responding"), fabric=fabric)
+    examined = Examined(NOW, {"a": column})
+    (match,) = daemon_cannot_tell.matches(examined)
+    problem = problem_of(daemon_cannot_tell, match, examined)
+    assert ("SIGKILL" in problem.action) == (command is None)
+    assert ("thin pool san/pool" in problem.detail) == bool(command)
+    assert not command or problem.action.split("`")[1] == problem.remedy.split("`")[1] == command

@@ -303,7 +303,7 @@ def _action(rule: Rule, match: Match, examined: Examined) -> str:
 
 def _remedy(rule: Rule, match: Match, cells: Sequence[Concerned], examined: Examined, *, rests_on_lvm: bool) -> str:
     """Return the remedy of a problem. If it has several LUNs or nodes, commands name the first."""
-    if match.cause and match.kind != "cause":
+    if match.cause and match.kind != "cause" and not match.action:  # with a first step of its own, it knows more
         return match.cause.remedy
     steps = list(rule.steps(match))
     first_cell = _first_cell(match)

@@ -2,26 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+import re
+from collections.abc import Callable, Iterator
 from typing import Final
 
-from pathfleet.core.doctor.findings import Examined, Match, rule
+from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, on_node, rule
+from pathfleet.core.doctor.pool_deadlock import ASKS_POOLS_SINCE, pools_on, release_on
 from pathfleet.core.doctor.problems.outputs import Problem
 from pathfleet.core.doctor.rules.lun_contents import if_silent, pool_names, subject_of
 from pathfleet.core.logs.kinds import THIN_POOL_FAILED, THIN_POOL_FAULTS, THIN_POOL_FULL, as_evidence
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.published import Published
 from pathfleet.core.report.cause_users import UsedLuns, used_by, users_on
+from pathfleet.core.report.examination import SETTINGS, mark, values_in
 from pathfleet.core.report.log_events import Event
-from pathfleet.core.report.lun_contents import THIN_POOL, LunObject
+from pathfleet.core.report.lun_contents import LunObject
 from pathfleet.core.report.users import GROUP
 from pathfleet.core.text.words import listed
-from pathfleet.core.use.contents import described, failed_pools, full_pools
+from pathfleet.core.use.contents import described, failed_pools, full_pools, unwatched_pools
 from pathfleet.core.use.reports import last_reported
-from pathfleet.core.use.writers import last_contents
+from pathfleet.core.use.writers import current_contents, last_contents
 
 #: dmeventd can extend a pool within this time, and writes wait twice as long before they fail.
 _EXTENSION_SECONDS: Final = 30
+_QUEUES: Final = re.compile("(^|;)no_path_retry=(queue|[1-9])")
 
 
 @rule(
@@ -54,21 +58,58 @@ def thin_pool_failed(examined: Examined) -> Iterator[Match]:
     return _of_pools(examined, failed_pools, "has failed", "the kernel has stopped writing its metadata")
 
 
+@rule(
+    "thin-pool-unwatched",
+    "warning",
+    "journald drops the kernel's messages about thin pools, so a full or failed one raises no alert.",
+    "On NODE, set `MaxLevelStore=info` in journald.conf or on the kernel's command line, wherever it is lower, and "
+    "restart systemd-journald. Until then, check the pools with `lvs`.",
+    title="A full thin pool on {nodes} can go unnoticed",
+    action="let journald keep the level info",
+    groups=(TOGETHER,),
+)
+def thin_pool_unwatched(examined: Examined) -> Iterator[Match]:
+    for node in current_contents(examined.columns.values()):
+        if pools := unwatched_pools(examined.columns[node].published):
+            yield on_node(node, f"MaxLevelStore is below info, and the node has the {listed(map(described, pools))}")
+
+
+@rule(
+    "thin-pool-on-queueing-map",
+    "warning",
+    "If the LUN of a busy thin pool loses all paths while its map queues I/O, multipathd 0.10 or newer waits for the "
+    "pool, and the pool for multipathd. No failed path of the node returns until an admin ends that. A queueing "
+    "limit does not help, because multipathd enforces it.",
+    "Move the pool's volumes to plain LVM or to local disks. Or run `pathfleet config lun set WWID "
+    "no-path-retry=fail`, with which even a short loss of all paths fails the pool and its guests. If you keep both, "
+    "`pathfleet status` prints the command that frees multipathd when it happens.",
+    title="A thin pool on {luns} can block multipathd on {nodes}",
+    action="use plain LVM, or turn off queueing",
+    is_advice=True,
+    without_agent="Move the pool's volumes to plain LVM or to local disks. Or set `no_path_retry fail` for the LUN, "
+    "with which even a short loss of all paths fails the pool and its guests.",
+)
+def thin_pool_on_queueing_map(examined: Examined) -> Iterator[Match]:
+    for column, pool in pools_on(examined.columns.values()):
+        release = release_on(column)
+        if release is None or release < ASKS_POOLS_SINCE or column.node not in examined.results:
+            continue
+        settings = values_in(examined.results[column.node].traits.get(SETTINGS, ""))
+        queueing = {lun for text, luns in settings if _QUEUES.search(text) for lun in luns}
+        for wwid in pool.luns:
+            if mark(wwid) in queueing:
+                seen = f"its map queues I/O under the {described(pool)} on {column.node}"
+                yield Match("lun", wwid, seen, (column.node,))
+
+
 def users_of_pool(problem: Problem, examined: Examined) -> UsedLuns:
     """Return the users of the full or failed pool of a problem. Other problems have none."""
     used: UsedLuns = {}
     if problem.code in THIN_POOL_FAULTS:
-        for column, pool in _pools(examined.columns[node] for node in problem.nodes):
+        for column, pool in pools_on(examined.columns[node] for node in problem.nodes):
             if subject_of(pool) == problem.subject:
                 used |= _users(column, pool)
     return used
-
-
-def _pools(columns: Iterable[Column]) -> Iterator[tuple[Column, LunObject]]:
-    """Yield the thin pools of some nodes, each with its node."""
-    for column in columns:
-        for contents in last_contents([column]).values():
-            yield from ((column, item) for item in contents.claims.values() if item.kind == THIN_POOL)
 
 
 def _users(column: Column, pool: LunObject) -> UsedLuns:

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from pathfleet.core.doctor.acknowledged_guests import luns_of_further_guests
 from pathfleet.core.doctor.findings import Examined, Match, on_node, rule
 from pathfleet.core.doctor.mutes import OF_CAUSES, is_of_luns
+from pathfleet.core.doctor.pool_deadlock import if_deadlocked
 from pathfleet.core.doctor.problems.examined import suspension_blocks_user
 from pathfleet.core.doctor.problems.outputs import LAST_REPORT_FAILED, listed
 from pathfleet.core.fabric.model.graph import Testimony, set_of
@@ -64,7 +65,7 @@ def last_report_failed(examined: Examined) -> Iterator[Match]:
         noun = "LUNs" if len(names) > 1 else "LUN"
         match = on_node(node, f"{node} could not use {noun} {listed(names)}{_last_users_clause(node, luns, examined)}")
         if column.broken_daemon and not examined.is_audit:  # the usual remedy does not fit, because its agent reports
-            match = _without_daemon(match, column, column.broken_daemon)
+            match = if_deadlocked(examined, _without_daemon(match, column, column.broken_daemon))
         if node in examined.planned.nodes and not disks and not _harms_users(column, luns, examined):
             match = replace(match, severity="info", is_planned=True)
         yield match

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import AGENT, REBOOT, SILENCE, Examined, Match, on_node, rule
+from pathfleet.core.doctor.pool_deadlock import if_deadlocked
 from pathfleet.core.doctor.problems.distribution import may_have_mpathconf
 from pathfleet.core.doctor.problems.outputs import listed
 from pathfleet.core.doctor.rules.disks import if_turned_off
@@ -137,7 +138,7 @@ def daemon_cannot_tell(examined: Examined) -> Iterator[Match]:
     for node in examined.nodes:
         multipathd = _multipathd(examined, node)
         if multipathd.state == Daemon.NOT_RESPONDING:
-            yield on_node(node, shortened(multipathd.reason or "no reason reported", 400))
+            yield if_deadlocked(examined, on_node(node, shortened(multipathd.reason or "no reason reported", 400)))
 
 
 @rule(
