@@ -33,9 +33,9 @@ class Night:
     def __init__(self):
         self.record, self.time, self._clock = Record(), 1000, ImpactClock()
 
-    def passes(self, seconds, *conditions):
+    def passes(self, seconds, *conditions, **more):
         for _ in range(seconds // 5):
-            self.record = follow(self.record, Now(self.time, self._clock.timed(conditions, self.time), ROUTES))
+            self.record = follow(self.record, Now(self.time, self._clock.timed(conditions, self.time), ROUTES, **more))
             self.time += 5
 
     def events(self, route):
@@ -52,6 +52,42 @@ def test_an_outage_whose_cause_keeps_changing_pages_once_after_20_s():
     (message,) = night.record.messages
     assert message.time == 1020
     assert "The cause is not certain yet" in message.text
+
+
+def last_report(*users):
+    return replace(outage("last-report-failed:a", *users), kind="last-report-failed", cause=None, delay=60)
+
+
+@pytest.mark.parametrize(
+    ("was_paged", "last", "without_daemon", "pages"),
+    [
+        pytest.param(True, last_report(), "", 0, id="the same outage"),
+        pytest.param(False, last_report(), "", 1, id="it was never paged"),
+        pytest.param(True, last_report("vm", "other"), "", 1, id="a further user"),
+        pytest.param(
+            True,
+            replace(last_report(), impact=Impact(frozenset(map(mark, ("a", "LUN 2"))), frozenset([mark("vm")]))),
+            "",
+            1,
+            id="a further LUN",
+        ),
+        pytest.param(True, last_report(), "a", 1, id="multipathd has failed instead"),
+    ],
+)
+def test_the_last_report_of_a_crashed_node_pages_only_with_news(was_paged, last, without_daemon, pages):
+    night = Night()
+    night.passes(100 if was_paged else 0, outage("first"))
+    night.passes(300, last, unknown=frozenset("a"), without_daemon=frozenset(without_daemon))
+    assert night.events("pager") == ["begin"] * (was_paged + pages)
+
+
+def test_the_last_report_pages_before_the_outage_ends_on_the_other_nodes():
+    night = Night()
+    night.passes(100, replace(outage("first"), nodes=("a", "b")))
+    night.passes(100, replace(outage("first"), nodes=("b",)), last_report(), unknown=frozenset("a"))
+    assert night.events("pager") == ["begin"]
+    night.passes(100, last_report(), unknown=frozenset("a"))
+    assert night.events("pager") == ["begin", "begin", "end"]
 
 
 @pytest.mark.parametrize("had_settled", [False, True])

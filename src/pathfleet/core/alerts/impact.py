@@ -93,7 +93,7 @@ def impact_of(harmed: Harmed, examined: Examined, earlier: Mapping[str, Column])
         return _of_failed_io(examined)
     places: set[str] = set()
     lost: dict[str, frozenset[str]] = {}
-    for effect, victims in (("no-path", harmed.cut_off), ("stalled", harmed.stalled)):
+    for effect, victims in ((_loss_of(harmed, examined), harmed.cut_off), ("stalled", harmed.stalled)):
         places.update(f"{effect} {name}" for name in set(victims.luns).union(*victims.luns.values()))
         for node, luns in victims.luns.items():
             add_luns(lost, node, luns)
@@ -114,6 +114,14 @@ def impact_of(harmed: Harmed, examined: Examined, earlier: Mapping[str, Column])
         lost=lost,
         silent={} if problem.code == LAST_REPORT_FAILED else _guests_by_node(harmed.silent),
     )
+
+
+def _loss_of(harmed: Harmed, examined: Examined) -> str:
+    """Return the word in the marks of LUNs that are cut off. A stall in a last report keeps those of its page."""
+    if harmed.problem.code != LAST_REPORT_FAILED:
+        return "no-path"
+    is_stall = all(luns.issubset(examined.columns[node].stalled) for node, luns in harmed.cut_off.luns.items())
+    return "stalled" if is_stall else "no-path"
 
 
 def _guests_by_node(silent: Victims) -> dict[str, tuple[str, ...]]:

@@ -15,7 +15,7 @@ from pathfleet.core.alerts.rows import Rows, heirs, titled, visible
 from pathfleet.core.alerts.situation import LOCAL, Now, item_of
 from pathfleet.core.alerts.state import State, in_state, state_of
 from pathfleet.core.alerts.text import outcome, wording
-from pathfleet.core.doctor.problems.outputs import IO_FAILED
+from pathfleet.core.doctor.problems.outputs import IO_FAILED, LAST_REPORT_FAILED
 from pathfleet.core.fabric.model.ids import CauseId, Mode
 from pathfleet.core.report.examination import split
 
@@ -114,14 +114,22 @@ def _after_message(row: Alert, message_id: str, routes: tuple[str, ...]) -> Aler
 def _routes_with_news(conditions: Mapping[str, Condition], rows: Rows, now: Now) -> dict[str, tuple[str, ...]]:
     """Return the routes of each row whose message is due."""
     due_times = {}
+    paged = deadline.Paged(rows, now.time)
     for name, condition in conditions.items():
         row = rows[name]
+        if _is_outage_before_silence(condition, now) and not row.message and paged.covers(condition):
+            continue  # it pages if it outlasts the alert of that outage
         has_news = _is_news(condition, row, now.time) or _has_first_route(condition, row, now)
         if has_news and not _is_announced_as_down(name, rows, now):
             due_times[name] = _due_at(condition, row, now.time)
     return {
         name: grouping.routes_for(conditions[name], now.routes) for name in grouping.due(due_times, rows, now.time)
     }
+
+
+def _is_outage_before_silence(condition: Condition, now: Now) -> bool:
+    """Return whether a problem only repeats the last report of a node. A failed multipathd needs its own repair."""
+    return condition.kind == LAST_REPORT_FAILED and now.without_daemon.isdisjoint(condition.nodes)
 
 
 def _has_first_route(condition: Condition, row: Alert, now: Now) -> bool:
