@@ -23,10 +23,10 @@ def test_two_writers_page_within_45_seconds(fault, head_start, receivers):
         await admin.breaks("vm1", fault, "pve3", wait=45)
         (message,) = receivers.pages()
         assert message.title.endswith("on LUN vm1 is in use on pve2 and pve3")
-        assert not head_start or "First step: stop using it on pve3." in message.text
+        assert not head_start or "reboot pve2 if it was fenced, else stop using it on pve3." in message.text
         (problem,) = await admin.problems("two-writers")
         assert (problem["severity"], problem["nodes"]) == ("error", ["pve2", "pve3"])
-        assert not head_start or problem["remedy"].startswith("On pve3, ")
+        assert not head_start or "On pve3, " in problem["remedy"]
         assert problem["title"] in (await admin.types("doctor", code=None)).out
         page = (await admin.types("status vm1", code=None)).out
         assert "has two writers" in page

@@ -197,7 +197,8 @@ KINDS: Final = (
         RESERVED,
         "answer",
         "another host has reserved the LUN, or this one has lost its key",
-        "Read the LUN's keys and reservation. Find out whether the host was fenced before you clear anything.",
+        "Read the LUN's keys and reservation. If the host was fenced, only reboot it. Do not register its key again, "
+        "clear the reservation or check its file systems, because another host may use them now.",
         kernel=(rf"{SCSI}reservation conflict", _nvme_status("sct 0x0 / sc 0x83")),
         action="read the keys and the reservation",
     ),

@@ -98,7 +98,7 @@ def objects_on(wwid: str, columns: Mapping[str, Column]) -> tuple[ObjectOnLun, .
     """Return the objects on a LUN that some node has active, those with a problem first."""
     contents = current_contents(columns.values())
     faults = {(stale.device.node, stale.device.item): "stale" for stale in leftovers(contents).stale}
-    contested = {claims[0].item.identity for claims in conflicts(contents)}
+    contested = {claims[0].item.identity for claims in conflicts(contents, columns)}
     by_identity = defaultdict[tuple[Identity, str], dict[str, LunObject]](dict)
     for node in in_order(contents):
         faults |= {(node, pool): "full" for pool in full_pools(columns[node].published)}

@@ -5,6 +5,11 @@ import pytest
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.problems.examined import Captured
 from pathfleet.core.doctor.rules import lun_contents as rules
+from pathfleet.core.doctor.rules.failed_io import io_failed
+from pathfleet.core.report.examination import KEY_CHECKSUM, Examination, trait
+from pathfleet.core.report.failed_io import FailedIo
+from pathfleet.core.report.log_events import Event
+from pathfleet.core.report.users import MOUNT, User
 from tests.core.matrix.columns import NOW
 from tests.core.matrix.reports import agent
 from tests.core.tables import table
@@ -97,6 +102,69 @@ def test_the_node_that_loses_least_must_let_go(a, b, leaving):
     ((_, match),) = matches(holding("a", a), holding("b", b))
     assert match.nodes == ("a", "b")
     assert match.placeholders["NODE"] == leaving
+
+
+def failure(*kinds, time=200, stopped=(), wwid="w"):
+    events = tuple(Event(kind, first=time, last=time, luns=(wwid,)) for kind in kinds)
+    users = (User(MOUNT, "/srv", frozenset([wwid])),)
+    return FailedIo(time, time, 1, users, NOW + 60, events=events, stopped=stopped, lost_paths=False)
+
+
+REJECTED, STOP = "reservation-conflict", "filesystem-stopped"
+TWO = ["error two-writers"]
+KEYED = Examination(1, traits={KEY_CHECKSUM: trait({"1234abcd": ["w"]})})
+
+
+@table(
+    ("old", "failed_io", "new", "expected"),
+    {
+        "fenced, then replaced": (mounted(), failure(REJECTED, STOP, stopped=("/srv",)), mounted(since=210), []),
+        "replaced, then rejected": (mounted(), failure(REJECTED, time=900), mounted(since=300), []),
+        "rejected before this mount": (mounted(), failure(REJECTED, time=50), mounted(since=300), TWO),
+        "rejected on another LUN": (mounted(), failure(REJECTED, wwid="x"), mounted(since=300), TWO),
+        "rejected at some time before a capture": (mounted(since=0), failure(REJECTED), mounted(since=0), TWO),
+        "a fenced thin pool": (thin_pool(), failure(REJECTED), thin_pool(since=300), []),
+        "a fenced ZFS pool": (zfs_pool(), failure(REJECTED), zfs_pool(since=300), []),
+        "a reader beside a fenced node": (mounted(), failure(REJECTED), READER, []),
+        "stopped, then replaced": (mounted(), failure(STOP, stopped=("/srv",)), mounted(since=290), []),
+        "the second mount has stopped it": (mounted(), failure(STOP, stopped=("/srv",)), mounted(since=150), TWO),
+        "and was seen only later": (mounted(), failure(STOP, stopped=("/srv",)), mounted(since=230), TWO),
+        "another file system has stopped": (mounted(), failure(STOP, stopped=("/opt",)), mounted(since=290), TWO),
+    },
+)
+def test_a_fenced_node_or_a_stopped_file_system_is_no_writer(old, failed_io, new, expected):
+    assert problems(holding("a", old, failed_io=failed_io), holding("b", new)) == expected
+
+
+STOPPED_LATER = {"failed_io": failure(STOP, time=900, stopped=("/srv",))}
+ASK = "read the reservation keys to find a fenced node"
+
+
+@table(
+    ("old", "new", "action", "leaving"),
+    {
+        "no evidence": ({}, {}, "reboot a if it was fenced, else stop using it on b", "b"),
+        "the old writer has a key": ({"examination": KEYED}, {}, ASK, "a"),
+        "the new writer has a key": ({}, {"examination": KEYED}, ASK, "a"),
+        "the old writer is silent": ({"online": False}, {}, "stop using it on a", "a"),
+        "the old file system has stopped": (STOPPED_LATER, {}, "reboot a", "a"),
+        "the new one has stopped": ({}, STOPPED_LATER, "reboot a if it was fenced, else reboot b", "b"),
+    },
+)
+def test_no_first_step_stops_the_node_that_may_have_taken_over(old, new, action, leaving):
+    columns = {"a": holding("a", mounted(), **old), "b": holding("b", mounted(since=300), **new)}
+    examined = Examined(NOW, columns)
+    (match,) = rules.two_writers.matches(examined)
+    assert (rules.two_writers.guarded(match, examined).action, match.placeholders["NODE"]) == (action, leaving)
+    assert match.remedy.startswith("First run `mpathpersist --in -k /dev/" if action == ASK else "If a was fenced")
+
+
+@pytest.mark.parametrize(("on_b", "is_safe_to_check"), [([], True), ([mounted(since=300)], False)])
+def test_a_stopped_file_system_is_not_checked_while_another_node_has_it(on_b, is_safe_to_check):
+    stopped = holding("a", mounted(), failed_io=failure(STOP, time=NOW - 30, stopped=("/srv",)))
+    (match,) = io_failed.matches(Examined(NOW, {"a": stopped, "b": holding("b", *on_b)}))
+    assert ("mount it again" in match.remedy) == is_safe_to_check
+    assert (match.action == "reboot a") != is_safe_to_check
 
 
 def test_a_reader_beside_two_writers_does_not_end_the_error_by_leaving():

@@ -31,6 +31,7 @@ from pathfleet.core.report.failed_io import FailedIo
 from pathfleet.core.report.log_events import Event, LogEvent
 from pathfleet.core.text.remedy import step, verbatim, worded
 from pathfleet.core.text.words import first_few
+from pathfleet.core.use.writers import is_mounted_elsewhere
 
 _REASONS_IN_TITLE: Final = 3
 _FOR_MAPS: Final = {
@@ -89,13 +90,20 @@ def explained(match: Match, failed: _Failures, examined: Examined) -> Match:
     prevention = [_QUEUE_LONGER] if lost_paths else []
     problem_id = match.incident if match.key else ALL_FAILED_IO
     end = [] if examined.is_audit else [f"Finally run `pathfleet accept {shlex.quote(problem_id)} --acknowledge`."]
-    steps = dict.fromkeys([*repairs, *caveats, *_checks(failed, stopped, pools), *end, *prevention])
+    checks = list(_checks(failed, stopped, pools))
+    action = match.action or _action(reasons[0].event, is_stopped=bool(stopped), is_suspended=bool(pools))
+    columns = examined.columns.values()
+    replaced = (node for node, io in failed if io.stopped and is_mounted_elsewhere(node, io.stopped, columns))
+    if nodes := listed(dict.fromkeys(replaced)):
+        checks = [f"Reboot {nodes}. Do not check or mount a stopped file system while another node has it mounted."]
+        action = f"reboot {nodes}"
+    steps = dict.fromkeys([*repairs, *caveats, *checks, *end, *prevention])
     return replace(
         match,
         title=f"{match.title}: {first_few(short, _REASONS_IN_TITLE)}",
         seen=". ".join(filter(None, sentences)),
         meaning=_OF_REQUESTS if has_requests or lost_paths else _OF_FILE_SYSTEM,
-        action=match.action or _action(reasons[0].event, is_stopped=bool(stopped), is_suspended=bool(pools)),
+        action=action,
         steps=tuple(map(verbatim, steps)),
         events=_evidence(failed, examined),
     )
@@ -143,6 +151,8 @@ def _action(event: Event, *, is_stopped: bool, is_suspended: bool) -> str:
     check = "unmount, check and mount the file system" if is_stopped else "check the guests and mounts"
     if is_suspended:
         check = "resume the ZFS pool"
+    if event.kind == RESERVED:
+        check = "reboot the node if it was fenced"
     if not is_answer(event):
         return check
     return f"{kind_of(event).action or 'check the array'}, then {check}"

@@ -7,8 +7,12 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from pathfleet.core.doctor.findings import COMPARED, Examined, Match, rule
 from pathfleet.core.doctor.rules.captures import apart
+from pathfleet.core.maps.health import Health
+from pathfleet.core.report.examination import KEY_CHECKSUM
 from pathfleet.core.report.lun_contents import THIN_POOL, ZFS_POOL, LunObject
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.core.text.pasted_commands import argument
@@ -31,6 +35,13 @@ _CHECK_FILE_SYSTEM: Final = (
     "Then unmount it on the other nodes too, check it with its repair tool, and mount it on one node only. To share "
     "files, use a cluster file system or NFS."
 )
+_REBOOT: Final = "Reboot NODE, because its file system has stopped."
+_READ_KEYS: Final = (
+    "First run `mpathpersist --in -k /dev/mapper/DEV` on NEWEST, which changes nothing. If it lists keys, but not the "
+    "reservation key of a node, that node was fenced and cannot write. Then only reboot that node. Go on only if "
+    "no node was fenced."
+)
+_IF_FENCED: Final = "If OLDEST was fenced, it cannot write. Then only reboot OLDEST, and skip the other steps."
 _STOP_CONTAINER: Final = "On NODE, stop the container or service that has mounted it."
 _DEACTIVATE_POOL: Final = (
     "On NODE, stop the guests in the pool. Restrict its storage to the node that keeps it, or it is activated again. "
@@ -49,16 +60,18 @@ _EXPORT_POOL: Final = (
     "two-writers",
     "error",
     "Several nodes use a file system or pool that is made for one. That can destroy its data while all paths work.",
-    "On NODE, stop what uses it, and unmount, deactivate or export it. Then check its data on one node.",
+    "If one of the nodes was fenced, only reboot that one. Otherwise stop what uses it on NODE, and unmount, "
+    "deactivate or export it. Then check its data on one node.",
     action="stop using it on NODE",
     delay=0,
     groups=(COMPARED,),
     error_if="data-at-risk",
 )
 def two_writers(examined: Examined) -> Iterator[Match]:
-    for claims in conflicts(last_contents(examined.columns.values())):
-        if sum(not claim.item.is_read_only for claim in claims) > 1:
-            yield _conflict(claims, examined, "is in use on")
+    for claims in conflicts(last_contents(examined.columns.values()), examined.columns):
+        writers = [claim for claim in claims if not claim.item.is_read_only]
+        if len(writers) > 1:
+            yield _of_writers(writers, claims, examined)
 
 
 @rule(
@@ -71,15 +84,38 @@ def two_writers(examined: Examined) -> Iterator[Match]:
     groups=(COMPARED,),
 )
 def mounted_beside_writer(examined: Examined) -> Iterator[Match]:
-    for claims in conflicts(current_contents(examined.columns.values())):
-        if sum(not claim.item.is_read_only for claim in claims) == 1:
-            yield _conflict(claims, examined, "has a writer and a reader on")
+    for claims in conflicts(current_contents(examined.columns.values()), examined.columns):
+        readers = [claim for claim in claims if claim.item.is_read_only]
+        if len(claims) - len(readers) == 1:
+            yield _conflict(claims, readers[-1], examined, "has a writer and a reader on")
 
 
-def _conflict(claims: Sequence[Claim], examined: Examined, verb: str) -> Match:
-    """Return the match of one object. Its steps are for the node that loses least by letting go."""
+def _of_writers(writers: Sequence[Claim], claims: Sequence[Claim], examined: Examined) -> Match:
+    """Return a match that first rules out a failover, because an idle node logs nothing when it is fenced.
+
+    A cluster manager starts the new writer only after it has fenced the oldest. By hand, the newest is the mistake.
+    """
+    oldest, newest = writers[0], writers[-1]
+    names = {"OLDEST": oldest.node, "NEWEST": newest.node}
+    keyed_luns = examined.answers(KEY_CHECKSUM).keys() & set(oldest.item.luns)
+    if keyed_luns:
+        names["DEV"] = examined.map_name(newest.node, min(keyed_luns))
+        leaving = max(writers, key=lambda claim: claim.is_stopped)
+        first_step, action = _READ_KEYS, "read the reservation keys to find a fenced node"
+    else:  # fence_scsi needs no key in multipath.conf
+        leaving = max(reversed(writers), key=lambda claim: _dispensability(claim, examined))
+        first_step = _IF_FENCED
+        action = "reboot NODE" if leaving.is_stopped else "stop using it on NODE"
+        if leaving is not oldest:
+            action = f"reboot OLDEST if it was fenced, else {action}"
+    match = _conflict(claims, leaving, examined, "is in use on")
+    steps = (step(_REBOOT), step(_CHECK_FILE_SYSTEM)) if leaving.is_stopped else match.steps
+    return replace(match, action=action, names={**match.names, **names}, steps=(step(first_step), *steps))
+
+
+def _conflict(claims: Sequence[Claim], leaving: Claim, examined: Examined, verb: str) -> Match:
+    """Return the match of one object. Its steps are for the node that is `leaving`."""
     nodes = tuple(in_order(claim.node for claim in claims))
-    leaving = max(reversed(claims), key=lambda claim: _is_dispensable(claim, claims))
     item = leaving.item
     what = f"{described(item)} on LUN {listed(map(examined.label, item.luns))}"
     seen = "; ".join(_use_in_words(claim) for claim in claims) + if_silent(nodes, examined)
@@ -113,13 +149,12 @@ def subject_of(item: LunObject) -> str:
     return f"{luns[0]}:{name}"
 
 
-def _is_dispensable(claim: Claim, claims: Sequence[Claim]) -> bool:
-    """Return whether a node is the one to let go: a second writer, else a reader. A pool in use stays."""
-    writers = [other for other in claims if not other.item.is_read_only]
-    if len(writers) == 1:
-        return claim.item.is_read_only
+def _dispensability(claim: Claim, examined: Examined) -> tuple[bool, ...]:
+    """Return a key that is largest for the writer that loses least by letting go. One that has dropped out leads."""
+    column = examined.columns[claim.node]
+    has_no_path = any(column.maps[wwid].state == Health.FAILED for wwid in claim.item.luns if wwid in column.maps)
     is_busy_pool = claim.item.kind == THIN_POOL and claim.item.is_open
-    return claim in writers and not is_busy_pool
+    return claim.is_stopped, has_no_path, not is_current(column), not is_busy_pool
 
 
 def _use_in_words(claim: Claim) -> str:
