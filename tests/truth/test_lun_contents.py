@@ -85,7 +85,8 @@ def test_a_full_pool_is_named_until_it_has_space(receivers):
         assert (await admin.problem("thin-pool-full"))["title"] == "The thin pool thin/data is full on pve2"
         assert "thin pool thin/data is full" in (await admin.types("status 102", code=None)).out
         assert [message.title.partition("error: ")[2] for message in receivers.pages()] == [
-            "The thin pool thin/data is full on pve2"
+            "The thin pool thin/data is full on pve2",
+            "VM 102 (mail) on pve2 is paused after an I/O error",
         ]
         assert "VM 102" in receivers.pages()[0].text.splitlines()[1]
         await admin.repairs("vm1", "exhausted", "pve2", wait=0)
