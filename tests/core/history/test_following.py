@@ -10,14 +10,14 @@ from tests.core.fabric import reports
 from tests.core.matrix.columns import NOW
 from tests.core.tables import table
 from tests.core.use.objects import holding, pool_message, thin_pool
-from tests.core.view.clusters import ERP, cluster, failure, host
+from tests.core.view.clusters import ERP, cluster, failure, host, stuck
 
 GUESTS = tuple(User(GUEST, name, frozenset("w")) for name in ("db", "web"))
 POOL = thin_pool(pool_users=((GUEST, "db"),))
 
 
-def node(*stuck, unknown=(), events=()):
-    return holding("a", POOL, events=events, users=Users(1, GUESTS, states=GuestStates(stuck, unknown)))
+def node(*stuck, unknown=(), resumed=(), events=()):
+    return holding("a", POOL, events=events, users=Users(1, GUESTS, states=GuestStates(stuck, unknown, resumed)))
 
 
 def paused(guest, second, reason=PAUSED):
@@ -44,6 +44,14 @@ def spans(episodes, now):
     ("looks", "expected"),
     {
         "a pause counts from its start": ({20: node(paused("db", 5))}, {("paused", "db", 5, None)}),
+        "a pause ends with the sample of its node": (
+            {20: node(paused("db", 5)), 90: node(resumed=(("db", NOW + 84), ("web", NOW + 88)))},
+            {("paused", "db", 5, 84)},
+        ),
+        "a sample from a wrong clock": (
+            {20: node(paused("db", 5)), 90: node(resumed=(("db", NOW + 30),))},
+            {("paused", "db", 5, 90)},
+        ),
         "each guest has its own times": (
             {20: node(paused("db", 5)), 50: node(paused("db", 5), paused("web", 40)), 90: node(paused("web", 40))},
             {("paused", "db", 5, 90), ("paused", "web", 40, None)},
@@ -88,3 +96,11 @@ def test_failed_io_keeps_whether_the_state_of_a_guest_was_known(states, kinds):
     view, episodes = cluster(n1=host(ERP, failed=failure(ERP), states=states)), Episodes()
     episodes.look(view.problems(reports.NOW), view.examined(reports.NOW), reports.NOW)
     assert spans(episodes, reports.NOW) == {(kind, ERP.name, -90, -60) for kind in kinds}
+
+
+def test_a_resume_ends_the_problem_at_once_and_not_at_the_next_examination():
+    view = cluster(n1=host(ERP, states=stuck(ERP)))
+    assert "guest-paused" in {problem.code for problem in view.problems(reports.NOW)}
+    view.take({"n1": host(ERP)})
+    view.update(reports.NOW)
+    assert "guest-paused" not in {problem.code for problem in view.problems(reports.NOW)}

@@ -148,7 +148,7 @@ COURSES = {
     "an error": ([("running", 60), ERROR, ("io-error", 5)], stuck(PAUSED, 50)),
     "an error, then a backup": ([ERROR, ("other", 5)], stuck(PAUSED, 50)),
     "an error, then no sample": ([ERROR, None, Unreachable("no executor")], stuck(PAUSED, 50)),
-    "resumed": ([ERROR, ("running", 5)], GuestStates()),
+    "resumed": ([ERROR, ("running", 5), ("running", 1)], GuestStates(resumed=((VM, NOW - 5),))),
     "paused again": ([ERROR, ("running", 20), ("io-error", 5)], stuck(PAUSED, 5)),
 }
 

@@ -37,10 +37,13 @@ from pathfleet.core.report.cause_users import UsedLuns, guests_among, users_on
 from pathfleet.core.report.failed_io import FAILURES_KEPT, SHOWN_SECONDS, FailedIo
 from pathfleet.core.report.users import DEAD_DISK, PAUSED
 from pathfleet.core.use.guests.run_state import run_state
+from pathfleet.core.use.reports import last_reported
 
 _USE_KNOWN_SECONDS: Final = 20
 #: A node with a wrong clock can date its failed I/O or another harm back by at most this time.
 _BACKDATED_SECONDS: Final = 86_400
+#: A sample that seems older on its arrival can be from a wrong clock.
+_ARRIVAL_SECONDS: Final = 30
 #: By the code of a problem about stuck guests, their kind of harm and the words after the name of one.
 _STUCK: Final = {
     GUEST_PAUSED: (PAUSED, "is paused after an I/O error"),
@@ -92,7 +95,8 @@ class Episodes:
                 examined.columns[node].doubt for node in gone.nodes if node in examined.columns
             )
             ended = replace(
-                gone.ended(now), is_near_cause=gone.start - self._causes_changed <= PASSING_SECONDS["error"]
+                gone.ended(_end_of(gone, examined, now)),
+                is_near_cause=gone.start - self._causes_changed <= PASSING_SECONDS["error"],
             )
             self.ended.append(self._with_outcome(replace(ended, is_end_unseen=is_unseen and not ended.is_passing)))
 
@@ -162,7 +166,7 @@ def _with_onsets(problem: Problem, examined: Examined, now: int) -> Iterator[tup
         kind, state = _STUCK[problem.code]
         for guest in stuck_in(examined, problem.code):
             hit = Hit.of(now, None, {guest.node: guest.luns}, {(guest.name, guest.node): guest.luns})
-            own_id = f"{problem.code}:{guest.node}/{guest.name}"
+            own_id = _id_of_stuck(problem.code, guest.node, guest.name)
             title = f"{guest.name} on {guest.node} {state}"
             yield replace(episode, id=own_id, title=title, nodes=hit.nodes, hits={kind: hit}), guest.since
     elif problem.code in THIN_POOL_FAULTS:
@@ -171,6 +175,20 @@ def _with_onsets(problem: Problem, examined: Examined, now: int) -> Iterator[tup
         yield _with_observed_guests(episode, examined), logged_at
     else:
         yield episode, now
+
+
+def _id_of_stuck(code: str, node: str, guest: str) -> str:
+    return f"{code}:{node}/{guest}"
+
+
+def _end_of(gone: Episode, examined: Examined, now: int) -> int:
+    """Return the end of an episode. A pause ends with the sample of its node, which takes some seconds to arrive."""
+    for node in gone.nodes & examined.columns.keys():
+        states = last_reported(examined.columns[node]).states
+        for guest, time in states.resumed if states else ():
+            if gone.id == _id_of_stuck(GUEST_PAUSED, node, guest) and now - _ARRIVAL_SECONDS <= time <= now:
+                return time
+    return now
 
 
 def _followed(new: Episode, since: int, before: dict[str, Episode]) -> Episode:

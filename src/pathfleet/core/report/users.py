@@ -119,6 +119,8 @@ class GuestStates(Struct, frozen=True, omit_defaults=True):
 
     stuck: tuple[Stuck, ...] = ()
     unknown: tuple[_Name, ...] = ()
+    #: The guests that were stuck, each with the time at which it was first seen running again.
+    resumed: tuple[tuple[_Name, Time], ...] = ()
 
 
 class Users(Struct, frozen=True, dict=True):  # cached_property needs `dict`
@@ -270,7 +272,9 @@ def _states_of(users: Iterable[User], states: GuestStates | None) -> GuestStates
     if states is None or not guests:
         return None
     stuck = (replace(each, guest=each.guest[:_NAME_LIMIT]) for each in states.stuck if each.guest in guests)
-    return GuestStates(tuple(stuck), tuple(name[:_NAME_LIMIT] for name in states.unknown if name in guests))
+    unknown = (name[:_NAME_LIMIT] for name in states.unknown if name in guests)
+    resumed = ((name[:_NAME_LIMIT], time) for name, time in states.resumed if name in guests)
+    return GuestStates(tuple(stuck), tuple(unknown), tuple(resumed))
 
 
 def _in_order(users: Iterable[User]) -> list[User]:

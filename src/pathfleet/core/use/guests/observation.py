@@ -25,6 +25,8 @@ class Observed(Struct, frozen=True, rename="kebab", omit_defaults=True):
     has_dead_disk: bool = False
     stuck_since: int | None = None
     sampled_at: int | None = None
+    #: The time of the sample that has ended its last pause.
+    resumed_at: int | None = None
 
 
 def with_sample(before: Observed, sample: GuestSample) -> Observed:
@@ -41,7 +43,7 @@ def with_disks(before: Observed, now: int, *, has_dead_disk: bool) -> Observed:
 
 def _dated(guest: Observed, time: int) -> Observed:
     if not (guest.is_paused or guest.has_dead_disk):
-        return replace(guest, stuck_since=None)
+        return replace(guest, stuck_since=None, resumed_at=time if guest.stuck_since else guest.resumed_at)
     return replace(guest, stuck_since=guest.stuck_since or time)
 
 
@@ -50,9 +52,12 @@ def states_of(guests: Iterable[Observed], now: int, *, is_in_trouble: bool) -> G
     holds_seconds = _HOLDS_IN_TROUBLE_SECONDS if is_in_trouble else _HOLDS_SECONDS
     stuck = []
     unknown = []
+    resumed = []
     for guest in sorted(guests, key=lambda guest: guest.guest):
         if guest.stuck_since is not None:
             stuck.append(Stuck(guest.guest, DEAD_DISK if guest.has_dead_disk else PAUSED, guest.stuck_since))
         elif guest.sampled_at is None or now - guest.sampled_at > holds_seconds:
             unknown.append(guest.guest)
-    return GuestStates(tuple(stuck), tuple(unknown))
+        elif guest.resumed_at is not None:
+            resumed.append((guest.guest, guest.resumed_at))
+    return GuestStates(tuple(stuck), tuple(unknown), tuple(resumed))
