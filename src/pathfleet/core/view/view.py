@@ -428,7 +428,8 @@ class View:
 
 def _beside_matrix(published: Published) -> tuple[object, ...]:
     """Return the values that change problems, but no cell."""
-    return published.examination, published.failed_io, published.log, published.contents
+    guest_states = published.users and published.users.states
+    return published.examination, published.failed_io, published.log, published.contents, guest_states
 
 
 def _ageless(found: Iterable[Problem]) -> tuple[Problem, ...]:
