@@ -857,6 +857,8 @@ export const texts = {
     mayBeOngoing: "may be ongoing",
     noLun: "no LUN",
     states: { stopped: "stopped", unknown: "may be running" },
+    stuck: { paused: "paused after an I/O error", "dead-disk": "dead disk, needs a restart" },
+    notKnownToRun: "not known to run",
     sizeZero: "paths of size 0",
     io: { queued: "I/O queued", stalled: "I/O stalled", suspended: "I/O suspended", "read-only": "read-only", failing: "I/O fails" },
     now: "now",

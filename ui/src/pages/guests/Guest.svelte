@@ -41,7 +41,7 @@
   {/if}
   {#if guest}
     <Section title={texts.io.title}>
-      <Diagnosis {load} {node} />
+      {#if guest["run-state"] !== "paused" && guest["run-state"] !== "dead-disk"}<Diagnosis {load} {node} />{/if}
       <LoadCharts kind="guest" {name} {node} />
       {#if own && own.disks.length > 1}<p class="dim">{t.severalDisks(own.disks.length)}</p>{/if}
     </Section>

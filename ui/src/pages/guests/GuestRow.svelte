@@ -14,7 +14,13 @@
 
 <th scope="row">
   <a href={guestLink(guest)}>{guest.name}</a>
-  {#if guest.state !== "running"}<span class="dim">{t.states[guest.state]}</span>{/if}
+  {#if guest["run-state"] === "paused" || guest["run-state"] === "dead-disk"}
+    <span class="signed"><Glyph state="failed" />{t.stuck[guest["run-state"]]}</span>
+  {:else if guest.state !== "running"}
+    <span class="dim">{t.states[guest.state]}</span>
+  {:else if guest["run-state"] === "unknown" && guest["last-error"]}
+    <span class="dim">{t.notKnownToRun}</span>
+  {/if}
 </th>
 {#if withNode}<td><a href={link(["nodes", guest.node])}>{guest.node}</a></td>{/if}
 <td class="wide">

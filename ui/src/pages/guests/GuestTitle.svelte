@@ -6,7 +6,10 @@
   import { texts } from "../../lib/texts";
 
   let { guest }: { guest: Schema["GuestStatus"] } = $props();
-  const sign = $derived(guest["io-failed"] && guest.health === "optimal" ? "degraded" : guest.health);
+  const sign = $derived.by(() => {
+    if (guest["run-state"] === "paused" || guest["run-state"] === "dead-disk") return "failed";
+    return guest["io-failed"] && guest.health === "optimal" ? "degraded" : guest.health;
+  });
   const isOld = oldness();
 </script>
 
