@@ -204,6 +204,29 @@ def test_a_namespace_that_a_guest_used_last_is_a_warning_until_an_admin_ends_it(
     rehearse((files("pathfleet.lab") / "topologies/nvme.toml").read_text(), work)
 
 
+@pytest.mark.long_table
+@pytest.mark.parametrize("pause", [5, 1])
+def test_the_warning_about_the_namespace_of_a_stopped_guest_has_its_reason_from_the_start(receivers, pause):
+    async def work(admin):
+        await admin.types(f"alerts routes add chat {CHAT}")
+        admin.demo.workload.add_disk(101, "spare", "pve1")
+        await asyncio.sleep(35)
+        admin.demo.workload.stop(101)
+        await performs(admin, f"{pause} unmap")
+        titles = []
+        for _ in range(20):
+            await asyncio.sleep(0.5)
+            titles += [problem["title"] for problem in await admin.problems()]
+        await asyncio.sleep(150)
+        (message,) = receivers.accepted[CHAT]
+        assert ([title for title in titles if "Removed" in title], "It may hold disks of VM 101" in message.text) == (
+            [],
+            True,
+        )
+
+    rehearse(site("nvme"), work)
+
+
 def test_a_script_can_still_retire_a_forgotten_namespace():
     async def work(admin):
         await performs(admin, "10 unmap 45 restart")

@@ -16,7 +16,7 @@ from pathfleet.core.doctor.findings import PATHS, Examined
 from pathfleet.core.doctor.harm import harm
 from pathfleet.core.doctor.harmed import Harmed
 from pathfleet.core.doctor.problems import routine
-from pathfleet.core.doctor.problems.assembly import ForAlerts, for_alerts, id_of, share_of
+from pathfleet.core.doctor.problems.assembly import ForAlerts, for_alerts, id_of, share_of, why_not_forgotten
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, LAST_REPORT_FAILED, Harm, Problem
 from pathfleet.core.doctor.problems.same_fact import partners
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE, RULES
@@ -422,7 +422,9 @@ def _with_victims(condition: Condition, examined: Examined, earlier: Mapping[str
         names = tuple(user.name for user in last.users if user.kind == GUEST)
         return replace(condition, guests=_sentence("Guests in its last report", names), guest_names=names)
     if condition.severity != "error":
-        return replace(condition, guests=_probable_guests(harmed)) if condition.kind == IO_FAILED else condition
+        if condition.kind == IO_FAILED:
+            return replace(condition, guests=_probable_guests(harmed))
+        return replace(condition, guests=why_not_forgotten(condition.problem, examined))
     impact = impact_of(harmed, examined, earlier)
     settled = condition.settled and not awaits_use(harmed, examined)  # its impact keeps the deadline
     victims = tuple((user.node, user.name) for user in _without_io(condition, harmed, examined, earlier))

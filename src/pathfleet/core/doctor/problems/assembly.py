@@ -203,8 +203,8 @@ def _in_words(rule: Rule, match: Match, examined: Examined, *, in_doctor: bool) 
             note=cause.note,
             silent=cause.is_silent,
         )
-    if severity != "error":  # an error names its users
-        problem = _with_last_guests(problem, examined)
+    if severity != "error" and (reason := why_not_forgotten(problem, examined)):  # an error names its users
+        problem = replace(problem, detail=f"{problem.detail.removesuffix('.')}. {reason}")
     return replace(problem, since=None) if examined.is_audit else problem
 
 
@@ -272,16 +272,13 @@ def _users_clause(rule: Rule, cells: Iterable[Concerned], examined: Examined) ->
     return used_by(victims.running, victims.incomplete_nodes)
 
 
-def _with_last_guests(problem: Problem, examined: Examined) -> Problem:
-    """Return a problem with the reason why nodes do not forget a withdrawn namespace."""
+def why_not_forgotten(problem: Problem, examined: Examined) -> str:
+    """Return the reason why nodes do not forget a withdrawn namespace, or an empty text."""
     names: set[str] = set()
     for cells in problem.cells:
         for node in examined.detaching.intersection(cells.nodes):
             names.update(*(last_guests(wwid, node, examined.evidence_of_use) for wwid in cells.luns))
-    if not names:
-        return problem
-    reason = f"It may hold disks of {listed(in_order(names))}, so pathfleet does not forget it."
-    return replace(problem, detail=f"{problem.detail.removesuffix('.')}. {reason}")
+    return f"It may hold disks of {listed(in_order(names))}, so pathfleet does not forget it." if names else ""
 
 
 def _events_of_rule(rule: Rule, match: Match, examined: Examined) -> tuple[LogEvent, ...]:
