@@ -235,6 +235,12 @@ async def the_lab(page, _):
     await page.runs("status")
     await page.runs("lab mend")
     await asyncio.sleep(45)
+    await page.runs("lab break")
+    await asyncio.sleep(90)
+    await page.runs("lab mend")
+    assert "is paused" in (await page.runs("status 101")).out
+    await page.runs("lab resume-guest")
+    await asyncio.sleep(45)
 
 
 async def audit(page, lab):
