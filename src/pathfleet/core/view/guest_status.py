@@ -193,7 +193,7 @@ def _once(problems: Iterable[Problem]) -> tuple[Problem, ...]:
 def _unknown(guest: Located, running: RunState, *, is_heard: bool, is_partial: bool) -> Iterator[str]:
     if not is_heard:
         yield f"There is no current report of the LUNs on {guest.node}. The guest may still run there."
-    elif guest.state == "running" and running == "unknown":
-        yield f"{guest.node} does not report whether the guest runs or is paused."
     if is_partial:
         yield f"Cannot trace {listed(guest.untraced) or 'all its disks'} to a LUN that a node reports."
+    if is_heard and guest.state == "running" and running == "unknown":
+        yield f"{guest.node} does not report whether the guest runs or is paused."
