@@ -161,7 +161,7 @@ def _storages(cluster: Demo) -> str:
     return f"""\
 Find a guest that stays paused on healthy paths:
   pathfleet lab pause-guest {guest} --io-error
-  pathfleet status                    # names it within a minute, with the command that resumes it
+  pathfleet status --details          # names it within a minute, with the command that resumes it
   pathfleet lab resume-guest {guest}      # stands in for `qm resume {guest}`
 
 Use the storages on its LUNs:
