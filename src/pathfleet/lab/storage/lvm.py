@@ -212,8 +212,6 @@ class Tools:
         if program == "dmsetup" and arguments[:3] == ("status", "--noflush", "-j"):
             used = 100 if f"{arguments[3]}:{arguments[5]}" in self._kernel.full_pools else 80
             return Ended(0, f"0 12800 thin-pool 1 10/1024 {used}/100 - rw discard_passdown queue_if_no_space -\n", "")
-        if program == "dmsetup" and "--noflush" in arguments and "-m" in arguments:
-            return Ended(0, "0 4096 thin-pool 1 9/512 16/32 - rw\n", "")  # only a repair makes a pool writable here
         if program == "dmsetup" and "status" in arguments:
             return Ended(0, self._map_status(), "")
         if program != "lvm":
