@@ -63,7 +63,7 @@ def thin_pool_failed(examined: Examined) -> Iterator[Match]:
     "warning",
     "journald drops the kernel's messages about thin pools, so a full or failed one raises no alert.",
     "On NODE, set `MaxLevelStore=info` in journald.conf or on the kernel's command line, wherever it is lower, and "
-    "restart systemd-journald. Until then, check the pools with `lvs`.",
+    "restart systemd-journald. Until then, check the pools with `lvs GROUP`.",
     title="A full thin pool on {nodes} can go unnoticed",
     action="let journald keep the level info",
     groups=(TOGETHER,),
