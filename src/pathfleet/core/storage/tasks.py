@@ -217,7 +217,7 @@ class OpenDevices(Struct, frozen=True, rename="kebab"):
 
 
 class GuestSample(Struct, frozen=True):
-    """The state of a QEMU at a `time`. `other` is any pause that no I/O error has caused."""
+    """The state of a QEMU at a `time`. `other` is its start, or that of a pause without an I/O error."""
 
     status: Literal["running", "io-error", "other"]
     time: int

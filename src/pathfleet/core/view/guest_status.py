@@ -196,4 +196,4 @@ def _unknown(guest: Located, running: RunState, *, is_heard: bool, is_partial: b
     if is_partial:
         yield f"Cannot trace {listed(guest.untraced) or 'all its disks'} to a LUN that a node reports."
     if is_heard and guest.state == "running" and running == "unknown":
-        yield f"{guest.node} does not report whether the guest runs or is paused."
+        yield f"{guest.node} has not seen the guest run lately. It may be paused."

@@ -47,11 +47,12 @@ def _of_libvirt(root: Path, now: int) -> Iterator[tuple[str, GuestSample]]:
         if status is None:
             continue
         state, reason, pid = (value.decode(errors="replace") for value in status.groups())
-        if (state, reason) == ("paused", "ioerror"):
-            with suppress(OSError):
-                yield pid, GuestSample("io-error", int((root / _LIBVIRT / name).stat().st_mtime))
-        else:
-            yield pid, GuestSample("running" if state == "running" else "other", now)
+        if state == "running":
+            yield pid, GuestSample("running", now)
+            continue
+        with suppress(OSError):
+            saved_at = int((root / _LIBVIRT / name).stat().st_mtime)
+            yield pid, GuestSample("io-error" if reason == "ioerror" else "other", saved_at)
 
 
 def _proxmox_starts(root: Path, now: int) -> dict[str, tuple[str, int]]:
@@ -84,7 +85,6 @@ def _of_proxmox(root: Path, now: int) -> Iterator[tuple[str, GuestSample]]:
             continue  # it is of another node, or of an earlier start
         if line["status"] == "io-error":
             yield pid, GuestSample("io-error", taken_at)
-        elif line["status"] != "running":
-            yield pid, GuestSample("other", taken_at)
-        elif re.search("[1-9]", line["bytes"]):  # without an answer of the monitor, it has `running` and no counters
+        # without an answer of the monitor, a line has `running` and no counters
+        elif line["status"] == "running" and re.search("[1-9]", line["bytes"]):
             yield pid, GuestSample("running", taken_at)

@@ -8,7 +8,7 @@ from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.users import DEAD_DISK, GUEST, Stuck
 from pathfleet.core.use import reports
 
-#: A guest also `runs` while an admin, a backup or a migration pauses it. One that is `absent` uses no LUN on the node.
+#: A guest still `runs` in a short pause, and is `unknown` in a long one. One that is `absent` uses no LUN on the node.
 RunState = Literal["runs", "paused", "dead-disk", "absent", "unknown"]
 
 
