@@ -300,6 +300,7 @@ TABLE = {
         "etcdctl role grant-permission … readwrite --prefix …/",
     ],
     NotRun("the guest for remedies has no ZFS", "zpool-clear(8)"): ["zpool clear …"],
+    NotRun(_NO_CASE, "Linux, dm-mpath.c, multipath_message"): ["dmsetup message … 0 fail_if_no_path"],
     NotRun(_NO_CASE, "pvmove(8)"): ["pvmove --abort"],
 }
 # fmt: on

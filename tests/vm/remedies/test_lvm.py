@@ -61,7 +61,7 @@ def test_a_thin_pool_that_holds_multipathd(pool):
         # the connections stay up, so only the kernel's status shows the outage
         _, remedy = pool.remedies("status", "daemon-cannot-tell", "last-report-failed")
     assert pool.succeeds(f"grep -q 'disk sleep' /proc/{pid}/task/*/status")
-    pool.follow(remedy, "/lib/udev/scsi_id", "dmsetup message")
+    pool.follow(remedy, "/lib/udev/scsi_id", f"dmsetup message {MAP.rpartition('/')[2]} 0 reinstate_path")
     pool.until_whole()
     assert pool.run("pidof multipathd") == pid
     pool.wait("grep -qx 0 /run/written")

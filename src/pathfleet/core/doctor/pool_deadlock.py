@@ -30,6 +30,11 @@ _UNTIL_THEN: Final = (
     "Until then, no failed path of the node returns. Neither SIGKILL nor a queueing limit ends this. If multipathd "
     "still hangs afterward, `pathfleet status` has the next step."
 )
+#: After `dev_loss_tmo`, the LUN returns with new disks, which only multipathd would add.
+_IF_GONE: Final = (
+    "Only if those disks no longer exist, run `dmsetup message MAP 0 fail_if_no_path`. That frees multipathd, but "
+    "fails the pool and the I/O of its guests."
+)
 _DISKS_NAMED: Final = 8
 
 
@@ -51,7 +56,7 @@ def if_deadlocked(examined: Examined, match: Match) -> Match:
             seen=f"{match.seen}; multipathd probably waits for the {described(pool)}, whose map has no path",
             names={"MAP": name, "DISK": disks[0], "WWID": wwid},
             action="once the LUN is back, run `dmsetup message MAP 0 reinstate_path /dev/DISK`",
-            steps=(step(_REINSTATE), verbatim(further), step(_UNTIL_THEN)),
+            steps=(step(_REINSTATE), verbatim(further), step(_IF_GONE), step(_UNTIL_THEN)),
         )
     return match
 

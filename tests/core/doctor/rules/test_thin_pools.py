@@ -119,4 +119,5 @@ def test_the_first_step_frees_a_multipathd_that_waits_for_a_pool(version, wwid, 
     problem = problem_of(daemon_cannot_tell, match, examined)
     assert ("SIGKILL" in problem.action) == (command is None)
     assert ("thin pool san/pool" in problem.detail) == bool(command)
+    assert ("0 fail_if_no_path`" in problem.remedy) == bool(command)
     assert not command or problem.action.split("`")[1] == problem.remedy.split("`")[1] == command
