@@ -50,7 +50,7 @@ def test_the_outage_of_a_full_pool_ends_when_its_guest_is_resumed(delay, receive
         assert WEB in end_of_pool.text
         assert "qm resume 101" in end_of_pool.text
         assert await admin.verdict() == "CRITICAL"
-        assert "qm resume 101" in (await admin.types("status --details")).out
+        assert "qm resume 101" in (await admin.types("status")).out
         headline = (await admin.types("status 101", code=None)).out.splitlines()[0]
         assert ("paused" in headline, "optimal" in headline) == (True, False)
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.doctor.broken_luns import READ_ONLY_IN_USE
 from pathfleet.core.doctor.harmed import Harmed
@@ -13,7 +14,7 @@ from pathfleet.core.doctor.io_errors.unchecked_users import identity
 from pathfleet.core.doctor.problems.examined import Examined
 from pathfleet.core.doctor.problems.outputs import IO_FAILED, Problem
 from pathfleet.core.doctor.rules.failed_io import NodeFailure, failures_of, open_failures, period
-from pathfleet.core.doctor.rules.guests import CODE_OF_STATE
+from pathfleet.core.doctor.rules.guests import CODE_OF_STATE, action_for, stuck_in
 from pathfleet.core.fabric.answers import destinations
 from pathfleet.core.matrix.matrix import WORST_FIRST, State
 from pathfleet.core.report.cause_users import Destinations, GuestState, NodeUser
@@ -81,9 +82,10 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
     health = guest_health(guest, view)
     moves = view.fabric.destinations([guest.node], only=[guest.name])
     running = run_state(guest.name, column)
-    problems = [problem for problem in view.problems(now) if problem.code == CODE_OF_STATE.get(running)]
-    problems += [problem for lun in luns for problem in lun.problems if problem.code != IO_FAILED]
+    stuck_code = CODE_OF_STATE.get(running)
     examined = view.examined(now)
+    problems = [_with_own_action(each, guest, examined) for each in view.problems(now) if each.code == stuck_code]
+    problems += [problem for lun in luns for problem in lun.problems if problem.code != IO_FAILED]
     own_failures = [failure for failure in open_failures(examined) if is_named(guest, failure)]
     problems += [problem for problem in view.problems(now) if _may_have_failed_in(problem, guest, examined)]
     if not is_heard:
@@ -110,6 +112,12 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
         io_failed=bool(harm) or running in _STUCK,
         run_state=running,
     )
+
+
+def _with_own_action(problem: Problem, guest: Located, examined: Examined) -> Problem:
+    """Return the problem of all stuck guests with the command for one of them."""
+    own = [each for each in stuck_in(examined, problem.code) if (each.node, each.name) == (guest.node, guest.name)]
+    return replace(problem, action=action_for(own, examined)) if own else problem
 
 
 def _may_have_failed_in(problem: Problem, guest: Located, examined: Examined) -> bool:

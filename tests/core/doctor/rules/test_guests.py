@@ -5,6 +5,7 @@ from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harmed import Harmed
 from pathfleet.core.doctor.rules.guests import GUEST_DEAD_DISK, GUEST_PAUSED, STUCK_CODES, command_for, guest_paused
 from pathfleet.core.report.users import DEAD_DISK, GUEST, GuestStates, User, Users
+from pathfleet.core.view.guest_status import find_guests
 from pathfleet.core.view.lun_status import lun_status
 from tests.core.fabric.reports import NOW
 from tests.core.tables import table
@@ -75,6 +76,12 @@ def test_the_repair_comes_first_while_resuming_is_in_vain(paths, start):
     (problem,) = of_guests(cluster(n1=host(ERP, states=stuck(ERP), **paths)))
     assert problem.remedy.startswith(start)
     assert problem.action.startswith("repair") == start.startswith("First")
+
+
+def test_the_action_of_one_guest_and_the_page_of_each_guest_have_the_command():
+    (alone,) = of_guests(cluster(n1=host(ERP, states=stuck(ERP))))
+    (page,) = find_guests(cluster(n1=host(ERP, *CROWD, states=stuck(*CROWD, ERP))), ERP.name, NOW).guests
+    assert alone.action == page.problems[0].action == "resume VM 100 (erp) with `qm resume 100` on n1"
 
 
 def test_a_full_pool_comes_first():

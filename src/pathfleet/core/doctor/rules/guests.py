@@ -97,7 +97,7 @@ def command_for(guest: str, code: str) -> str:
 def guest_paused(examined: Examined) -> Iterator[Match]:
     if guests := stuck_in(examined, GUEST_PAUSED):
         state = "is paused" if len(guests) == 1 else "are paused"
-        yield _match(guests, f"{state} after an I/O error", "resume", _IF_PAUSED_AGAIN, examined)
+        yield _match(guests, f"{state} after an I/O error", _IF_PAUSED_AGAIN, examined)
 
 
 @rule(
@@ -106,7 +106,7 @@ def guest_paused(examined: Examined) -> Iterator[Match]:
     "A guest holds a disk that the kernel has removed. Even if the LUN is back, only a new QEMU process can use it.",
     "Restore the LUN. Then run `qm stop ID && qm wait ID && qm start ID` or `virsh destroy NAME && virsh start NAME` "
     f"on the guest's node. {_AS_POWER_LOSS}",
-    action="restart the guests",
+    action="power-cycle the guests",
     delay=_GATHER_SECONDS,
     groups=(ITEMS,),
     error_if="failed-io",
@@ -114,21 +114,30 @@ def guest_paused(examined: Examined) -> Iterator[Match]:
 def guest_dead_disk(examined: Examined) -> Iterator[Match]:
     if guests := stuck_in(examined, GUEST_DEAD_DISK):
         state = "holds a dead disk" if len(guests) == 1 else "hold dead disks"
-        yield _match(guests, state, "restart", _AS_POWER_LOSS, examined)
+        yield _match(guests, state, _AS_POWER_LOSS, examined)
 
 
-def _match(guests: list[StuckGuest], state: str, verb: str, caution: str, examined: Examined) -> Match:
+def _match(guests: list[StuckGuest], state: str, caution: str, examined: Examined) -> Match:
     """Return the match of all guests. Its evidence begins with the latest, so an acknowledgment covers no further."""
     nodes = tuple(in_order({guest.node for guest in guests}))
     who = guests[0].name if len(guests) == 1 else count(len(guests), "guest")
     steps = [verbatim(commands_for([(guest.node, guest.name) for guest in guests], guests[0].code)), step(caution)]
-    action = f"{verb} {who}"
     if broken := listed(dict.fromkeys(part for guest in guests for part in _broken_below(guest, examined))):
         steps.insert(0, verbatim(f"First repair {broken.replace('`', '?')}."))
-        action = f"repair the storage, then {action}"
     seen = listed(f"{guest.name} since {_moment(guest.since)}" for guest in guests)
     title = f"{who} on {listed(nodes)} {state}"
-    return Match("cluster", "cluster", seen, nodes, title=title, action=action, steps=tuple(steps))
+    return Match(
+        "cluster", "cluster", seen, nodes, title=title, action=action_for(guests, examined), steps=tuple(steps)
+    )
+
+
+def action_for(guests: list[StuckGuest], examined: Examined) -> str:
+    """Return the short remedy for guests with one problem. That of a single guest has its command."""
+    node, name, code, *_ = guests[0]
+    verb = "resume" if code == GUEST_PAUSED else "power-cycle"
+    action = f"{verb} the guests" if guests[1:] else f"{verb} {name} with `{command_for(name, code)}` on {node}"
+    is_in_vain = any(part for guest in guests for part in _broken_below(guest, examined))
+    return f"repair the storage, then {action}" if is_in_vain else action
 
 
 def _moment(time: int) -> str:
