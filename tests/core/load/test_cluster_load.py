@@ -10,7 +10,7 @@ from pathfleet.core.load.selection import Selection, measured_guests_named, of_g
 from pathfleet.core.use.guests.located import Located
 from tests.core.fabric.reports import NOW
 from tests.core.tables import table
-from tests.core.view.clusters import DB, ERP, WEB, cluster, failure, host
+from tests.core.view.clusters import DB, ERP, WEB, cluster, failure, host, stuck
 
 DAY = Usual(iops=100, bytes=409_600, read_ms=1.0, read_seconds=86_400)
 ARRAYS = dict.fromkeys(("db", "web"), ("array:1", "flash"))
@@ -109,3 +109,13 @@ def test_a_diagnosis_gets_arrays_controllers_and_failed_io_from_the_view():
     assert facts.arrays[DB] == facts.arrays[WEB]
     assert facts.controllers["array-a1"] == facts.controllers["array-b1"] != facts.controllers["array-a2"]
     assert (facts.failing, facts.slow_parts, facts.pathless) == ({("n1", DB)}, {}, {})
+
+
+def test_the_storage_of_a_paused_guest_is_not_called_idle():
+    facts = san_facts(cluster(n1=host(ERP, states=stuck(ERP))), {}, NOW)
+    selection = of_guests((Located(ERP.name, "n1", "running", ERP.luns),))
+    loads = {"n1": NodeLoad((LunLoad(DB, NO_IO),), (GuestLoad(ERP.name, (DiskLoad("disk", (DB,), NO_IO),)),))}
+
+    (diagnosis,) = cluster_load(selection, loads, {}, facts).diagnoses
+
+    assert (diagnosis.verdict, diagnosis.doubt, "paused" in diagnosis.text) == ("unknown", "failed-io", True)

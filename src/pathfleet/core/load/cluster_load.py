@@ -34,6 +34,7 @@ from pathfleet.core.report.fabric import portal_of
 from pathfleet.core.text.typed_names import in_order, natural
 from pathfleet.core.use.contents import failed_pools, full_pools
 from pathfleet.core.use.guests.located import Located
+from pathfleet.core.use.guests.run_state import stuck_guests
 from pathfleet.core.view.view import View
 
 #: Several guests can have one name.
@@ -45,6 +46,7 @@ class SanFacts(Struct, frozen=True):
 
     `labels` and `arrays` are by WWID. An array has its id and its name. `titles`: those of the components by id.
     `pathless`: by node whose multipathd does not work, the LUNs without a path.
+    `stuck`: the nodes and names of guests that are paused after an I/O error or hold a dead disk.
     The other fields are as in `Measurements`.
     """
 
@@ -56,6 +58,7 @@ class SanFacts(Struct, frozen=True):
     failing: frozenset[tuple[str, str]]
     full: frozenset[tuple[str, str]] = frozenset()
     pathless: Mapping[str, Collection[str]] = {}
+    stuck: frozenset[tuple[str, str]] = frozenset()
 
 
 def san_facts(view: View, labels: Mapping[str, str], now: float) -> SanFacts:
@@ -81,7 +84,10 @@ def san_facts(view: View, labels: Mapping[str, str], now: float) -> SanFacts:
         pools = full_pools(column.published) | failed_pools(column.published)
         full.update((node, wwid) for pool in pools for wwid in pool.luns)
     arrays = fabric.lun_arrays()
-    return SanFacts(dict(labels), arrays, slow_parts, titles, controllers, failing, frozenset(full), pathless)
+    stuck = frozenset(
+        (node, row.guest) for node, column in view.matrix.columns.items() for row in stuck_guests(column)
+    )
+    return SanFacts(dict(labels), arrays, slow_parts, titles, controllers, failing, frozenset(full), pathless, stuck)
 
 
 def _with_stalls(loads: Mapping[str, NodeLoad], san: SanFacts) -> dict[str, NodeLoad]:
@@ -113,7 +119,7 @@ def diagnoses_of(
     measured = _measurements(loads, silent, san)
     names = _names(san, silent)
     for guest in selection.guests[:_DIAGNOSED_GUESTS]:
-        yield _of_guest(guest, measured, names)
+        yield _of_guest(guest, measured, names, san)
     if selection.subject in ("lun", "storage"):
         of_luns = filter(None, (diagnosis.of_lun(wwid, measured) for wwid in sorted(selection.wwids or ())))
         worst = min(of_luns, key=document.urgency, default=None)
@@ -159,9 +165,12 @@ def _names(san: SanFacts, silent: Mapping[str, str]) -> Names:
     return Names(lambda wwid: san.labels.get(wwid, wwid), array_names, san.titles.__getitem__, silent)
 
 
-def _of_guest(guest: Located, measured: Measurements, names: Names) -> LoadDiagnosis:
+def _of_guest(guest: Located, measured: Measurements, names: Names, san: SanFacts) -> LoadDiagnosis:
     if guest.state == "stopped":
         return LoadDiagnosis("idle", guest.node, guest.name, "It is stopped, so it has no I/O.")
+    if (guest.node, guest.name) in san.stuck:
+        text = "It is paused after an I/O error, or holds a dead disk."
+        return LoadDiagnosis("unknown", guest.node, guest.name, text, "failed-io")
     if not guest.luns and guest.node not in names.silent:
         text = "Cannot tell whether storage is slow: none of its disks is known to be on a LUN."
         return LoadDiagnosis("unknown", guest.node, guest.name, text, "no-samples")
