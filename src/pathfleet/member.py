@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
 import time
@@ -135,6 +136,7 @@ class Member:
         self._beside: dict[str, Body] = {}
         self._failures = collector.failures
         self._traffic = collector.traffic
+        self._looked = asyncio.Event()
         if users is None:
             sysfs = Sysfs(Path(settings.sysfs))
             ask = self._executor.do_in_thread
@@ -142,7 +144,9 @@ class Member:
             users = LunUsers(sysfs.root, ask, self._unusable_luns, ask_tables=ask, watch=watch).read
             self._beside["unmounts"] = partial(follow_unmounts, self._failures.last_users, self._snapshot, sysfs)
         if watch:
-            self._beside["guest-states"] = lambda: watch.follow(own_report.may_pause_guests, own_report.read_again)
+            self._beside["guest-states"] = lambda: watch.follow(
+                own_report.may_pause_guests, own_report.read_again, self._looked
+            )
         self._add_loads(collector)
         own_report = OwnReport(
             lambda: self.agent,
@@ -435,6 +439,7 @@ class Member:
     def _see(self, snapshot: Snapshot) -> None:
         self._log.see(snapshot)
         self._device_names.see(snapshot)
+        self._looked.set()
 
     def _hear(self, event: Uevent) -> None:
         self._examiner.hear(event)

@@ -178,7 +178,13 @@ def test_a_dead_disk_wins_over_a_pause_and_keeps_its_time():
 async def follow(monkeypatch):
     monkeypatch.setattr(guest_watch, "_STEP_SECONDS", 0.001)
     tasks = []
-    yield lambda watch, *arguments: tasks.append(asyncio.create_task(watch.follow(*arguments)))
+
+    def start(watch, has_trouble, wake):
+        looked = asyncio.Event()
+        tasks.append(asyncio.create_task(watch.follow(has_trouble, wake, looked)))
+        return looked
+
+    yield start
     for task in tasks:
         task.cancel()
     await asyncio.wait(tasks)
@@ -193,7 +199,11 @@ async def test_only_trouble_brings_further_samples_and_then_an_older_one_does_no
         looks.append(source.asked)
         return len(looks) == 5
 
-    follow(watch, has_trouble, woken.set)
+    looked = follow(watch, has_trouble, woken.set)
+    for count in range(1, 5):
+        await until(lambda: looks[count - 1 :])  # noqa: B023 (it is awaited)
+        assert len(looks) == count, "a calm node has no timer"
+        looked.set()
     await woken.wait()
     assert (looks[4], watch.read(NAMES, {})) == (1, UNKNOWN)
 

@@ -68,10 +68,13 @@ class GuestWatch:
             self._sample(guests)
             return self._states
 
-    async def follow(self, has_trouble: Callable[[], bool], wake: Callable[[], None]) -> None:
-        """Take samples often while I/O can fail or a guest is stuck, until cancelled. `wake` asks for a `read`."""
+    async def follow(self, has_trouble: Callable[[], bool], wake: Callable[[], None], looked: asyncio.Event) -> None:
+        """Take samples often while I/O can fail or a guest is stuck, until cancelled. `wake` asks for a `read`.
+
+        Otherwise it rests until the agent has `looked` at its maps again.
+        """
         while True:
-            await asyncio.sleep(_STEP_SECONDS)
+            looked.clear()
             if has_trouble():
                 self._trouble_until = time.monotonic() + _AFTER_TROUBLE_SECONDS
             is_due = self._states.stuck or time.monotonic() < self._trouble_until
@@ -80,6 +83,7 @@ class GuestWatch:
             stuck = {pid: replace(guest, sampled_at=None) for pid, guest in self._guests.items() if guest.stuck_since}
             if stuck or self._file.content.stuck:
                 await self._file.keep(_Content(self._boot, stuck))
+            await (asyncio.sleep(_STEP_SECONDS) if is_due else looked.wait())
 
     def _has_news(self) -> bool:
         with self._lock:
