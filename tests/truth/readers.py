@@ -60,6 +60,19 @@ async def at_a_glance(demo: Demo, cells: list[tuple[str, str]]) -> list[Reading]
     return [await _matrix(demo.settings_file(node).with_name(f"{node}.api"), node, cells)]
 
 
+async def shows_stuck(demo: Demo, guest: str) -> dict[str, bool]:
+    """Return for each reader whether it shows a guest as paused or with a dead disk. No other guest may be stuck."""
+    here = demo.settings_file(next(iter(demo.san.nodes)))
+    socket, words = here.with_suffix(".api"), re.compile("is paused after an I/O error|holds a dead disk")
+    shown = {}
+    for command in (("status",), ("status", "--one-line"), ("status", guest), ("top", guest), ("alerts", "list")):
+        shown[" ".join(command)] = bool(words.search(" ".join((await _command(here, *command)).out.split())))
+    table: Any = await AsyncClient(socket).get(("cluster", "multipath", "guests", "table"), dict)
+    shown["table of guests"] = any(row["run-state"] in ("paused", "dead-disk") for row in table["guests"])
+    shown["metrics"] = "\npathfleet_guest_stuck{" in await _metrics_text(socket)
+    return shown
+
+
 async def shows_failed_io(demo: Demo) -> bool:
     ran = await _command(demo.settings_file(next(iter(demo.san.nodes))), "status", "-o", "json")
     return '"io-failed"' in ran.out
@@ -149,12 +162,16 @@ def _cell(cell: Mapping[str, Any] | None) -> str:
     return cell["state"] + ("*" if cell["flags"] else "") if cell else ABSENT
 
 
-async def _metrics(socket: Path) -> Reading:
+async def _metrics_text(socket: Path) -> str:
     import httpx2
 
     transport = httpx2.AsyncHTTPTransport(uds=str(socket))
     async with httpx2.AsyncClient(transport=transport) as client:
-        text = (await client.get("http://agent/api2/json/metrics")).text
+        return (await client.get("http://agent/api2/json/metrics")).text
+
+
+async def _metrics(socket: Path) -> Reading:
+    text = await _metrics_text(socket)
     found = re.findall(r'^pathfleet_luns\{state="(.*)"\} (\S+)$', text, re.MULTILINE)
     counts = {state: int(float(number)) for state, number in found if float(number)}
     return Reading("metrics", None, healthy=None, text=str(counts), counts=counts)

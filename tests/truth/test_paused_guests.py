@@ -7,6 +7,7 @@ import time
 import pytest
 
 from tests.truth.admin import NVME, rehearse, site
+from tests.truth.readers import shows_stuck
 from tests.truth.receivers import CHAT
 
 #: The commands of Proxmox VE, as those of the lab.
@@ -51,6 +52,7 @@ def test_the_outage_of_a_full_pool_ends_when_its_guest_is_resumed(delay, receive
         assert "qm resume 101" in end_of_pool.text
         assert await admin.verdict() == "CRITICAL"
         assert "qm resume 101" in (await admin.types("status")).out
+        assert all((await shows_stuck(admin.demo, "101")).values())
         headline = (await admin.types("status 101", code=None)).out.splitlines()[0]
         assert ("paused" in headline, "optimal" in headline) == (True, False)
 
@@ -58,6 +60,7 @@ def test_the_outage_of_a_full_pool_ends_when_its_guest_is_resumed(delay, receive
         stopwatch = time.monotonic() - began
         await asyncio.sleep(200)
         assert await admin.verdict() == "OK"
+        assert not any((await shows_stuck(admin.demo, "101")).values())
         _, end_of_pause = ends(receivers)
         assert "Resolved" in end_of_pause.title
         assert WEB in end_of_pause.text
@@ -97,6 +100,7 @@ def test_a_guest_whose_namespace_has_vanished_needs_a_restart(receivers):
         await admin.types("lab resume-guest 101")
         await asyncio.sleep(60)
         assert await admin.verdict() == "CRITICAL"
+        assert all((await shows_stuck(admin.demo, "101")).values())
         assert not any("qm resume" in sent.text for sent in receivers.accepted[CHAT])
         await follow_remedy(admin, "guest-dead-disk")
         await asyncio.sleep(60)
