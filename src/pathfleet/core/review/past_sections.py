@@ -172,7 +172,7 @@ def incidents(report: SanReport, *, is_brief: bool) -> Iterator[Block]:
     else:
         yield _none_recorded(report, "incident")
     if report.past.elsewhere:
-        yield f"Not attributed to the array, but an outage of its LUNs: {report.past.elsewhere:,} of these."
+        yield f"Not attributed to the array, but an outage of its LUNs or guests: {report.past.elsewhere:,} of these."
     if report.past.cut:
         yield f"Those that ended by {moment(report.past.cut)} are left out; choose a shorter range."
     yield from (f"Warning: {doubt}" for doubt in report.past.doubts)
