@@ -84,6 +84,11 @@ def test_the_action_of_one_guest_and_the_page_of_each_guest_have_the_command():
     assert alone.action == page.problems[0].action == "resume VM 100 (erp) with `qm resume 100` on n1"
 
 
+def test_the_action_of_several_guests_names_them():
+    (problem,) = of_guests(cluster(n1=host(ERP, WIKI, states=stuck(ERP, WIKI))))
+    assert problem.action == f"resume {ERP.name}, {WIKI.name}"
+
+
 def test_a_full_pool_comes_first():
     guest = User(GUEST, "VM files", frozenset("w"))
     users = Users(1, (guest,), states=stuck(guest))

@@ -135,7 +135,8 @@ def action_for(guests: list[StuckGuest], examined: Examined) -> str:
     """Return the short remedy for guests with one problem. That of a single guest has its command."""
     node, name, code, *_ = guests[0]
     verb = "resume" if code == GUEST_PAUSED else "power-cycle"
-    action = f"{verb} the guests" if guests[1:] else f"{verb} {name} with `{command_for(name, code)}` on {node}"
+    how = f" with `{command_for(name, code)}` on {node}" if len(guests) == 1 else ""
+    action = f"{verb} {listed(guest.name for guest in guests)}{how}"
     is_in_vain = any(part for guest in guests for part in _broken_below(guest, examined))
     return f"repair the storage, then {action}" if is_in_vain else action
 
