@@ -33,7 +33,10 @@ _GATHER_SECONDS: Final = 20
 _IF_PAUSED_AGAIN: Final = (
     "A guest pauses again if any of its disks still fails or is full, even one that is on no LUN."
 )
-_AS_POWER_LOSS: Final = "For the guest, that is a power loss. A reboot or a reset keeps the dead disk."
+_AS_POWER_LOSS: Final = (
+    "If another tool, such as Pacemaker, has started the guest, use that instead. For the guest, the restart is a "
+    "power loss. A reboot or a reset keeps the dead disk."
+)
 
 
 class StuckGuest(NamedTuple):
