@@ -34,7 +34,7 @@ from tests.core.fabric.san import San as Wired
 from tests.executor import apply_bench
 from tests.executor.simulated import simulated
 from tests.fakes import MemoryStore
-from tests.patience import until
+from tests.patience import BUSY_SECONDS, until
 from tests.proxmox import status
 from tests.proxmox.pvesh import Pvesh
 
@@ -113,8 +113,9 @@ async def test_a_change_is_undone_if_another_node_suffers_and_changes_by_others_
         content = cluster.file("multipath.cfg") + f"wwid: {other}\n\n"
         cluster.store.memory.files["multipath.cfg"] = File(content.encode(), "9")
 
+    until_it_shows = replace(QUICK, watched=BUSY_SECONDS, steady=0.1)
     with pytest.raises(Stopped, match="change was undone"):
-        await write(cluster.store, cluster, plan, During("applied", act), timing=replace(QUICK, steady=0.1))
+        await write(cluster.store, cluster, plan, During("applied", act), timing=until_it_shows)
     assert cluster.file("multipath-overrides.conf") == FORMER
     assert cluster.file("multipath.cfg") == f"{plan.before.text}wwid: {other}\n\n"
 
