@@ -452,4 +452,6 @@ def test_a_rule_shows_the_events_of_its_kinds_about_its_lun():
     view = Audited([with_log(capture, [event_of(Message(text)) for text in (*changed, DENIED)], None)]).view
     match = Match("lun", wwid(1), "", ("n1",))
     (problem,) = of_matches([(BY_CODE["path-of-another-lun"], match)], view.examined(0))
-    assert [event.text for event in problem.events] == ["sdba: a disk leads to another LUN than before"]
+    assert [event.text for event in problem.events] == [
+        "sdba: multipathd has read another WWID from a disk than before"
+    ]
