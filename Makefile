@@ -9,6 +9,7 @@ PYTEST_WORKERS ?= $(shell expr $$(nproc) + 2)
 # A test that takes this long fails with the place where it hangs. The set-up of a guest does not count.
 HUNG_SECONDS ?= 900
 LONG_HUNG_SECONDS ?= 2400
+QUICK_LEVEL = --timeout $(HUNG_SECONDS) -m '(quick or not system) and not real'
 SYSTEM_LEVEL = --timeout $(HUNG_SECONDS) --dist loadgroup -m 'system and not (quick or long or real)'
 # The guests and their package. These run apart from the other tests, since a guest needs a whole processor.
 WITH_GUESTS := tests/vm tests/packaging
@@ -86,7 +87,7 @@ format: .venv/ready
 	cd ui && $(PRETTIER) --write
 
 check: .venv/ready
-	$(RUN)pytest -n $(PYTEST_WORKERS) --timeout $(HUNG_SECONDS) --dist worksteal -m '(quick or not system) and not real'
+	seq -f '--shard=%g/$(PYTEST_WORKERS)' $(PYTEST_WORKERS) | xargs -n 1 -P 0 $(RUN)pytest -q $(QUICK_LEVEL)
 
 test: .venv/ready
 	$(MAKE) --no-print-directory -j 2 lint prepare-tests DEPS=--quick
@@ -109,11 +110,11 @@ test-long: .venv/ready
 test-real: .venv/ready
 	$(RUN)python -m tests.real_parts $(PART)
 
-# Collecting compiles all modules, which each worker would otherwise do. The workers report its errors.
+# It compiles the source, which each worker would otherwise do.
 prepare-tests: .venv/ready
 	tools/system_deps $(DEPS)
 	$(MAKE) --no-print-directory .venv/bin/promtool
-	-$(RUN)pytest --collect-only > /dev/null
+	$(RUN)python -m compileall -q src
 
 # Debian 12 has it only in the package `prometheus`, which as a whole would start a server. Without it, its tests are skipped.
 .venv/bin/promtool: | .venv/ready

@@ -18,6 +18,7 @@ from hypothesis.internal.conjecture import providers
 
 from tests.failures import pytest_configure  # noqa: F401 (a hook)
 from tests.levels import GUEST_FOLDERS, REAL_FOLDERS, SYSTEM_FOLDERS
+from tests.shards import pytest_addoption, pytest_ignore_collect  # noqa: F401 (hooks)
 
 # A failed assertion shows its values in support modules too.
 _FOLDERS = (f"tests.{path.name}" for path in Path(__file__).parent.iterdir() if path.is_dir())
