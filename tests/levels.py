@@ -5,6 +5,7 @@ SYSTEM_FOLDERS = ("fault/", "meaning/", "packaging/", "truth/", "ui/", "upgrade/
 REAL_FOLDERS = (
     "vm/audit/",
     "vm/cluster/",
+    "vm/guests/",
     "vm/load/",
     "vm/messages/",
     "vm/platforms/",

@@ -37,6 +37,8 @@ PARTS = {
     "remedies": Part(0.9, "tests/vm/remedies"),
     # its peak: a slower agent misses the deadline of its store, and then pages for a LUN that was removed on purpose
     "routine": Part(1.4, "tests/vm/routine", "-s -v"),
+    # its peak: an agent with less than a processor dates the end of an outage late
+    "guests": Part(2.0, "tests/vm/guests", "-s -v"),
     "reboot": Part(0.8, "tests/vm/reboot", "-s -v"),
     "cluster": Part(1.6, "tests/vm/cluster", "-s --ignore tests/vm/cluster/test_upgrade.py"),
     "upgrade": Part(1.6, "tests/vm/cluster/test_upgrade.py", "-s"),

@@ -17,6 +17,7 @@ jobs:
           - audit
           - cluster
           - deb
+          - guests
           - histories
           - load
           - messages

@@ -60,6 +60,12 @@ TABLE = {
     InGuest("platforms/test_zfs_and_sbd.py::test_sbd_keeps_its_lun_and_survives_a_lost_path_after_the_remedy"): [
         f"systemd-run --wait {_SBD_FILES} sbd -1 … -4 … create",
     ],
+    InGuest("guests/test_guests.py::test_an_outage_that_outlasts_the_queue_pauses_only_one_of_two_guests"): [
+        "virsh resume …",
+    ],
+    InGuest("guests/test_guests.py::test_the_printed_restart_cures_a_guest_whose_namespace_had_vanished"): [
+        "virsh destroy … && virsh start …",
+    ],
     InGuest("cluster/test_writers.py::test_a_double_mount"): ["umount --all-targets …"],
     InGuest("cluster/test_writers.py::test_a_thin_pool_on_two_nodes_that_then_fills_up"): [
         "lvchange -an --select 'lv_name=… || pool_lv=…' …", "lvextend --extents +20%lv …/…",
@@ -293,7 +299,6 @@ TABLE = {
     NotRun(_NO_PROXMOX, "qm(1)"): [
         "qm delsnapshot", "qm disk resize", "qm resume …", "qm stop … && qm wait … && qm start …",
     ],
-    NotRun("the guest has no libvirt", "virsh(1)"): ["virsh resume …", "virsh destroy … && virsh start …"],
     NotRun(_NO_ETCD, "Debian's etcd-server, etcd.service"): ["systemctl restart etcd"],
     NotRun(_NO_ETCD, "etcdctl 3.4, --help of each command"): [
         "etcdctl alarm disarm", "etcdctl compact --physical …", "etcdctl defrag", "etcdctl member remove …",

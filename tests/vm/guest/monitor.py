@@ -4,12 +4,13 @@ A command of pathfleet would take too much of an emulated guest's time.
 """
 
 import json
+import os
 import socket
 import time
 from contextlib import closing
 from http.client import HTTPConnection, HTTPException
 
-PAUSE_SECONDS = 3
+PAUSE_SECONDS = int(os.environ.get("MONITOR_PAUSE_SECONDS", "3"))
 NO_ANSWER = "no answer"
 _FIELDS = ("severity", "id", "title", "settled")
 

@@ -107,6 +107,12 @@ class WorkingHost(Host):
     """`is_spoiled`: an act has not ended with a healthy host, the state OK and no alert."""
 
     def set_up(self):
+        self._connect_array()
+        self._mount_under_load()
+        self.shell("systemctl enable --now monitor")
+        self._start_pathfleet()
+
+    def _connect_array(self):
         self._judged_lines = dict.fromkeys(_LOGS, 0)
         installation.install_commands(self.machine)
         for file in (SLOW, *_FILES.items()):
@@ -121,6 +127,8 @@ class WorkingHost(Host):
         self.shell("iscsiadm -m node -o update -n node.startup -v automatic")
         self.shell("systemctl restart open-iscsi nvmf-autoconnect")
         self.until_whole()
+
+    def _mount_under_load(self):
         self.shell(f"""
             udevadm settle; vgcreate pool {device(FIRST_PV)} {device(SECOND_PV)}
             lvcreate --yes --size 16M --name volume pool {device(FIRST_PV)}
@@ -128,13 +136,13 @@ class WorkingHost(Host):
         self.machine.run("cat >> /etc/fstab", stdin=_FSTAB.encode())
         for mount, source in MOUNTS.items():
             self.shell(f"{MKFS} {source}; udevadm settle; mount {mount}; truncate -s 33M {mount}/file")
-        self.shell("systemctl enable --now load monitor")
-        self._start_pathfleet()
+        self.shell("systemctl enable --now load")
 
     def _start_pathfleet(self):
         installation.start_package(self.machine)
         self.until_cells(*["optimal 2/2"] * (len(LASTING) + 1))
-        self.shell(f"pathfleet alerts routes add hook json://127.0.0.1:{PORT}/")
+        # the first check of a URL can be too slow in an emulator
+        self.wait(f"pathfleet alerts routes add hook json://127.0.0.1:{PORT}/")
         self._until_calm(_READING_SECONDS)
         self._take_logs()
 
