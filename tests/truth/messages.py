@@ -417,7 +417,10 @@ class Reader:
                 if problem.code == "lun-not-served" and self._is_being_removed(problem):
                     delay = _REMOVAL_SECONDS
                 told = [item for item in service.announced if _is_about(item, problem, wwid)]
+                told += [item for item in service.announced if _is_outage_before_silence(item, problem)]
                 is_refused = not service.refused.keys().isdisjoint((_alert_id(problem), f"{problem.code}:{wwid}"))
+                refused = (item for message in service.refused.values() for item in message.alerts)
+                is_refused |= any(_is_outage_before_silence(item, problem) for item in refused)
                 excuse = (is_refused and Excuse.REFUSED) or self._is_told_as_down(service, problem)
                 text = f"{problem.severity} {problem.id} {wwid or ''}".strip()
                 if not any(severity in (item.severity, "warning") for item in told):
@@ -546,6 +549,12 @@ def _is_left_of(item, problem):
 def _alert_id(problem):
     """All incidents of failed I/O share one alert."""
     return "io-failed:cluster" if problem.code == "io-failed" else problem.id
+
+
+def _is_outage_before_silence(item, problem):
+    """A node that falls silent during its outage pages no second time. The deadlines judge whether users are named."""
+    is_outage = item.severity == "error" and bool(item.cause or item.kind in _OF_PATHS)
+    return problem.code == "last-report-failed" and is_outage and {*problem.nodes} <= {*item.nodes}
 
 
 def _is_about(item, problem, wwid=None):
