@@ -127,7 +127,7 @@ def _match(guests: list[StuckGuest], state: str, caution: str, examined: Examine
     steps = [verbatim(commands_for([(guest.node, guest.name) for guest in guests], guests[0].code)), step(caution)]
     if broken := listed(dict.fromkeys(part for guest in guests for part in _broken_below(guest, examined))):
         steps.insert(0, verbatim(f"First repair {broken.replace('`', '?')}."))
-    seen = listed(f"{guest.name} since {_moment(guest.since)}" for guest in guests)
+    seen = listed(f"{guest.name} has been down since {_moment(guest.since)}" for guest in guests)
     title = f"{who} on {listed(nodes)} {state}"
     return Match(
         "cluster", "cluster", seen, nodes, title=title, action=action_for(guests, examined), steps=tuple(steps)
