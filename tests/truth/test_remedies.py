@@ -425,6 +425,12 @@ async def _queueing_lun(admin):
     await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n\tno-path-retry queue\n")
 
 
+@case("thin-pool-on-queueing-map", "config lun set")
+async def _thin_pool_on_a_queueing_lun(admin):
+    await configures(admin, f"lun add {admin.wwid('vm1')}", "set no-path-retry=30")
+    await admin.breaks("vm1", "thin", "pve1")
+
+
 @case("never-queues", "config set")
 async def _array_without_a_built_in_entry(_):
     pass
