@@ -16,7 +16,7 @@ SECONDS = 240
 TOLERANCE_SECONDS = 10
 #: Its map queues I/O for only 20 s.
 IMPATIENT = LASTING[1]
-_FAILED_IO = "io-failed:cluster"
+_FAILED_IO = "io-failed"
 _FILES = {
     "/etc/libvirt/qemu.conf": 'security_driver = "none"\ncgroup_controllers = []\nstdio_handler = "file"\n',
     "/etc/multipath/conf.d/impatient.conf": (
@@ -49,8 +49,10 @@ class Hypervisor(WorkingHost):
     def case(self):
         """Wait for the alerts of the last case to end. Afterward, print all that has happened."""
         with self.explaining():
-            self.succeeds(f"pathfleet accept {_FAILED_IO} --yes")  # only some cases leave it
-            self.until("alerts list", lambda listing: {alert["id"] for alert in listing["alerts"]} <= {_FAILED_IO})
+            for problem in self.until("status")["problems"]:
+                if problem["code"] == _FAILED_IO:
+                    self.succeeds(f"pathfleet accept {problem['id']} --yes")  # it may have ended meanwhile
+            self.until("alerts list", lambda listing: all(_FAILED_IO in row["id"] for row in listing["alerts"]))
             self._take_logs()
             yield
             self._take_logs()

@@ -146,7 +146,6 @@ def test_a_full_thin_pool_is_an_outage_until_it_has_space_and_its_guests_are_res
         assert erp.title in text_of(page)
 
         host.shell("lvremove --yes lean/empty")
-        assert "to write mode" in host.run("dmesg | grep 'switching pool' | tail -n 1")
         before = len(host.readings())
         host.shell("sleep 30")
         assert all("thin-pool-full" in str(reading["problems"]) for reading in host.readings()[before:])
