@@ -2,6 +2,7 @@
 
 from pathfleet.core.alerts.aftermath import run_states
 from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.alerts.text.subjects import subjects
 from pathfleet.core.report.users import DEAD_DISK, GUEST, User
 from tests.core.alerts.made_up import made_up
 from tests.core.alerts.story import Story
@@ -74,6 +75,13 @@ def test_an_error_knows_its_guests(n1):
 )
 def test_only_a_running_guest_resolves_its_pause(n1, start):
     assert end_of(conditions(n1=host(ERP, states=stuck(ERP))), n1=n1).title.startswith(start)
+
+
+def test_a_page_leads_with_the_repair_and_not_with_the_paused_guest():
+    view = cluster(n1=host(ERP, states=stuck(ERP)))
+    (paused,) = conditions(n1=host(ERP, states=stuck(ERP)))
+
+    assert [*subjects([paused, FULL], view.examined(NOW), {}, {})] == [FULL.id, paused.id]
 
 
 def test_the_end_for_many_guests_is_brief():

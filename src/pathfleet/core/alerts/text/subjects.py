@@ -9,6 +9,7 @@ from pathfleet.core.alerts.conditions import Condition, problems_of
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import Headline, headline
 from pathfleet.core.doctor.problems.outputs import PROBABLY_HIT, UNUSED
+from pathfleet.core.doctor.rules.guests import STUCK_CODES
 from pathfleet.core.fabric.model.graph import Part
 from pathfleet.core.matrix.causes import CauseEntry
 from pathfleet.core.wire.wire import SEVERITIES
@@ -23,7 +24,8 @@ def subjects(
         harm = headline(problems_of([told]), examined)
         cause = examined.cause_of(told.problem)
         other = _alternative(cause, parts, names) if cause else ""
-        rank = SEVERITIES.index(told.severity), told.is_background, harm.rank if harm else math.inf
+        follows_a_repair = told.kind in STUCK_CODES
+        rank = SEVERITIES.index(told.severity), told.is_background, follows_a_repair, harm.rank if harm else math.inf
         found.append((rank, told.id, _subject(told, harm, other)))
     return {name: subject for _, name, subject in sorted(found, key=lambda ranked: ranked[0])}
 
